@@ -183,6 +183,7 @@ const observe: Feature = {
         waits: 'Follows stuck work to what it waits for, and on to the holders of that',
         investigation:
           'Follows the accounts of the history from an effect to its cause, on request',
+        surges: 'Follows a surge upstream to its source, or around a circle',
         releases: 'Says whether a release has made any work worse, from the history of its rollout',
         doctor: 'Runs all rules, and sorts the findings under their causes',
         problems: 'The list of problems over time',

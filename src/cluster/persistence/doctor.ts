@@ -3,6 +3,7 @@
  * messages, and an unreachable database.
  */
 import type { FactsOf } from '../../core/telemetry/index.ts'
+import { OWN_DATABASE } from '../../core/wire/index.ts'
 import {
   commands,
   doctorOf,
@@ -155,6 +156,7 @@ export const storageDoctor = doctorOf(facts, [
       `${lock}. The node recovers automatically when the database is available again.`,
     command: ({ node }) => commands.queueList(node),
     nodes: ({ node }) => [node],
+    relatedWork: { kind: 'database', name: OWN_DATABASE },
     causes: ({ cluster, node }) => [
       faults.storageFailing(node),
       faults.deliveriesStopped(node),

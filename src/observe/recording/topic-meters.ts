@@ -32,8 +32,11 @@ export class TopicMeters {
       .lost('refused', 1, errorLine(innermostCause(error)))
   }
 
-  delivered({ text, topic }: Message, subscriber: Origin): void {
-    meterOf(this.#deliver, topic, subscriber)?.count(1, text.length)
+  /** Returns the name under which the topic is measured, if it is. */
+  delivered({ text, topic }: Message, subscriber: Origin): string | undefined {
+    const meter = meterOf(this.#deliver, topic, subscriber)
+    meter?.count(1, text.length)
+    return meter?.name
   }
 
   /** Records messages that a client dropped, because its application did not read them in time. */

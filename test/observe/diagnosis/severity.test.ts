@@ -43,6 +43,29 @@ describe.each(['call', 'run'])('the severity of a %s', (kind) => {
   })
 })
 
+it.each([
+  ['sleeps', false, false],
+  ['waits for an approval', true, false],
+  ['hangs', true, true],
+])('calls the parent of a child that %s stuck: %s, and pages: %s', async (does, isStuck, pages) => {
+  const { load, node, pause, problemsAfter } = await application()
+  let hasChanged = false
+  // The child has no past, so only its parent can show the trouble.
+  node.workflow('remind', async (run) => {
+    if (does === 'sleeps') await run.sleep('a day', 86_400_000)
+    else if (does === 'hangs') await run.step('send', () => pause(3_600_000))
+    else await run.waitFor('approved')
+  })
+  node.workflow('order', async (run) => hasChanged && run.child('remind', 'remind', null))
+  load(1_000, () => node.workflows.start('order', null))
+  await problemsAfter(90)
+  hasChanged = true
+  const seen = []
+  for (let look = 0; look < 20; look++) seen.push(...(await problemsAfter(5)))
+  expect(JSON.stringify(seen).includes('work_stuck')).toBe(isStuck)
+  expect(seen.some(({ severity }) => severity === 'critical')).toBe(pages)
+})
+
 it.each([1, 6])('does not explain the errors of a function by %i wrong calls', async (times) => {
   const { fabric, load, node, problemsAfter } = await application(2)
   let count = 0

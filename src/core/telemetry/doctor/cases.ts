@@ -4,8 +4,11 @@
  * refused has not thrown, and a stall does not make a server answer 401.
  */
 
-/** With `timeout`, the operation got no answer. With `error`, the answer was a failure. */
-type Ending = 'slow' | 'timeout' | 'refused' | 'error'
+/**
+ * With `timeout`, the operation got no answer. With `unavailable`, it failed because something that
+ * it needs was missing or exhausted. With `error`, the answer was any other failure.
+ */
+type Ending = 'slow' | 'timeout' | 'refused' | 'unavailable' | 'error'
 
 /** The operations that a finding is about. What is absent is not known. */
 export interface Cases {
@@ -14,6 +17,8 @@ export interface Cases {
   readonly count?: number | undefined
   /** The share of the work that has failed. */
   readonly share?: number | undefined
+  /** The signal, limit or child for which they wait, as in the label `reason`. */
+  readonly wait?: string | undefined
 }
 
 /** The operations that a fault can have harmed. */
@@ -21,6 +26,8 @@ export interface ExplainedCases {
   readonly endings: readonly Ending[]
   /** The most that it can have harmed at its node. */
   readonly count?: number | undefined
+  /** The beginnings of the only values of `wait` that it can prolong. */
+  readonly waits?: readonly string[] | undefined
 }
 
 /** A delay makes work slow, lets it time out, and fills the limits at which more is refused. */
@@ -31,7 +38,12 @@ const UNANSWERED_CODE =
   /\b(?:E(?:SOCKET)?TIMEDOUT|ECONN(?:RESET|ABORTED)|EPIPE|ABORT_ERR|UND_ERR_(?:SOCKET|ABORTED|CLOSED)|(?:PROTOCOL_)?CONNECTION_(?:LOST|CLOSED)|(?:Abort|Socket|SocketClosedUnexpectedly|ConnectionLost|NotConnected)Error|HTTP 50[24])\b|TimeoutError|_TIMEOUT\b/
 const UNANSWERED_PHRASE =
   /\b(?:timed out|timeout|deadline.exceeded|(?:answer|answered|arrive|end) in time|no answer (?:to|from)|socket hang up|other side closed|closed the connection|(?:connection|socket) (?:is |was )?(?:closed|lost|reset|terminated)|(?:operation|request) was aborted|(?:caller|socket) disconnected|no connection)\b|Error: (?:aborted|terminated)$/i
+const UNAVAILABLE_CODE =
+  /\b(?:E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH|ADDRNOTAVAIL|AI_AGAIN|NOTFOUND|BUSY|[MN]FILE|NOSPC|NOMEM|NOBUFS)|SQLITE_FULL|429|503|529)\b|(?:Rpc|Storage|NotStored|NodeLost|NodeStopped|NoMajority|NotLeader|NoQueueNode|CommandNotFound|QueueNotFound|Unknown|Full|TooManyPending|RateLimit)Error/
+const UNAVAILABLE_PHRASE =
+  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
 
 export function endingOf(error: string): Ending {
-  return UNANSWERED_CODE.test(error) || UNANSWERED_PHRASE.test(error) ? 'timeout' : 'error'
+  if (UNANSWERED_CODE.test(error) || UNANSWERED_PHRASE.test(error)) return 'timeout'
+  return UNAVAILABLE_CODE.test(error) || UNAVAILABLE_PHRASE.test(error) ? 'unavailable' : 'error'
 }

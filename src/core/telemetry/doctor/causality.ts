@@ -50,6 +50,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
         rootOf(one, causeOf) !== key &&
         hasActedOn(cause, finding) &&
         coversCases(cause, finding) &&
+        !isSuperseded(effect, cause, finding) &&
         fits(cause)
       )
     })
@@ -113,10 +114,16 @@ function causeOfMost(
   return undefined
 }
 
+/** This fault says only that a function has changed, so it links only findings without cases. */
+function isSuperseded({ fault }: Fault, cause: Finding, effect: Finding): boolean {
+  return fault === 'degraded' && cause.cases !== undefined && effect.cases !== undefined
+}
+
 function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {
   if (explainsCases === undefined || effect.cases === undefined) return true
-  const { count = 0, ending } = effect.cases
+  const { count = 0, ending, wait } = effect.cases
   if (ending !== undefined && !explainsCases.endings.includes(ending)) return false
+  if (wait !== undefined && explainsCases.waits?.every((one) => !wait.startsWith(one))) return false
   // The counts of two nodes are of different operations.
   return node !== effect.node || (explainsCases.count ?? count) >= SHARE_MIN * count
 }

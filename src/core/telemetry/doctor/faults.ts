@@ -61,6 +61,8 @@ export const faults = {
   memoryLeaking: about('leak'),
   resourceShort: (nodeId: string, resource: string) => about('short')(`${nodeId} ${resource}`),
   limitReached: about('limit'),
+  /** The limit that it has reached makes work wait, instead of refusing it. */
+  limitDelaying: about('delaying-limit'),
   /** A connection of the node does not read what is sent to it. */
   readerSlow: about('reader'),
   storageFailing: about('storage'),
@@ -100,7 +102,7 @@ export const faults = {
   // The subject of these faults is the name of a function.
   /** A rule knows why calls of the function fail. */
   callsFailing: about('calls'),
-  /** A detector has found that calls of the function got worse. */
+  /** A detector has found that calls of the function got worse. Only older releases need it. */
   callsDegraded: about('degraded'),
   /** A detector has also found the caller, release or change behind that. */
   callsTraced: (state: 'failing' | 'slow', name: string) => about(`traced-${state}`)(name),
@@ -151,9 +153,11 @@ export const faults = {
   larger: ofWork('grown'),
   /** It starts more children than it used to. A run shares that with its deliveries. */
   repeated: ofWork('repeated'),
-  /** Something that the work calls has got worse. This is for work that has no account. */
+  /** Something that the work calls has got worse. This is for nodes that send no children. */
   nested: (state: 'slow' | 'failing', work: MeasuredWork) =>
     about(`nested-${state}`)(labelOf(work)),
+  /** It is the first member of a circle of work. */
+  feedsItself: ofWork('feeds-itself'),
   missed: ofWork('missed'),
   unheard: ofWork('unheard'),
   traffic: (change: string, work: MeasuredWork) => ofWork(`traffic-${change}`)(work),

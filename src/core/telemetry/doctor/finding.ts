@@ -47,10 +47,14 @@ export interface Finding {
   readonly command: string
   /** The measurements that show the fault. */
   readonly work?: ProblemWork
+  /** Other measured work that the summary reports to be in trouble. */
+  readonly relatedWork?: Pick<ProblemWork, 'kind' | 'name'> | undefined
   /** Set if the cause may be code in the process of `node`, which such a profile would name. */
   readonly wantsProfile?: 'cpu' | 'heap'
   /** Set if some cases of this work are bad, so that comparing them may show the cause. */
   readonly badCases?: (WorkSubject & { readonly symptom: 'failed' | 'slow' }) | undefined
+  /** Set if more of `work` arrives than before, so that its senders may show the cause. */
+  readonly hasSurged?: boolean
   /** Set if this work may be stuck, so that following its waits may show the cause. */
   readonly stuck?: StuckWork | undefined
   /** What the stuck work was found to wait for. */

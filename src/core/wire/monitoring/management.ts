@@ -221,6 +221,8 @@ const problemWork = record({
    * counts as ten seconds. Problems of one severity are listed by it.
    */
   harm: optional(amount),
+  /** Set if the work feeds itself, through the circle that the summary names. */
+  is_circle: optional(flag),
 })
 export type ProblemWork = ReadOnly<typeof problemWork>
 
@@ -284,6 +286,8 @@ export const problem = record({
   subject: optional(text),
   subjects: list(subject),
   work: optional(problemWork),
+  /** Other measured work that the problem reports to be in trouble, such as the database. */
+  related_work: optional(record({ kind: text, name: text })),
   /** The id of a profile that names the code at fault. Operators read it at `/profiles/{id}`. */
   profile: optional(text),
   /** What the stuck work waited for, and who held that. It is kept after the problem has ended. */

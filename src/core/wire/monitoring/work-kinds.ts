@@ -40,6 +40,11 @@ export function isSignalWait(reason: string | null): boolean {
   return reason !== null && /^(?:signal|request) '/.test(reason)
 }
 
+/** Whether runs with this reason wait for a run of another workflow. */
+export function isChildWait(reason: string | undefined): boolean {
+  return reason?.startsWith("workflow '") === true
+}
+
 /** The values of `reason` for a message that has failed, and for those that must follow another. */
 export const WAIT_FOR_RETRY = 'a retry'
 export const WAIT_FOR_ORDER_KEY = 'an earlier message with their order key'

@@ -304,7 +304,7 @@ export const queueRules = [
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
     // A few dead letters do not explain why the other messages are slow or wait.
-    explainsCases: { endings: ['error', 'timeout'] },
+    explainsCases: { endings: ['error', 'timeout', 'unavailable'] },
     summary: ({ queue }) => {
       const [first] = deathsByError(queue)
       const workflow = workflowOfQueue(queue.name)

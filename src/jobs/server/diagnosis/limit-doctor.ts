@@ -1,5 +1,6 @@
 /** The doctor's rules for a limit of steps that gives out no permits. */
 import {
+  DELAYED_CASES,
   duration,
   type Examination,
   type FactsOf,
@@ -10,6 +11,7 @@ import {
   subjects,
 } from '../../../core/telemetry/index.ts'
 import { jobWaitReason } from '../../../core/wire/index.ts'
+import { waitName } from '../front/jobs/run-waits.ts'
 
 const { listOf, number, optional, record, text, time } = factsOf
 
@@ -61,6 +63,11 @@ export const limitPaused = rule({
     `Check your quota at the provider, or lower the limit. To end the pause now, run ${shellCommand('mpreg workflow limits --resume', name)}`,
   command: () => 'mpreg workflow limits',
   causes: ({ by, queues }) => delaysIn(by.cluster_id, queues),
+  // The answers that have asked for the pause belong to the same event.
+  explainsCases: (limit) => ({
+    endings: [...DELAYED_CASES.endings, 'unavailable' as const],
+    waits: waitsBehind(limit),
+  }),
 })
 
 export const limitStalled = rule({
@@ -90,10 +97,18 @@ export const limitStalled = rule({
       ? shellCommand(shellCommand('mpreg workflow show', oldest.workflow), oldest.run)
       : 'mpreg workflow limits',
   causes: ({ by, queues }) => delaysIn(by.cluster_id, queues),
+  explainsCases: (limit) => ({ ...DELAYED_CASES, waits: waitsBehind(limit) }),
 })
 
 export function holderText({ heldMs, run, workflow }: FactsOf<typeof holder>): string {
   return `run ${run} of workflow ${workflow} has held a permit for ${duration(heldMs / 1000)}`
+}
+
+function waitsBehind({
+  name,
+  queues,
+}: Pick<FactsOf<typeof pausedLimit>, 'name' | 'queues'>): string[] {
+  return [`limit '${waitName(name)}'`, ...queues.map((queue) => jobWaitReason(waitName(queue)))]
 }
 
 function delaysIn(cluster: string, queues: readonly string[]) {

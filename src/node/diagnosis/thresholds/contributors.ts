@@ -91,16 +91,20 @@ function mostFailures({
   // For a call that this node refused, the refusal ledger has more detail: which node had the
   // function, and what happened to it.
   const [refused] = refusals.of('call', fun)
-  const isRefused = refused !== undefined && last_at - refused.last_at < REFUSED_WITHIN_SECONDS
+  // The latest failure does not speak for the others, if those have ended in another way.
+  const isOwnError = largest.isOwnError && (refused?.count ?? 0) < SHARE_MIN * failed
+  const isRefused =
+    !isOwnError && refused !== undefined && last_at - refused.last_at < REFUSED_WITHIN_SECONDS
   const why = isRefused ? `refused, ${refused.detail}` : reason
   const offeredBy = isRefused ? refused.particulars?.node : undefined
+  const lacked = offeredBy === undefined ? source : { nodes: [offeredBy] }
   return {
     facts: isMost
       ? {
           function: fun,
           failed,
           last_at,
-          ...(offeredBy === undefined ? source : { nodes: [offeredBy] }),
+          ...(isOwnError ? { is_own_error: true } : lacked),
         }
       : {
           last_at: any_last_at,

@@ -23,6 +23,7 @@ it('names the function with the most failures of the last minutes, and its most 
   expect(most()).toEqual({
     function: 'pay',
     reason: 'no order 19',
+    isOwnError: true,
     failed: 25,
     total: 40,
     functions: [

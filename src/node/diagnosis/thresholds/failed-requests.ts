@@ -1,5 +1,10 @@
 /** Finds the functions whose requests failed most in the last five minutes, and why they failed. */
-import { type FailureSource, mergeCells, type RecentRows } from '../../../core/telemetry/index.ts'
+import {
+  endingOf,
+  type FailureSource,
+  mergeCells,
+  type RecentRows,
+} from '../../../core/telemetry/index.ts'
 import { OTHER_WORK } from '../../../core/wire/index.ts'
 
 export interface MostFailures {
@@ -8,6 +13,8 @@ export interface MostFailures {
   readonly reason: string
   /** What its latest failed request was missing. */
   readonly source?: FailureSource | undefined
+  /** Set if most of its requests have failed with an error of their own. */
+  readonly isOwnError?: true
   readonly failed: number
   /** The number of failures of all functions. */
   readonly total: number
@@ -36,7 +43,13 @@ export function mostFailedRequests(requests: RecentRows): MostFailures | undefin
     .sort((a, b) => b.atMs - a.atMs)
   const last = noted.find(({ name }) => name === most.name)
   const [frequent] = Object.values(most.errors ?? {})
+  const own = Object.values(most.errors ?? {})
+    .filter(({ example }) => endingOf(example) === 'error')
+    .reduce((sum, { count }) => sum + count, 0)
+  // If the latest request has lacked something, errors that read like its error may have too.
+  const isDoubtful = last?.source !== undefined && endingOf(last.error) === 'error'
   return {
+    ...(own > most.failures / 2 && !isDoubtful && { isOwnError: true }),
     function: most.name,
     reason: (frequent?.count === 1 ? last?.error : frequent?.example) ?? '',
     source: last?.source,

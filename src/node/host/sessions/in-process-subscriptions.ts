@@ -10,6 +10,7 @@ import type { Settings } from '../../../core/settings/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
 import { type Message, parseJson, type Subscription, sliceAt } from '../../../core/wire/index.ts'
 import type { TopicMeters } from '../../../observe/recording/index.ts'
+import { SubscriberScopes } from './subscriber-scopes.ts'
 
 export interface OwnSubscriptionDeps {
   readonly env: Env
@@ -20,6 +21,7 @@ export interface OwnSubscriptionDeps {
 /** Where the deliveries to the node's own application are recorded. */
 interface ProgramMeters {
   readonly publications?: { readonly meters: TopicMeters | undefined }
+  readonly settings: Partial<Pick<Settings, 'callGraph'>>
   readonly ownOrigin?: WorkOrigin
 }
 
@@ -89,10 +91,12 @@ export function subscribeProgram<T>(
 ): () => void {
   const list = typeof patterns === 'string' ? [patterns] : patterns
   const meters = deps.publications?.meters
+  const scopes = meters && deps.settings.callGraph ? new SubscriberScopes(deps.env) : undefined
   const deliver = (message: Message): unknown => {
-    meters?.delivered(message, deps.ownOrigin)
+    const topic = meters?.delivered(message, deps.ownOrigin)
+    const handle = () => receive(new ReadMessage<T>(message))
     // A publisher in this process calls its subscribers directly, but their work is not its own.
-    return outsideScopes(() => receive(new ReadMessage<T>(message)))
+    return outsideScopes(scopes && topic ? () => scopes.run(topic, handle) : handle)
   }
   return subscribeInProcess(deps, list, deliver, joining, (message, error) =>
     meters?.handlerFailed(message, deps.ownOrigin, error),

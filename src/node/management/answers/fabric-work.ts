@@ -127,6 +127,11 @@ export class FabricWork implements WorkViews {
     return this.#steps({ kind, name, ...EVERY_KIND }, range, 'reason')
   }
 
+  /** Returns one subject step by step. The `name` of each row is its label `caller`. */
+  stepsByCaller(filter: WorkFilter, range: TimeRange) {
+    return this.#steps({ ...filter, ...EVERY_KIND }, range, 'caller')
+  }
+
   /** Returns all work step by step. The `name` of each row is its label `release`. */
   stepsByRelease(range: TimeRange) {
     return this.#steps(EVERY_KIND, range, 'release')

@@ -74,13 +74,13 @@ export class NodeManagement {
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly profiles: NodeProfiles
   readonly waits: ClusterWaits
+  readonly work: FabricWork
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
   readonly #records: NodeRecords
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
-  readonly #work: FabricWork
   readonly #others: ReturnType<typeof askableRows>
   readonly #acknowledgements: SharedAcknowledgements
   readonly #stops: readonly Cancel[]
@@ -144,14 +144,14 @@ export class NodeManagement {
     const shown = systemViews(sources)
     this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })
-    this.#work = new FabricWork({ clock, details, history, asking, problems, others })
+    this.work = new FabricWork({ clock, details, history, asking, problems, others })
     this.views = {
       profiles: this.profiles,
-      work: this.#work,
+      work: this.work,
       ...this.#inquiryViews(sources, clock.wall),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
-      ...historyAnswers(sources, shown, this.#work, clock),
+      ...historyAnswers(sources, shown, this.work, clock),
       ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
@@ -222,7 +222,7 @@ export class NodeManagement {
 
   /** Call it while the node still has its links. Resolves once another node has the history. */
   handOver(): Promise<void> {
-    return this.#work.handOver()
+    return this.work.handOver()
   }
 
   stop(): void {
@@ -262,7 +262,7 @@ export class NodeManagement {
     const { details, table } = sources
     const [jobs, problems] = [jobViews(sources), this.#problemViews()]
     const investigations = investigationViews({
-      ...{ now, work: this.#work, jobs, problems, profiles: this.profiles, waits: this.waits },
+      ...{ now, work: this.work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
       nodes: () => table.rows(),
       hasLeft: (node) =>

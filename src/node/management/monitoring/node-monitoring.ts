@@ -5,12 +5,16 @@
 
 import { replicasSystem } from '../../../cluster/replicas/index.ts'
 import type { Cancel } from '../../../core/base/index.ts'
-import type { Log } from '../../../core/telemetry/index.ts'
+import type { Finding, Log } from '../../../core/telemetry/index.ts'
 import { type AlertHistoryRecord, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
-import { type SilencedThing, silenceOf } from '../../../observe/diagnosis/index.ts'
+import {
+  type SilencedThing,
+  silenceOf,
+  withoutPlannedWaits,
+} from '../../../observe/diagnosis/index.ts'
 import type { ManagementViews, MonitorViews } from '../../../observe/http-api/index.ts'
 import type { Meters } from '../../../observe/recording/index.ts'
 import type { Silences } from '../../../observe/silences/index.ts'
@@ -34,6 +38,7 @@ import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import { NodeWork } from '../work/node-work.ts'
+import { SurgeFindings } from '../work/surge-findings.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement } from './management.ts'
 import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
@@ -68,6 +73,7 @@ export class NodeMonitoring {
   readonly #work: NodeWork
   readonly #profiled: ProfiledFindings
   readonly #followed: FollowedFindings
+  readonly #surges: SurgeFindings
   readonly #deliveries: CaseDeliveries
   readonly #log: LogSwitches
   readonly #silences: Silences
@@ -93,12 +99,7 @@ export class NodeMonitoring {
         fabric,
         callNode: remote.callNode,
         thresholds: telemetry.thresholds,
-        examine: () =>
-          this.#followed.attach(
-            this.compared.attach(
-              this.#profiled.attach([...examine(), ...this.degradations.findings()]),
-            ),
-          ),
+        examine: () => this.#findings(examine),
         cases: () => this.#deliveries,
         statuses: () => this.#management.views.nodes().map(({ status }) => status),
         silences: {
@@ -124,7 +125,9 @@ export class NodeMonitoring {
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
     this.#followed = new FollowedFindings(env, management.waits, problems)
-    const ofCases = { clock: env.clock, clusterId: settings.clusterId, history: management.history }
+    const { clusterId } = settings
+    this.#surges = new SurgeFindings({ env, clusterId, work: management.work, problems })
+    const ofCases = { clock: env.clock, clusterId, history: management.history }
     this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
     this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
     this.views = () => nodeViews({ ...given, management })
@@ -212,6 +215,13 @@ export class NodeMonitoring {
     if (!this.#isStored) await this.#resolveIncidents()
     this.telemetry.stop()
     this.#log.stop()
+  }
+
+  #findings(examine: SelfExamination): Finding[] {
+    const found = [...examine(), ...this.#surges.attach(this.degradations.findings())]
+    return withoutPlannedWaits(
+      this.#followed.attach(this.compared.attach(this.#profiled.attach(found))),
+    )
   }
 
   #silenceOf(thing: SilencedThing): Silence | undefined {

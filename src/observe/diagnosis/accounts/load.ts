@@ -4,10 +4,12 @@
  * without bound as the load nears the capacity, so it is the factors of the load that are compared.
  */
 import {
+  isSignalWait,
   REFUSED_REQUEST,
   WAIT_FOR_EARLIER_RUN,
   WAIT_FOR_ORDER_KEY,
   WAIT_FOR_RETRY,
+  WAIT_FOR_TIMER,
   type WorkKind,
 } from '../../../core/wire/index.ts'
 import type { Sums } from './entries.ts'
@@ -54,7 +56,7 @@ const STAGES: Partial<Record<WorkKind, Stages>> = {
 }
 const OF_POOL: Stages = { arrival: 'acquire', service: 'hold' }
 /** Less growth of the load than this is noise, and explains nothing. */
-const GROWTH_MIN = 1.4
+export const GROWTH_MIN = 1.4
 /** Something that is held for less than this part of the time is nearly always free. */
 const HELD_MIN = 0.2
 /** No factor counts for more than this, such as the attempts of work that always fails. */
@@ -83,6 +85,18 @@ export function accountOfLoad(books: Books, { arrival, service }: Stages): LoadA
     .map(([is, amount]) => ({ is, amount, share: weightOf(amount) / sum }))
     .sort((a, b) => b.share - a.share)
   return { factors: sum < Math.log(GROWTH_MIN) ? [] : factors, holder: holderIn(books) }
+}
+
+/** Whether work waits for capacity because more of it arrives, while no less gets done. */
+export function isOverrun(books: Books, kind: WorkKind, reason = ''): boolean {
+  if (isSignalWait(reason) || reason === WAIT_FOR_TIMER || reason.startsWith(WAIT_FOR_RETRY))
+    return false
+  const { arrival, service } = stagesOf(kind, undefined)
+  const { before, now } = rateOf(books, arrival)
+  const done = changeOf(books, (sheet) =>
+    per(sheet.own(service).count - sheet.own(service).failures, sheet.seconds),
+  )
+  return now > GROWTH_MIN * before && growthOf(done) >= 0
 }
 
 /** Returns how many operations end in a second. */

@@ -8,6 +8,7 @@ import { accountOfLoad, stagesOf } from '../accounts/load.ts'
 import { accountWords } from './account-wording.ts'
 import {
   affectedValues,
+  comesOfSurge,
   type Degradation,
   effectOf,
   isRouteRefusal,
@@ -168,6 +169,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     work,
     ...(wantsProfile && { wantsProfile }),
     ...badCasesOf(degradation),
+    ...(comesOfSurge(degradation) && { hasSurged: true }),
     stuck: stuckWorkOf(degradation, coinciding),
     ...statedFaults(degradation, {
       clusterId,

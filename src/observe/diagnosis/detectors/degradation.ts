@@ -3,6 +3,7 @@
 import { remedyForError } from '../../../core/telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
 import { endedLineOf } from '../accounts/entries.ts'
+import { isOverrun } from '../accounts/load.ts'
 import type { Books } from '../accounts/sheet.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'
@@ -136,6 +137,13 @@ export function effectOf({ symptom }: Degradation): Effect {
 /** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */
 export function isRouteRefusal({ series, symptom }: Degradation): boolean {
   return series.kind === 'route' && symptom === 'refused'
+}
+
+/** Whether this is a surge, or a line of messages or runs that a surge has built up. */
+export function comesOfSurge({ books, reading, series, symptom }: Degradation): boolean {
+  if (symptom === 'surged') return series.kind !== 'connection'
+  const isLine = EFFECTS[symptom] === 'waiting' && ['message', 'run'].includes(series.kind)
+  return isLine && books !== undefined && isOverrun(books, series.kind, reading?.labels.reason)
 }
 
 export function isOfOneRequester({ scope, series }: Degradation): boolean {

@@ -21,6 +21,8 @@ const HORIZON_SECONDS = 2 * 3_600
 const EVENNESS_MIN = 0.5
 /** Growth that began recently shows only in the latest readings, which must agree more closely. */
 const RECENT_EVENNESS_MIN = 0.8
+/** A line grows by the difference of two rates, which varies more than either of them. */
+const LINE_EVENNESS_MIN = 0.2
 
 /** Returns the node that will reach its limit soonest first. */
 export function steadyGrowth(recent: readonly IntervalRows[]): GrowingNode[] {
@@ -43,6 +45,12 @@ export function steadyGrowth(recent: readonly IntervalRows[]): GrowingNode[] {
       return { growth: { perSecond, secondsLeft }, reading: last.row, since }
     })
     .sort((a, b) => a.growth.secondsLeft - b.growth.secondsLeft)
+}
+
+/** Whether a line has grown throughout the last minute. That of a batch grows only at first. */
+export function keepsGrowing(recent: readonly IntervalRows[]): boolean {
+  const levels = recent.slice(-READINGS_MIN).map(({ rows }) => rows[0]?.cell.level ?? 0)
+  return levels.length === READINGS_MIN && risePerReading(levels, LINE_EVENNESS_MIN) > 0
 }
 
 /**

@@ -126,6 +126,20 @@ describe('open messages', () => {
     ])
   })
 
+  it('are harm if their line only grows, but not if their only sender has sent a batch', () => {
+    const severities = (rowsAt: Parameters<Bench['vary']>[1]) => {
+      const bench = afterHealthyMinute([sent(20, 'web'), handled(20), none])
+      bench.vary(8, rowsAt)
+      return bench.roots().map(({ finding }) => finding.severity)
+    }
+    const line = (step: number) =>
+      open('message', 'exports', 50 * step, 5 * step, { reason: 'a consumer' })
+    expect(severities((step) => [sent(100, 'web'), handled(50), line(step)])).toEqual(['warning'])
+    expect(
+      severities((step) => [sent(step === 1 ? 3_000 : 20, 'web'), handled(50), backlog(step)]),
+    ).toEqual([])
+  })
+
   it('stop arriving if all sends are duplicates', () => {
     const repeated = row(
       'message',

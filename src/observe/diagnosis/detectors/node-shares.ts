@@ -1,6 +1,7 @@
 /** Divides a degradation among the nodes on which its work ran, and their storage. */
 import { type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
 import { accountOfTime, restOf } from '../accounts/time.ts'
+import { casesOf } from './affected-cases.ts'
 import { type Degradation, type Effect, weightsOf } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 
@@ -30,8 +31,7 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
     ...(STORED.has(kind) && { storage: faults.storageFailing }),
     ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
     stalls: faults.loopStalled,
-    limits: faults.limitReached,
-    losses: faults.nodeUnavailable,
+    ...shortagesFor(one, effect),
     ...(effect === 'losing' && { peers: faults.waitingForPeers }),
   }
   const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
@@ -55,6 +55,21 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
     ...onNodes,
     ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
   ]
+}
+
+/** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
+function shortagesFor(one: Degradation, effect: Effect): Record<string, (nodeId: string) => Fault> {
+  // An operation that has ended with an error of its own has had all that it needed.
+  if (casesOf(one).ending === 'error') return {}
+  // Slow operations have ended too, so their node was there, and has refused them nothing.
+  if (effect === 'slow')
+    return {
+      limits: faults.limitDelaying,
+      memory: faults.memoryShort,
+      cuts: faults.nodeCutOff,
+      restarts: faults.nodeRestarting,
+    }
+  return { limits: faults.limitReached, losses: faults.nodeUnavailable }
 }
 
 /** Says how much of the effect could be a wait for the storage, and how slow that must be. */

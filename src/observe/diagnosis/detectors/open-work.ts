@@ -7,6 +7,7 @@ import { DUPLICATE_SEND, type WorkKind } from '../../../core/wire/index.ts'
 import { per } from '../accounts/sheet.ts'
 import { describedByPast } from './attribution.ts'
 import type { Degradation, Flood } from './degradation.ts'
+import { keepsGrowing } from './growth.ts'
 import type { JudgedRow } from './measures.ts'
 import type { IntervalRows } from './own-past.ts'
 import type { SlicedSeries } from './sliced-series.ts'
@@ -66,7 +67,12 @@ export function usedToEnd({ series, since }: Degradation, related: SeriesOfSubje
   return ends.recent.some(({ at }) => at < before) || ends.whole.intervals > intervalsSince
 }
 
-export function explainOpenWork(one: Degradation, related: SeriesOfSubject): Degradation {
+/** @param readings The latest readings of this wait. */
+export function explainOpenWork(
+  one: Degradation,
+  related: SeriesOfSubject,
+  readings: readonly IntervalRows[],
+): Degradation {
   const { reading, series, since } = one
   const arrivals = arrivalsOf(series, related)
   const ignored = related('signal')
@@ -75,7 +81,9 @@ export function explainOpenWork(one: Degradation, related: SeriesOfSubject): Deg
   const flood = one.flood ?? (arrivals && floodIn(arrivals, since))
   // A batch is meant to wait. It does harm only if it delays the steady work of other senders.
   const hasOthers = arrivals?.varies('program') || arrivals?.varies('caller')
-  const isBatch = !arrivals?.whole.traffic.isSteady || (flood !== undefined && !hasOthers)
+  const isBatch =
+    !arrivals?.whole.traffic.isSteady ||
+    (flood !== undefined && !hasOthers && !keepsGrowing(readings))
   return {
     ...one,
     ...describedByPast(related(ENDS[series.kind])?.recent ?? [], since),

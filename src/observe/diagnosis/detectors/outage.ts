@@ -1,6 +1,6 @@
 /** Decides whether users lose most of a route, a function or a workflow, whatever the cause. */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import { isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
+import { isChildWait, isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
 import { openIn, per, unitsOf } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
@@ -45,7 +45,11 @@ function lostShareOf(degradation: Degradation): number {
 
 /** Whether the runs that have not ended mostly sleep, or wait for something like an approval. */
 function waitsAsPlanned({ books, reading }: Degradation): boolean {
-  const isPlanned = (reason = '') => reason === WAIT_FOR_TIMER || isSignalWait(reason)
+  // Only the finding about open work learns what a child waits for. See planned-waits.ts.
+  const isPlanned = (reason = '') =>
+    reason === WAIT_FOR_TIMER ||
+    isSignalWait(reason) ||
+    (reading === undefined && isChildWait(reason))
   if (isPlanned(reading?.labels.reason)) return true
   if (books === undefined) return false
   const added = (isWanted: typeof isPlanned) =>

@@ -253,7 +253,7 @@ export class SeriesWatch {
   /** Until some work has ended, it is not known what that work usually waits for. */
   #stuck(one: Degradation, related: SeriesOfSubject): Degradation[] {
     const known = this.#open.get(one.symptom)
-    const stuck = explainOpenWork({ ...one, flood: known?.flood }, related)
+    const stuck = explainOpenWork({ ...one, flood: known?.flood }, related, this.#sliced.recent)
     if (known !== undefined || (usedToEnd(one, related) && !isNextStage(stuck))) return [stuck]
     for (const detector of this.#sliced.whole.detectors) detector.accept()
     return []

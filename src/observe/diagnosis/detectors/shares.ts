@@ -22,6 +22,7 @@ import {
   accountOfLoad,
   isBehindRetry,
   isHeldMore,
+  isOverrun,
   type LoadFactor,
   rateOf,
   stagesOf,
@@ -103,7 +104,10 @@ function deliveryOf(series: Series): Series {
 function ofTime(one: Degradation, books: Books): FindingPart[] {
   const { series } = one
   if (series.operation === 'acquire') return isHeldMore(books) ? ofLoad(one, books) : []
-  const all = accountOfTime(books, series.operation)?.terms ?? []
+  const all = accountOfTime(books, series.operation)?.terms
+  // Work without a past has no added time, so a child must have most of its whole time.
+  if (all === undefined)
+    return ofChildren('children', accountOfRunning(books, series.operation), faults.delayed)
   // The pauses between retries are a part of the rest.
   const retried = all.find((term) => term.is === 'child' && term.grewBy === 'retries')
   // The work's own time includes its steps, but no other child.
@@ -116,6 +120,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
       return [
         part('children', faults.delayed(series), term.share),
         part('awaited', faults.awaited(term.reason), term.share),
+        ...ofStarts(series, books, term),
       ]
     if (term.is !== 'child') return []
     if (term === retried) {
@@ -210,12 +215,31 @@ function ofLoad(one: Degradation, books: Books): FindingPart[] {
       name: workflowQueue(series.name),
       operation: 'handle',
     } as const
-    if (ignoredSignal !== undefined || !isAtWorkers(reading?.labels.reason)) return []
-    return [part('load', faults.delayed(queue), 1), part('attempts', faults.failing(queue), 1)]
+    const surge = reading
+      ? ofStarts(series, books, { reason: reading.labels.reason, share: 1 })
+      : []
+    if (ignoredSignal !== undefined || !isAtWorkers(reading?.labels.reason)) return surge
+    return [
+      part('load', faults.delayed(queue), 1),
+      part('attempts', faults.failing(queue), 1),
+      ...surge,
+    ]
   }
   const work = endedWorkOf(one)
   const { factors } = accountOfLoad(books, stagesOf(work.kind, work.operation))
   return factors.map((factor) => part('load', faultOf(factor, one), factor.share))
+}
+
+/** More starts explain the time for which runs wait for a limit or a worker. */
+function ofStarts(
+  series: Series,
+  books: Books,
+  { reason, share }: { readonly reason: string | undefined; readonly share: number },
+): FindingPart[] {
+  if (series.kind !== 'run' || !isOverrun(books, series.kind, reason)) return []
+  return [
+    part('starts', faults.traffic('surged', { ...deliveryOf(series), operation: 'send' }), share),
+  ]
 }
 
 function faultOf({ is }: LoadFactor, one: Degradation): Fault {

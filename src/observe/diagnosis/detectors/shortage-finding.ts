@@ -20,6 +20,12 @@ const EFFECTS: Readonly<Record<string, readonly ((nodeId: string) => Fault)[]>> 
   database_pool: [faults.storageFailing, faults.storageSlow],
   send_buffer: [faults.readerSlow],
 }
+/** At these limits, an operation fails at once. */
+const REFUSING: ReadonlySet<string> = new Set([
+  'catalog_entries',
+  'file_descriptors',
+  'storage_bytes',
+])
 const IN_BYTES = /bytes|buffer|heap|memory/
 /** A few units are often held in reserve, so a resource fails before it reads as full. */
 const EXHAUSTED_SHARE = 0.98
@@ -55,6 +61,9 @@ export function findingOfShortage(
     command: commandOf(reading, nodeId),
     causes: [
       ...(isNodeWide && isExhausted ? [faults.limitReached(nodeId)] : []),
+      ...(isNodeWide && isExhausted && !REFUSING.has(resource)
+        ? [faults.limitDelaying(nodeId)]
+        : []),
       ...(isNodeWide
         ? [faults.resourceShort(nodeId, resource)]
         : users.map(({ program }) => faults.limitOfProgram(program))),

@@ -49,7 +49,7 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
       effects: nodes.flatMap((id) => [
         faults.loopStalled(id),
         faults.memoryShort(id),
-        faults.limitReached(id),
+        faults.limitDelaying(id),
       ]),
     }
   })

@@ -3,14 +3,7 @@
  * of rules that are about the same thing. Whether it explains other work is for the account of that
  * work to say. See shares.ts.
  */
-import {
-  type Cases,
-  DELAYED_CASES,
-  endingOf,
-  type Fault,
-  type Finding,
-  faults,
-} from '../../../core/telemetry/index.ts'
+import { DELAYED_CASES, type Fault, type Finding, faults } from '../../../core/telemetry/index.ts'
 import {
   jobWaitReason,
   type ProblemWork,
@@ -20,6 +13,7 @@ import {
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
+import { casesOf } from './affected-cases.ts'
 import {
   affectedValues,
   type Degradation,
@@ -51,8 +45,6 @@ interface Links {
 const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */
 const STOPPED_DELAY_MS = 10_000
-/** Other kinds last for long, like a lease or a connection, so a short fault can end them all. */
-const APPLICATION_KINDS: ReadonlySet<string> = new Set(['call', 'route', 'run', 'dependency'])
 
 export function statedFaults(
   degradation: Degradation,
@@ -89,19 +81,6 @@ export function statedFaults(
     cases: casesOf(degradation),
     ...(kind === 'storage' && explains),
   }
-}
-
-function casesOf(degradation: Degradation): Cases {
-  const { error, levels, series, symptom } = degradation
-  const effect = effectOf(degradation)
-  if (effect === 'slow' || effect === 'waiting') return { ending: 'slow' }
-  if (symptom === 'refused') return { ending: 'refused' }
-  if (symptom === 'abandoned') return { ending: 'timeout', share: levels.now }
-  const isOfApplication = APPLICATION_KINDS.has(series.kind) || series.operation === 'handle'
-  if (effect !== 'failing' || error === undefined || !isOfApplication) return {}
-  // A forwarded call also fails if the other node refuses it.
-  if (series.operation === 'forward') return {}
-  return { ending: hasTimedOut(degradation) ? 'timeout' : endingOf(error), share: levels.now }
 }
 
 /** Returns how much a fault of a node must delay each operation to explain the degradation. */
@@ -163,10 +142,7 @@ function withoutAccount(degradation: Degradation): Links {
   const state = effect === 'failing' ? effect : 'slow'
   const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
   const callers = isAwaited ? affectedValues(degradation, 'caller') : []
-  const hasPast = books?.before.lines.some(({ line }) => !line.isChild)
-  // Failures can be divided among the children without a past.
-  const hasAccount =
-    (hasPast || effect === 'failing') && books?.now.lines.some(({ line }) => line.isChild)
+  const hasAccount = books?.now.lines.some(({ line }) => line.isChild)
   return {
     causes: callers.map((caller) => faults.nested(state, { caller })),
     effects: when(!hasAccount && isNested !== false, faults.nested(state, series)),

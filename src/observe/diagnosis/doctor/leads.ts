@@ -21,13 +21,12 @@ export function leadsAmong(findings: Iterable<Finding>): Finding[] {
   return [...findings].filter(({ work }) => LEADS.has(work?.operation))
 }
 
-export function leadText(finding: Finding, leads: readonly Finding[]): string | undefined {
+export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | undefined {
   const { afterChange, code, effects = [], profile, since = 0, work } = finding
   const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
   if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
   // A chain that has reached its holder leaves nothing to guess.
   if (finding.waits?.is_cause && finding.waits.end !== 'edge') return undefined
   if (afterChange !== undefined && code === 'work_failing') return undefined
-  const lead = leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
-  return lead && `Since about the same time, ${lead.summary}`
+  return leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
 }

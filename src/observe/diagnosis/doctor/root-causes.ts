@@ -19,7 +19,7 @@ import { isDegradation, isFigure, SEVERITIES } from '../../../core/wire/index.ts
 import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
 import { withChainAmong } from '../waits/with-chain.ts'
-import { leadsAmong, leadText } from './leads.ts'
+import { leadFor, leadsAmong } from './leads.ts'
 
 /**
  * Maximum number of evidence lines per finding. The first few make the point, and hundreds would
@@ -85,18 +85,24 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
         .reduce((worst, one) => worse(worst, one.severity), finding.severity)
       const { detail, summary: symptom, unexplained } = finding
-      const [lead, harm] = [leadText(finding, leads), harmText(finding, sorted)]
+      const [lead, harm] = [leadFor(finding, leads), harmText(finding, sorted)]
       const summary = [
         symptom,
         detail,
         changeBehind(finding, sorted),
-        lead,
+        lead && `Since about the same time, ${lead.summary}`,
         harm,
         !lead && !harm && unexplained,
       ]
         .filter(Boolean)
         .join(' ')
-      return { finding: withHarm({ ...finding, severity, summary }, sorted), consequences: sorted }
+      return {
+        finding: withHarm(
+          { ...finding, severity, summary, ...(lead && { relatedWork: lead.work }) },
+          sorted,
+        ),
+        consequences: sorted,
+      }
     })
     .filter(isListed)
     .sort((a, b) => inOrder({ ...a.finding, ...a }, { ...b.finding, ...b }))

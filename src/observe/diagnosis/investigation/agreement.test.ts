@@ -11,3 +11,22 @@ it('does not answer a question about an ended problem with a present one', () =>
   expect(inAgreement({ ...facts, problem: ended }, [present]).problem).toBe(ended)
   expect(inAgreement({ ...facts, problem: null }, [present]).problem).toBe(present)
 })
+
+it.each([
+  [{ summary: "Calls of 'quote' fail. The error is: PostgreSQL is no valid choice." }, 'unchanged'],
+  [{ summary: '', related_work: { kind: 'database', name: 'PostgreSQL' } }, 'finding'],
+])('goes by the work of a problem, and not by its words: %j', (fields, verdict) => {
+  const present = { severity: 'warning', subjects: [], consequences: [], ...fields }
+  const subject = { kind: 'database', name: 'PostgreSQL' }
+  const facts = { verdict: 'unchanged', subject, problem: null, run: null, ruled_out: [] }
+  expect(inAgreement(facts as unknown as Facts, [present as unknown as Problem]).verdict).toBe(
+    verdict,
+  )
+})
+
+it('does not call work unexplained that the doctor lists below a lost node', () => {
+  const work = { kind: 'call', name: 'quote' }
+  const problem = { code: 'peer_vanished', subjects: [], consequences: [{ work }] }
+  const facts = { verdict: 'unexplained', subject: work, problem, run: null, ruled_out: [] }
+  expect(inAgreement(facts as unknown as Facts, []).verdict).toBe('finding')
+})

@@ -3,7 +3,7 @@
  * means of two periods. The detectors also see single nodes, callers and intervals, and the rules
  * see work that never ran, so a steady mean does not refute them.
  */
-import type { Problem } from '../../../core/wire/index.ts'
+import { isDegradation, type Problem } from '../../../core/wire/index.ts'
 import { queueOf } from '../detectors/stated-faults.ts'
 import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
 import type { Innocent } from './ruled-out.ts'
@@ -34,15 +34,14 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   const hasEnded = problem?.until != null
   const all = hasEnded ? own : present.flatMap(statementsOf)
   const agreed = { ...facts, ruled_out: facts.ruled_out.filter((one) => !isAccused(one, own, all)) }
+  if (problem !== null && knowsMore(problem, facts)) return { ...agreed, verdict: 'finding' }
   if (verdict === 'explained' && problem !== null) {
     const summary = problem.summary.replace(` ${UNKNOWN_CAUSE}`, '')
     return { ...agreed, problem: { ...problem, summary } }
   }
   const isUnexplained = verdict === 'unchanged' || verdict === 'unknown'
   if (hasEnded || !isUnexplained || subject === null || run !== null) return agreed
-  const known = present.find(
-    (one) => one.severity !== 'info' && statementsOf(one).some((said) => involves(said, subject)),
-  )
+  const known = present.find((one) => involves(one, subject))
   return known === undefined ? agreed : { ...agreed, verdict: 'finding', problem: known }
 }
 
@@ -63,7 +62,7 @@ function isAccused(
 }
 
 function isAbout({ subjects, work }: Statement, { kind, name }: Named): boolean {
-  if (work !== undefined) return work.kind === kind && work.name === name
+  if (work !== undefined) return isSame(work, { kind, name })
   const queue = kind === 'step' ? undefined : queueOf({ kind, name })
   return subjects.some((one) =>
     kind === 'call'
@@ -72,10 +71,29 @@ function isAbout({ subjects, work }: Statement, { kind, name }: Named): boolean 
   )
 }
 
-/** A workflow includes its queue and its steps. The database is named in the problems of others. */
-function involves(statement: Statement, subject: Named): boolean {
-  const { summary, work } = statement
-  if (isAbout(statement, subject)) return true
-  if (subject.kind === 'database') return summary.includes(subject.name)
-  return subject.kind === 'run' && work !== undefined && queueOf(work) === queueOf(subject)
+/** A workflow includes its queue and its steps. */
+function involves(problem: Problem, subject: Named): boolean {
+  if (isSame(problem.related_work, subject)) return true
+  return statementsOf(problem).some((one) => {
+    // A mere note of a rule, such as one about old failed runs, reports no change.
+    if (problem.severity === 'info' && !isDegradation(one)) return false
+    const isPart = subject.kind === 'run' && one.work && queueOf(one.work) === queueOf(subject)
+    return isPart || isAbout(one, subject)
+  })
+}
+
+function isSame(work: Named | undefined, { kind, name }: Named): boolean {
+  return work?.kind === kind && work.name === name
+}
+
+/** Whether the problem names a cause of this work's trouble that no account of work contains. */
+function knowsMore(problem: Problem, { subject, verdict }: Facts): boolean {
+  // The accounts follow a circle only part of the way round.
+  if (problem.work?.is_circle) return true
+  return (
+    verdict === 'unexplained' &&
+    subject !== null &&
+    !isDegradation(problem) &&
+    !isAbout(problem, subject)
+  )
 }

@@ -462,6 +462,7 @@ function entryOf(
     subject: copiedText(finding.subject, TEXT_MAX),
     subjects: finding.subjects,
     ...(finding.work && { work: finding.work }),
+    ...relatedWorkAmong([finding, ...consequences]),
     ...(finding.profile !== undefined && { profile: copiedText(finding.profile, TEXT_MAX) }),
     ...(waits && { waits }),
     since,
@@ -526,6 +527,14 @@ function stateOf({
 
 function idPrefixOf({ id }: Problem): string {
   return readProblemId(id)?.idPrefix ?? id
+}
+
+function relatedWorkAmong(findings: readonly Finding[]): Pick<Problem, 'related_work'> {
+  const [work] = findings.flatMap(({ relatedWork }) => relatedWork ?? [])
+  if (work === undefined) return {}
+  return {
+    related_work: { kind: copiedText(work.kind, TEXT_MAX), name: copiedText(work.name, TEXT_MAX) },
+  }
 }
 
 function asConsequence({ code, subjects, summary, work }: Finding): Problem['consequences'][0] {

@@ -7,6 +7,7 @@ import type { AlertFacts, NodeFacts, Severity } from '../../../core/telemetry/in
 import {
   ALERT_LASTING_SECONDS,
   asSentence,
+  type Cases,
   commands,
   duration,
   type Examination,
@@ -63,8 +64,7 @@ export const crossedThresholds = rule({
   command: ({ alert: { contributor: { function: fun } = {} }, by }) =>
     fun === undefined ? commands.alerts(by.monitoring_url) : commands.explainFunction(fun),
   effects: effectsOf,
-  cases: ({ alert: { contributor, metric } }) =>
-    metric === 'avg_latency_ms' ? { ending: 'slow' as const } : { count: contributor?.failed },
+  cases: ({ alert }) => casesOf(alert),
   // A lost node takes several functions with it, and none of them may account for half of the
   // failures.
   parts: ({ alert: { contributor } }) =>
@@ -89,6 +89,11 @@ function severityOf({ metric, severity }: AlertFacts): Severity {
   return metric === 'error_rate_percent' ? 'warning' : 'info'
 }
 
+function casesOf({ contributor, metric }: AlertFacts): Cases {
+  if (metric === 'avg_latency_ms') return { ending: 'slow' }
+  return { count: contributor?.failed, ...(contributor?.is_own_error && { ending: 'error' }) }
+}
+
 /** Returns the faults that link an alert to the problem behind its main contributor. */
 function effectsOf({ alert, by }: Crossed): Fault[] {
   const { contributor, metric } = alert
@@ -97,6 +102,8 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
   if (contributor?.system === 'queue') return [faults.deadLetters(node)]
   if (contributor?.function === undefined) return []
   const needed = contributor.nodes ?? []
+  const calls = { kind: 'call', name: contributor.function } as const
+  const { ending } = casesOf(alert)
   // Calls over a broken link wait until the link is given up. Functions such as `queue_send` wait
   // for another node.
   const hasWaited =
@@ -107,10 +114,12 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
     )
   return [
     faults.callsFailing(contributor.function),
+    ending === 'slow' ? faults.timingOut(calls) : faults.failing(calls),
+    ...(ending === 'error' ? [] : [faults.delayed(calls)]),
     faults.callsDegraded(contributor.function),
     ...needed.flatMap((id) => [faults.nodeUnavailable(id), faults.linkBroken(node, id)]),
     ...(contributor.is_storage ? [faults.storageFailing(node)] : []),
-    ...(hasWaited ? [faults.waitingForPeers(node)] : []),
+    ...(hasWaited && ending !== 'error' ? [faults.waitingForPeers(node)] : []),
   ]
 }
 

@@ -365,6 +365,8 @@ const contributor = record({
   function: optional(text),
   /** How many calls of that function have failed. */
   failed: optional(number),
+  /** Set if most of those calls have failed with an error of their own, and have lacked nothing. */
+  is_own_error: optional(flag),
   /** The contributing system. `queue` stands for messages that were dead-lettered. */
   system: optional(text),
   /** Set if the function's latest failure came from this node's storage. */

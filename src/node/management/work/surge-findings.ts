@@ -1,0 +1,162 @@
+/**
+ * Follows each surge that a finding reports to its origin. The judge of a subject sees only that
+ * subject, so the way upstream is read from the history of the cluster, while the finding lasts.
+ */
+import { callingWork, type Env } from '../../../core/base/index.ts'
+import { type Finding, findingKey, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import type { WorkSubject } from '../../../core/wire/index.ts'
+import {
+  type CountHistory,
+  Flows,
+  flowEndOf,
+  followSurge,
+  hasGrown,
+  type StepCounts,
+  type SurgeOrigin,
+  withOrigin,
+} from '../../../observe/diagnosis/index.ts'
+import type { TimeRange } from '../../../observe/http-api/index.ts'
+import type { NodeProblems } from '../../diagnosis/index.ts'
+import type { FabricWork } from '../answers/fabric-work.ts'
+import { floorTo } from './work-history.ts'
+
+interface SurgeFindingsDeps {
+  readonly env: Env
+  readonly clusterId: string
+  readonly work: Pick<FabricWork, 'rows' | 'stepsByCaller'>
+  readonly problems: Pick<NodeProblems, 'verdict'>
+}
+
+/** All times are Unix seconds. */
+interface Inquiry {
+  readonly work: string
+  readonly since: number
+  nextAt: number
+  /** The arrivals in a second at the first look. */
+  firstRate?: number
+  found?: { readonly origin: SurgeOrigin; readonly at: number; readonly isEscalating: boolean }
+}
+
+type Periods = Readonly<Record<keyof StepCounts, TimeRange>>
+
+const INQUIRIES_MAX = 50
+const BEFORE_SECONDS = 300
+const NOW_SECONDS = 120
+/** Surges that began within this time are taken for one event, and share a look. */
+const TOGETHER_SECONDS = 60
+/** The pause after a look is this part of the surge's age, so an old surge costs little. */
+const PAUSE = { share: 0.2, secondsMin: WORK_INTERVAL_SECONDS, secondsMax: 300 }
+/** The evidence for a circle varies from look to look, and its problem should not come and go. */
+const CIRCLE_KEPT_SECONDS = 180
+
+export class SurgeFindings {
+  readonly #deps: SurgeFindingsDeps
+  #inquiries = new Map<string, Inquiry>()
+  #isLooking = false
+
+  constructor(deps: SurgeFindingsDeps) {
+    this.#deps = deps
+  }
+
+  /** Takes all current findings. A look is asynchronous, so a later call adds its result. */
+  attach(findings: readonly Finding[]): Finding[] {
+    const { clusterId, env, problems } = this.#deps
+    const now = env.clock.wall()
+    const known = this.#inquiries
+    this.#inquiries = new Map()
+    const due: Inquiry[] = []
+    const all = findings.flatMap((finding) => {
+      const { hasSurged, minor, since = now, work } = finding
+      if (!hasSurged || work === undefined || this.#inquiries.size >= INQUIRIES_MAX) return finding
+      const key = findingKey(finding)
+      const inquiry = known.get(key) ?? { work: flowEndOf(work), since, nextAt: now }
+      this.#inquiries.set(key, inquiry)
+      const { found, nextAt } = inquiry
+      // An ordinary burst causes no requests between nodes while all is well.
+      if (nextAt <= now && (!minor || found || problems.verdict !== 'healthy')) due.push(inquiry)
+      return found ? withOrigin(finding, found.origin, { ...found, clusterId }) : finding
+    })
+    if (due.length > 0 && !this.#isLooking) void this.#look(due, now)
+    return all
+  }
+
+  async #look(due: readonly Inquiry[], now: number): Promise<void> {
+    const since = Math.min(...due.map((one) => one.since))
+    const together = due.filter((one) => one.since - since <= TOGETHER_SECONDS)
+    const pause = Math.max(PAUSE.secondsMin, PAUSE.share * (now - since))
+    for (const inquiry of together) inquiry.nextAt = now + Math.min(PAUSE.secondsMax, pause)
+    this.#isLooking = true
+    try {
+      await this.#follow(together, periodsAround(since, now))
+    } catch (error) {
+      this.#deps.env.log.scope('fabric.monitoring').error('following a surge failed', error)
+    }
+    this.#isLooking = false
+  }
+
+  async #follow(inquiries: readonly Inquiry[], periods: Periods): Promise<void> {
+    const { clusterId: cluster, work } = this.#deps
+    const rowsIn = (range: TimeRange) => work.rows({ cluster }, range, ['caller', 'program'])
+    const [before, now] = await Promise.all([rowsIn(periods.before), rowsIn(periods.now)])
+    // A node that is missing from only one period would feign a change.
+    if (before.answered !== now.answered || before.rows.length === 0) return
+    const flows = new Flows({ before, now })
+    const history = new StepHistory(this.#deps, periods)
+    const at = periods.now.until
+    for (const inquiry of inquiries) {
+      const origin = await followSurge(flows, inquiry.work, history)
+      const rate = flows.arrivalsAt(inquiry.work).now
+      inquiry.firstRate ??= rate
+      const { firstRate, found } = inquiry
+      const isRecent = found !== undefined && at - found.at < CIRCLE_KEPT_SECONDS
+      if (isRecent && isCircle(found.origin) && !isCircle(origin)) continue
+      const isEscalating = hasGrown({ before: firstRate, now: rate })
+      inquiry.found = origin && { origin, at, isEscalating }
+    }
+  }
+}
+
+/** Reads the steps of each subject once in a look. */
+class StepHistory implements CountHistory {
+  readonly #deps: SurgeFindingsDeps
+  readonly #periods: Periods
+  readonly #read = new Map<string, ReturnType<FabricWork['stepsByCaller']>>()
+
+  constructor(deps: SurgeFindingsDeps, periods: Periods) {
+    this.#deps = deps
+    this.#periods = periods
+  }
+
+  async countsOf(work: string, caller?: string): Promise<StepCounts> {
+    const { before, now } = this.#periods
+    const filter = { ...(callingWork(work) as WorkSubject), cluster: this.#deps.clusterId }
+    const countsIn = async (range: TimeRange) => {
+      const key = `${range.since} ${work}`
+      const reading = this.#read.get(key) ?? this.#deps.work.stepsByCaller(filter, range)
+      this.#read.set(key, reading)
+      const { since, step, steps } = await reading
+      const byStart = new Map(steps)
+      // An old period has longer steps, of which each counts as its average interval.
+      return Array.from({ length: Math.floor((range.until - since) / step) }, (_, index) =>
+        (byStart.get(since + index * step) ?? [])
+          .filter(({ labels, name }) => labels.operation === undefined && name === (caller ?? name))
+          .reduce((sum, { cell }) => sum + (cell.count * WORK_INTERVAL_SECONDS) / step, 0),
+      )
+    }
+    return { before: await countsIn(before), now: await countsIn(now) }
+  }
+}
+
+function isCircle(origin: SurgeOrigin | undefined): boolean {
+  return origin !== undefined && origin.is !== 'source'
+}
+
+/** Leaves out the interval of the onset, which is affected only in part, and the one before it. */
+function periodsAround(since: number, now: number): Periods {
+  const onset = floorTo(since, WORK_INTERVAL_SECONDS)
+  const until = floorTo(now - 1, WORK_INTERVAL_SECONDS)
+  return {
+    before: { since: onset - BEFORE_SECONDS, until: onset - WORK_INTERVAL_SECONDS },
+    now: { since: Math.max(onset + WORK_INTERVAL_SECONDS, until - NOW_SECONDS), until },
+  }
+}

@@ -1,0 +1,108 @@
+/** A cause must fit the very operations that were harmed. A shared name or node is not enough. */
+import { expect, it } from 'vitest'
+import { afterHealthyMinute, Bench, quote, row, slow, timed } from '../../support/judge-bench.ts'
+import { type Examination, type Finding, faults } from '../../../src/core/telemetry/index.ts'
+import type { WorkRow } from '../../../src/core/wire/index.ts'
+import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
+import { crossedThresholds } from '../../../src/observe/diagnosis/rules/crossed-thresholds.ts'
+import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
+
+const NODE = { clusterId: 'shop', nodeId: 'ws://api-1', nodeName: 'api-1' }
+const failed = (example: string) => ({
+  ...timed(80, 9),
+  failures: 60,
+  errors: { [example]: { count: 60, example } },
+})
+const exhausted = (resource: string) =>
+  findingOfShortage({ reading: { resource, used: 9, limit: 9 }, since: 60 }, NODE)
+const lost = {
+  ...exhausted('heap'),
+  code: 'peer_vanished',
+  causes: [faults.nodeUnavailable(NODE.nodeId)],
+}
+const examined = (facts: object) =>
+  ({
+    nodes: [{ node_id: NODE.nodeId, cluster_id: 'shop', wall_clock: 120, refusals: [], ...facts }],
+  }) as unknown as Examination
+
+function isOneProblem(now: WorkRow, others: readonly Finding[], before?: WorkRow[]): boolean {
+  const bench = afterHealthyMinute(before)
+  expect(bench.run(6, [now])).toHaveLength(1)
+  return bench.roots(...others).length === 1
+}
+
+it.each([
+  ['a lost node', 'thrown errors', false, lost, quote(failed('no such item'))],
+  ['a lost node', 'slow calls', false, lost, slow],
+  ['a lost node', 'lost connections', true, lost, quote(failed('ConnectionLostError'))],
+  ['descriptors', 'HTTP 401', false, exhausted('file_descriptors'), quote(failed('HTTP 401'))],
+  ['descriptors', 'EMFILE', true, exhausted('file_descriptors'), quote(failed('open EMFILE'))],
+  ['a full disk', 'slow calls', false, exhausted('storage_bytes'), slow],
+  ['a full heap', 'slow calls', true, exhausted('heap'), slow],
+])('lets %s explain %s: %s', (_cause, _effect, explains, cause, now) => {
+  expect(isOneProblem(now, [cause])).toBe(explains)
+})
+
+it.each([
+  ['more', false, quote(timed(800, 9))],
+  ['slower', false, slow],
+  ['failing', true, quote(failed('no such item'))],
+])('lets %s calls explain an alert about their own errors: %s', (_, explains, now) => {
+  const contributor = { function: 'quote', failed: 99, is_own_error: true, last_at: 119 }
+  const alert = { metric: 'error_rate_percent', severity: 'warning', since: 60, contributor }
+  const words = { alert_id: 'a', message: '', current_value: 9, threshold_value: 5 }
+  const alerts = crossedThresholds.examine(examined({ alerts: [{ ...alert, ...words }] }))
+  expect(isOneProblem(now, alerts)).toBe(explains)
+  // The alert of an older release says only which function it is about.
+  expect(
+    isOneProblem(
+      now,
+      alerts.map(({ cases: _cases, ...older }) => older),
+    ),
+  ).toBe(true)
+})
+
+const paused = limitPaused.examine(
+  examined({ paused_limits: [{ name: 'llm', since: 60, until: 200, queues: ['workflow.chat'] }] }),
+)
+
+it.each([
+  ['HTTP 429', true],
+  ['the row violates a constraint', false],
+])('lets a paused limit explain steps that fail with %s: %s', (error, explains) => {
+  const before = [row('step', 'chat/ask', timed(80, 9))]
+  expect(isOneProblem(row('step', 'chat/ask', failed(error)), paused, before)).toBe(explains)
+})
+
+it.each([
+  ["limit 'llm'", 1],
+  ["limit 'mail'", 2],
+  ["signal 'approved'", 2],
+])('makes of a paused limit and runs that wait for %s %i problems', (reason, count) => {
+  const usual = [
+    row('run', 'chat', { count: 40 }, { operation: 'start' }),
+    row('run', 'chat', timed(20, 9)),
+  ]
+  const open = (step: number) =>
+    row(
+      'run',
+      'chat',
+      { count: 0, level: 20 * step, oldest_ms: 10_000 * step },
+      { operation: 'open', reason },
+    )
+  const bench = afterHealthyMinute(usual)
+  bench.vary(6, (step) => [...usual, open(step)])
+  expect(bench.roots(...paused)).toHaveLength(count)
+})
+
+it.each([
+  [100, 2],
+  [1_900, 1],
+])('makes of a child with %i of 2,000 ms in work without a past %i problems', (childMs, count) => {
+  const on = (node: string, ms: number, ofChild: number) => [
+    quote(timed(80, ms), { node }),
+    row('call', 'tax', timed(80, ofChild), { node, caller: 'call:quote' }),
+  ]
+  const rows = [...on('a', 2_000, childMs), ...on('b', 20, 5), ...on('c', 20, 5)]
+  expect(new Bench().run(9, rows)).toHaveLength(count)
+})
