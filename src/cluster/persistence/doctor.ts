@@ -3,7 +3,6 @@
  * messages, and an unreachable database.
  */
 import type { FactsOf } from '../../core/telemetry/index.ts'
-import { OWN_DATABASE } from '../../core/wire/index.ts'
 import {
   commands,
   doctorOf,
@@ -12,6 +11,7 @@ import {
   faults,
   rule,
 } from '../../core/telemetry/index.ts'
+import { OWN_DATABASE } from '../../core/wire/index.ts'
 
 const { flag, number, optional, record, text, time } = factsOf
 

@@ -39,6 +39,7 @@ export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { OpenRows } from './postgres/open-work.ts'
 export type {
   PostgresClaim,
+  PostgresDeliveryCount,
   PostgresJobFacts,
   PostgresKeyLimits,
   PostgresLetter,
@@ -49,7 +50,6 @@ export type {
   PostgresRemoved,
   PostgresReplaced,
   PostgresSchedule,
-  PostgresDeliveryCount,
   PostgresService,
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'

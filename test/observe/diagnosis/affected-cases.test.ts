@@ -1,11 +1,11 @@
 /** A cause must fit the very operations that were harmed. A shared name or node is not enough. */
 import { expect, it } from 'vitest'
-import { afterHealthyMinute, Bench, quote, row, slow, timed } from '../../support/judge-bench.ts'
 import { type Examination, type Finding, faults } from '../../../src/core/telemetry/index.ts'
 import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
-import { crossedThresholds } from '../../../src/observe/diagnosis/rules/crossed-thresholds.ts'
 import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
+import { crossedThresholds } from '../../../src/observe/diagnosis/rules/crossed-thresholds.ts'
+import { afterHealthyMinute, Bench, quote, row, slow, timed } from '../../support/judge-bench.ts'
 
 const NODE = { clusterId: 'shop', nodeId: 'ws://api-1', nodeName: 'api-1' }
 const failed = (example: string) => ({

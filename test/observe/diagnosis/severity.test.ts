@@ -60,7 +60,7 @@ it.each([
   load(1_000, () => node.workflows.start('order', null))
   await problemsAfter(90)
   hasChanged = true
-  const seen = []
+  const seen: { readonly severity: string }[] = []
   for (let look = 0; look < 20; look++) seen.push(...(await problemsAfter(5)))
   expect(JSON.stringify(seen).includes('work_stuck')).toBe(isStuck)
   expect(seen.some(({ severity }) => severity === 'critical')).toBe(pages)

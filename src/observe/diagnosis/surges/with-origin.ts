@@ -9,7 +9,6 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { accountAmount, type Subject } from '../../../core/wire/index.ts'
 import { listed } from '../detectors/amounts.ts'
-import { ACCEPT } from '../detectors/next-steps.ts'
 import { queueOf } from '../detectors/stated-faults.ts'
 import { capitalized } from '../detectors/wording.ts'
 import type { Flow } from './flows.ts'
@@ -74,7 +73,7 @@ function circleWords(path: readonly Flow[]): Pick<Finding, 'remedy' | 'summary'>
   )
   return {
     summary: `This work feeds itself in a circle: ${nameOf(path[0]?.from)} ${pathText(path)} again. The rate is ${rateText(closing)}.`,
-    remedy: `Break the circle where ${nameOf(closing.from)} ${stepText(closing)}: skip the work that the circle itself has caused, or limit its rounds. More capacity only makes it turn faster. ${ACCEPT}`,
+    remedy: `Break the circle where ${nameOf(closing.from)} ${stepText(closing)}: skip the work that the circle itself has caused, or limit its rounds. More capacity only makes it turn faster.`,
   }
 }
 

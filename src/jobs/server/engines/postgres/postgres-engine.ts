@@ -6,11 +6,11 @@
  * {@link PostgresSettlements} stores the outcome, and {@link PostgresLetters} keeps it if it fails.
  */
 import type {
+  PostgresDeliveryCount,
   PostgresQueueDefinition,
   PostgresQueueState,
   PostgresQueueStore,
   PostgresReplaced,
-  PostgresDeliveryCount,
   PostgresService,
 } from '../../../storage/index.ts'
 import type {
