@@ -25,7 +25,7 @@ async function application(nodes = 1) {
         return (input) => node.call(name, input)
       }
       if (kind === 'topic') {
-        node.subscribe([name], ({ payload }) => work(payload as number))
+        node.subscribe<number>(name, async ({ payload }) => void (await work(payload)))
         return async (input) => node.publish(name, input)
       }
       if (kind === 'queue') {
