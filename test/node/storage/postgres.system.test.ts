@@ -450,14 +450,20 @@ describe.runIf(isPostgresNeeded)('with a server', () => {
       const queue = await define(ada)
       await ada.shared.add(queue, { ...sent, id: '1', body: '1' })
       await bodies(bob, queue, 'w')
-      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2, isBrief: true }])
+      await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 2 }])
       await ada.shared.recordDeliveries([{ queue, consumer: 'v', taken: 3 }])
-      expect(
-        await bob.shared.recordDeliveries([{ queue, consumer: 'w', taken: 1, isBrief: true }]),
-      ).toEqual([
-        { queue, node: 'Ada', consumer: 'v', taken: 5, inFlight: 0, isBrief: false },
-        { queue, node: 'Bob', consumer: 'w', taken: 1, inFlight: 1, isBrief: true },
+      expect(await bob.shared.recordDeliveries([{ queue, consumer: 'w', taken: 1 }])).toEqual([
+        { queue, node: 'Ada', consumer: 'v', taken: 5, inFlight: 0 },
+        { queue, node: 'Bob', consumer: 'w', taken: 1, inFlight: 1 },
       ])
+    })
+
+    it('lists a consumer as brief until its node says that it has stayed', async () => {
+      const ada = open('Ada')
+      const count = { queue: await define(ada), consumer: 'v', taken: 1 }
+      const report = async (isBrief: boolean) =>
+        (await ada.shared.recordDeliveries([{ ...count, isBrief }]))[0]?.isBrief
+      expect([await report(true), await report(false)]).toEqual([true, undefined])
     })
 
     it('forgets consumers that were served an hour ago, and messages that are too old for deduplication', async () => {

@@ -214,7 +214,8 @@ export class PostgresQueueTables {
         areBrief: delivered.map(({ isBrief }) => isBrief === true),
       })
     }
-    return queues.listConsumers(this.#query, this.#scope)
+    const listed = await queues.listConsumers(this.#query, this.#scope)
+    return listed.map(({ isBrief, ...service }) => (isBrief ? { ...service, isBrief } : service))
   }
 
   /** Deletes expired fingerprints, delivery counts and per-key rate records. */
