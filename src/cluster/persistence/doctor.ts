@@ -11,6 +11,7 @@ import {
   faults,
   rule,
 } from '../../core/telemetry/index.ts'
+import { OWN_DATABASE } from '../../core/wire/index.ts'
 
 const { flag, number, optional, record, text, time } = factsOf
 
@@ -155,6 +156,7 @@ export const storageDoctor = doctorOf(facts, [
       `${lock}. The node recovers automatically when the database is available again.`,
     command: ({ node }) => commands.queueList(node),
     nodes: ({ node }) => [node],
+    relatedWork: { kind: 'database', name: OWN_DATABASE },
     causes: ({ cluster, node }) => [
       faults.storageFailing(node),
       faults.deliveriesStopped(node),

@@ -39,6 +39,7 @@ export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { OpenRows } from './postgres/open-work.ts'
 export type {
   PostgresClaim,
+  PostgresDeliveryCount,
   PostgresJobFacts,
   PostgresKeyLimits,
   PostgresLetter,

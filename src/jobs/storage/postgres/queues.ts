@@ -211,9 +211,11 @@ export class PostgresQueueTables {
         queues: delivered.map(({ queue }) => queue),
         consumers: delivered.map(({ consumer }) => consumer),
         counts: delivered.map(({ taken }) => taken),
+        areBrief: delivered.map(({ isBrief }) => isBrief === true),
       })
     }
-    return queues.listConsumers(this.#query, this.#scope)
+    const listed = await queues.listConsumers(this.#query, this.#scope)
+    return listed.map(({ isBrief, ...service }) => (isBrief ? { ...service, isBrief } : service))
   }
 
   /** Deletes expired fingerprints, delivery counts and per-key rate records. */

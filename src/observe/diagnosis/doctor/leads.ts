@@ -21,18 +21,18 @@ export function leadsAmong(findings: Iterable<Finding>): Finding[] {
   return [...findings].filter(({ work }) => LEADS.has(work?.operation))
 }
 
-export function leadText(finding: Finding, leads: readonly Finding[]): string | undefined {
+export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | undefined {
   const { afterChange, code, effects = [], profile, since = 0, work } = finding
   const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
   if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
   // A chain that has reached its holder leaves nothing to guess.
   if (finding.waits?.is_cause && finding.waits.end !== 'edge') return undefined
   if (afterChange !== undefined && code === 'work_failing') return undefined
-  const lead = leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
-  return lead && `Since about the same time, ${lead.summary}${holderText(lead)}`
+  return leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
 }
 
-function holderText({ waits }: Finding): string {
+export function leadText({ summary, waits }: Finding): string {
   const head = waits?.is_cause && waits.links.length > 1 && waits.links.at(-1)?.who
-  return head ? ` Most of the waiting statements are held up by ${head}.` : ''
+  const holder = head ? ` Most of the waiting statements are held up by ${head}.` : ''
+  return `Since about the same time, ${summary}${holder}`
 }
