@@ -35,7 +35,13 @@ export class SubscriberScopes {
     try {
       const result = runInScope(scope, this.#siteOf(topic), handle)
       if (isThenable(result) && (scope.isFollowed || scope.nested))
-        pending = Promise.resolve(result).finally(() => closeScope(scope))
+        pending = Promise.resolve(result).then(
+          () => closeScope(scope, true),
+          (error) => {
+            closeScope(scope)
+            throw error
+          },
+        )
       return pending ?? result
     } finally {
       if (pending === undefined) closeScope(scope)

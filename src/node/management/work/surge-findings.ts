@@ -69,7 +69,7 @@ export class SurgeFindings {
       const { hasSurged, minor, since = now, work } = finding
       if (!hasSurged || work === undefined || this.#inquiries.size >= INQUIRIES_MAX) return finding
       const key = findingKey(finding)
-      const inquiry = known.get(key) ?? { work: flowEndOf(work), since, nextAt: now }
+      const inquiry = known.get(key) ?? { work: flowEndOf(work), since, nextAt: firstLookAt(since) }
       this.#inquiries.set(key, inquiry)
       const { found, nextAt } = inquiry
       // An ordinary burst causes no requests between nodes while all is well.
@@ -149,6 +149,11 @@ class StepHistory implements CountHistory {
 
 function isCircle(origin: SurgeOrigin | undefined): boolean {
   return origin !== undefined && origin.is !== 'source'
+}
+
+/** An earlier look would find a rate of 0, and any later rate would count as an escalation. */
+function firstLookAt(since: number): number {
+  return floorTo(since, WORK_INTERVAL_SECONDS) + 2 * WORK_INTERVAL_SECONDS + 1
 }
 
 /** Leaves out the interval of the onset, which is affected only in part, and the one before it. */

@@ -309,6 +309,7 @@ function sourceOf(row: WorkRow): Series | undefined {
   if (labels.operation === service && service !== arrival) return { kind, name, operation: arrival }
   if (labels.caller === undefined || (isExecuted(row) && kind !== 'call')) return undefined
   const caller = callingWork(labels.caller) as { kind: WorkKind; name: string }
+  if (caller.kind === 'publication') return { ...caller, operation: 'deliver' }
   const isHandled = caller.kind === 'message' || caller.kind === 'step'
   return { ...caller, operation: isHandled ? 'handle' : undefined }
 }

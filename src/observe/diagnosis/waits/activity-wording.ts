@@ -34,6 +34,7 @@ function singularOf({ job, kind, name, text }: Activity): string {
     return `${kind === 'step' ? `${step} in ` : ''}run ${job.id} of workflow '${workflow}'`
   }
   if (kind === 'route') return `a request for '${name}'`
+  if (kind === 'publication') return `a subscriber of '${name}'`
   if (kind === 'step') return `an attempt of step '${name}'`
   return kind === 'code' ? `code ${OUTSIDE}` : `a ${kind} of '${name}'`
 }
@@ -41,5 +42,6 @@ function singularOf({ job, kind, name, text }: Activity): string {
 function pluralOf({ kind, name, text }: Activity): string {
   if (text !== undefined) return `${kind}s of ${name}`
   if (kind === 'code') return `operations ${OUTSIDE}`
+  if (kind === 'publication') return `handlers of topic '${name}'`
   return operationsOf({ kind: kind as WorkKind, name, operation: undefined })
 }
