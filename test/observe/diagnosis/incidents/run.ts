@@ -6,7 +6,7 @@
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
  * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
- * `unseen` and `shop`.
+ * `unseen`, `shop` and `marketplace`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * CONTRIBUTING.md explains the verdicts.
@@ -19,6 +19,7 @@ import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents } from './harness/trial.ts'
 import { runHealthy } from './healthy-run.ts'
 import { KNOWN_INCIDENTS } from './known/set.ts'
+import { MARKETPLACE_INCIDENTS } from './marketplace/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
 import { SHOP_INCIDENTS } from './shop/set.ts'
@@ -32,6 +33,7 @@ const SETS = new Map([
   ['applications', APPLICATION_INCIDENTS],
   ['unseen', UNSEEN_INCIDENTS],
   ['shop', SHOP_INCIDENTS],
+  ['marketplace', MARKETPLACE_INCIDENTS],
 ])
 
 const { positionals, values } = parseArgs({
