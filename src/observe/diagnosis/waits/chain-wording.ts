@@ -6,7 +6,7 @@ import {
   shellCommand,
 } from '../../../core/telemetry/index.ts'
 import { type WaitChain, type WaitLink, workflowOfQueue } from '../../../core/wire/index.ts'
-import { timeText } from '../detectors/amounts.ts'
+import { listed, timeText } from '../detectors/amounts.ts'
 import { capitalized } from '../detectors/wording.ts'
 import { activitiesText, countOf } from './activity-wording.ts'
 import { type FollowedWaits, type Member, medianMsOf } from './follow-waits.ts'
@@ -51,7 +51,7 @@ export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWait
     is_contended: stages.slice(0, -1).some(([first]) => first?.wait?.held_by !== undefined),
     summary:
       links.length === 1 ? ending.summary : `This work is held up by ${who}, which ${predicate}.`,
-    remedy: [remedyOf(end, typicalOf(last)), ...otherRemedyOf(followed)].join(' '),
+    remedy: [remedyOf(end, last), ...otherRemedyOf(followed)].join(' '),
   }
 }
 
@@ -88,14 +88,16 @@ function typicalOf(members: readonly Member[]): Member {
   return most.toSorted(oldestFirst)[0] as Member
 }
 
-function remedyOf(end: End, { activity, wait }: Member): string {
+function remedyOf(end: End, members: readonly Member[]): string {
+  const { activity, wait } = typicalOf(members)
+  const nodes = listed([...new Set(members.map((one) => one.activity.node))].sort())
   const code = activity.name === '' ? 'that code' : `'${activity.name}'`
   const workflow = activity.job && workflowOfQueue(activity.job.queue)
   const cancel =
     workflow && shellCommand(shellCommand('mpreg workflow cancel', workflow), `${activity.job?.id}`)
   switch (end) {
     case 'leak':
-      return `Make ${code} release it on every path, for example in a finally block. Unless it is still at work in the background, only a restart of ${activity.node} frees what it holds now.`
+      return `Make ${code} release it on every path, for example in a finally block. Unless it is still at work in the background, only a restart of ${nodes} frees what it holds now.`
     case 'circle':
       return `Change ${code} so that it does not wait for ${wait?.text} while it holds what the others need.`
     case 'holder':
