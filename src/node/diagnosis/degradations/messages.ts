@@ -50,14 +50,15 @@ const bucket = (value: unknown) =>
   )
 const durations = optional(record({ sum_ms: amount, buckets: listOf(bucket) }))
 const labels = mapOf(text)
-const ANSWER_CHARACTERS_MAX = 100
+const ANSWER_KIND = /^[ -~]{1,100}$/
+const ANSWER_KINDS_MAX = 100
 const answerCounts = mapOf(record({ count: amount, tolerated: optional(amount) }))
 /** The kind of an answer is quoted in findings. */
-const answers = optional(
-  (value: unknown) =>
-    answerCounts(value) ??
-    wrongUnless(Object.keys(Object(value)).every((one) => one.length <= ANSWER_CHARACTERS_MAX)),
-)
+const answers = optional((value: unknown) => {
+  const kinds = Object.keys(Object(value))
+  const areBounded = kinds.length <= ANSWER_KINDS_MAX && kinds.every((one) => ANSWER_KIND.test(one))
+  return answerCounts(value) ?? wrongUnless(areBounded)
+})
 const cell = record({
   count: amount,
   failures: optional(amount),

@@ -4,10 +4,10 @@
  */
 import { ANSWERS, isNegativeAnswer } from '../../../core/telemetry/index.ts'
 import type { AnswerCounts } from '../../../core/wire/index.ts'
-import { evidenceOfRise, type Proportion, shareOf } from '../detectors/significance.ts'
 import { accountOfFailures, fatalIn } from './children.ts'
 import type { Line, Sums } from './entries.ts'
 import { type Books, linesIn, per, type Sheet, unitsOf } from './sheet.ts'
+import { evidenceOfRise, type Proportion, shareOf } from './significance.ts'
 import {
   accountOfTime,
   type Change,

@@ -11,6 +11,7 @@ import {
   WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import { CONSUMER_SILENT } from '../../../core/wire/index.ts'
+import { evidenceOfRise, shareOf } from '../accounts/significance.ts'
 import {
   type Contribution,
   type Degradation,
@@ -31,7 +32,6 @@ import {
   TIME,
 } from './measures.ts'
 import type { Deviation, IntervalRows } from './own-past.ts'
-import { evidenceOfRise, shareOf } from './significance.ts'
 import type { SlicedSeries } from './sliced-series.ts'
 import {
   isRequester,

@@ -3,6 +3,7 @@
  * waves. Fading stops at a minimum weight, so rare work keeps its baseline for as long as needed.
  */
 import { bucketOf, bucketStartMs } from '../../../core/telemetry/index.ts'
+import { type Proportion, shareOf } from '../accounts/significance.ts'
 import {
   type Criterion,
   isSized,
@@ -13,7 +14,6 @@ import {
   type Shift,
   type SizeMeasure,
 } from './measures.ts'
-import { type Proportion, shareOf } from './significance.ts'
 
 export interface Baseline {
   /** @param wasSuspected Whether the interval may meet one of the criteria. */

@@ -2,7 +2,7 @@
 
 import { bucketOf, countOf } from '../../../core/telemetry/index.ts'
 import type { Durations, LossReason, WorkCell, WorkLabels } from '../../../core/wire/index.ts'
-import type { Proportion } from './significance.ts'
+import type { Proportion } from '../accounts/significance.ts'
 
 export interface JudgedCell extends WorkCell {
   /** How many of these cache reads had to load their value. */

@@ -8,6 +8,13 @@
  * A run that ends without a deviation was noise, and is learned.
  */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import {
+  added,
+  evidenceAbove,
+  evidenceOfRise,
+  type Proportion,
+  shareOf,
+} from '../accounts/significance.ts'
 import { type Baseline, createBaseline } from './baselines.ts'
 import {
   type Criterion,
@@ -17,7 +24,6 @@ import {
   meanBucketIn,
   proportionIn,
 } from './measures.ts'
-import { added, evidenceAbove, evidenceOfRise, type Proportion, shareOf } from './significance.ts'
 
 /** The rows of one series in one interval. */
 export interface IntervalRows {

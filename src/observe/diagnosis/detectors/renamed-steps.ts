@@ -47,13 +47,13 @@ function renamesIn(books: Books): Entry[] {
   )
   // A handover during the rollout can move the first attempts of a new step into the past.
   const added = steps.filter(({ before, now }) => before < now / 10)
-  // If fewer steps have come than gone, it is not known which one was dropped.
-  if (added.length < gone.length) return []
-  return gone
-    .filter(({ before }) => added.some(({ now }) => now >= before / 2))
-    .map(({ line: { kind, name } }) => ({
-      of: callerLabel({ kind, name }),
-      line: { kind, name, operation: RENAMED },
-      sums: NOTHING,
-    }))
+  added.sort((a, b) => b.now - a.now)
+  gone.sort((a, b) => b.before - a.before)
+  // Unless each has a successor that runs about as often, it is not known which one was dropped.
+  if (gone.some(({ before }, place) => (added[place]?.now ?? 0) < before / 2)) return []
+  return gone.map(({ line: { kind, name } }) => ({
+    of: callerLabel({ kind, name }),
+    line: { kind, name, operation: RENAMED },
+    sums: NOTHING,
+  }))
 }

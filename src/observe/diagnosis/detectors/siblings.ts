@@ -4,6 +4,7 @@
  * replica that has been slow from its first call on.
  */
 import { mergeDurations, quantileMs } from '../../../core/telemetry/index.ts'
+import { evidenceOfRise, shareOf } from '../accounts/significance.ts'
 import { shiftedBucket } from './baselines.ts'
 import {
   ABANDONED,
@@ -18,7 +19,6 @@ import {
   TIME,
 } from './measures.ts'
 import type { Deviation, IntervalRows } from './own-past.ts'
-import { evidenceOfRise, shareOf } from './significance.ts'
 import type { SlicedSeries } from './sliced-series.ts'
 import { isRequester, rowsIn, type Scope, type ScopeLabel } from './slices.ts'
 

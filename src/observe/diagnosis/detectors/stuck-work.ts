@@ -3,15 +3,15 @@ import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
 import { type Degradation, effectOf, hasTimedOut } from './degradation.ts'
 
+const LOCK_LEVELS: ReadonlySet<string | undefined> = new Set(['lock_waits', 'contention'])
+
 /** @param surge The rise in traffic that has come with the degradation, if there is one. */
 export function stuckWorkOf(degradation: Degradation, surge?: Degradation): StuckWork | undefined {
   const { flood, reading, series, symptom } = degradation
   const { kind, name, operation } = series
   const effect = effectOf(degradation)
   if (kind === 'database')
-    return operation === 'lock_waits' || operation === 'contention'
-      ? { kind, name, reason: operation }
-      : undefined
+    return LOCK_LEVELS.has(operation) ? { kind, name, reason: operation } : undefined
   const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
   // A flood waits for consumers that are doing nothing wrong.
   if ((flood ?? surge) !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))

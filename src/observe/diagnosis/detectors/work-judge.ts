@@ -21,6 +21,7 @@ import {
 } from '../../../core/wire/index.ts'
 import { childEntries, type Entry, ownEntry } from '../accounts/entries.ts'
 import { Ledger } from '../accounts/ledger.ts'
+import { evidenceNeeded } from '../accounts/significance.ts'
 import type { Degradation } from './degradation.ts'
 import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
 import type { JudgedRow } from './measures.ts'
@@ -28,7 +29,6 @@ import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
 import { losesMostWork } from './outage.ts'
 import { RENAMED, recentRollout, renamedSteps } from './renamed-steps.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
-import { evidenceNeeded } from './significance.ts'
 import { isReconnecting, type Series } from './slices.ts'
 
 export interface JudgedInterval {

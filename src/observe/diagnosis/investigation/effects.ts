@@ -9,8 +9,8 @@ import {
 import { isRunning } from '../accounts/children.ts'
 import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
 import { type Books, openIn, per, type Sheet, unitsOf } from '../accounts/sheet.ts'
+import { evidenceOfRise } from '../accounts/significance.ts'
 import { type Change, changeOf, growthOf } from '../accounts/time.ts'
-import { evidenceOfRise } from '../detectors/significance.ts'
 import type { AccountMeasure, Comparison, Lead, Work } from './comparison.ts'
 
 /** The onset is chosen among thousands of periods, so that one test needs this much evidence. */

@@ -6,12 +6,12 @@
 import { mergeCells } from '../../../core/telemetry/index.ts'
 import type { ReleaseFinding } from '../../../core/wire/index.ts'
 import { type AnswerShift, isMiss, negativeKinds, proportionOf } from '../accounts/answers.ts'
+import { shareOf } from '../accounts/significance.ts'
 import { growthOf } from '../accounts/time.ts'
 import { shiftText } from '../detectors/answer-wording.ts'
 import { BASELINE_OPERATIONS_MIN } from '../detectors/baselines.ts'
 import type { Degradation } from '../detectors/degradation.ts'
 import { FAILURES, proportionIn } from '../detectors/measures.ts'
-import { shareOf } from '../detectors/significance.ts'
 import type { Series } from '../detectors/slices.ts'
 import { callerText } from '../detectors/wording.ts'
 import {
@@ -104,9 +104,12 @@ function suspectsOf(rollout: Rollout, series: Series): Suspect[] {
   const all = rollout
     .rowsOf(series)
     .filter(({ cell }) => cell.count > 0 && cell.answers !== undefined)
-  return [...Map.groupBy(all, ({ labels }) => labels.caller)].flatMap(([caller, ofCaller]) => {
+  const byCaller = Map.groupBy(all, ({ labels }) => labels.caller)
+  const ofGoneCallers = [...byCaller.values()].filter((rows) => !rows.some(isOwn))
+  return [...byCaller].flatMap(([caller, ofCaller]) => {
     const { answers } = mergeCells(ofCaller.filter(isOwn).map(({ cell }) => cell))
     const isNew = !ofCaller.some(isPast)
+    const predecessors = (isNew ? ofGoneCallers : [ofCaller]).map((rows) => rows.filter(isPast))
     // Misses count only by the time or the failures that they cause.
     const kinds = negativeKinds(answers).filter((one) => (isNew ? INVALID.test(one) : !isMiss(one)))
     return kinds.flatMap((kind) => {
@@ -121,11 +124,18 @@ function suspectsOf(rollout: Rollout, series: Series): Suspect[] {
       const frequency = { before: failedShare(past), now: failedShare(latest) }
       const isSuspect =
         countOf(past) >= BASELINE_OPERATIONS_MIN &&
-        (isStrict ? growthOf(frequency) >= RISE_MIN : frequency.now >= NEARLY_ALL) &&
+        (isStrict
+          ? growthOf(frequency) >= RISE_MIN
+          : frequency.now >= NEARLY_ALL && !wasUsual(kind, predecessors)) &&
         isWorse(FAILURES, latest, past, SUSPICION_EVIDENCE)
       return isSuspect ? { series, caller, kind, frequency, rows, latest } : []
     })
   })
+}
+
+/** Whether one of these callers got this answer for most of its requests, as a probe does. */
+function wasUsual(kind: string, callers: readonly (readonly TimedRow[])[]): boolean {
+  return callers.some((rows) => failedShare(rows.map((row) => asFailures(row, kind))) >= 0.5)
 }
 
 function asFailures(row: TimedRow, kind: string): TimedRow {

@@ -34,6 +34,7 @@ export const REJECTED = [
 export const NOT_REJECTED = [
   ...['steady 400', 'more 404', '404 while cold', 'nil for all'],
   ...['shared 400', 'older 400', '400 without earlier kinds'],
+  ...['usual 404', 'usual 400 in a renamed caller'],
 ] as const
 export type Story =
   | (typeof REJECTED)[number]
@@ -162,6 +163,8 @@ export class ModelRollout {
       'steady 400': 0.6 * this.#size,
       'more 404': isNew && 0.6,
       '404 while cold': isNew && now < this.#lifeOf(replica)[0] + 55,
+      'usual 404': isNew || 0.7,
+      'usual 400 in a renamed caller': isNew || 0.7,
       'nil for all': isNew,
       'shared 400': now >= this.#eventAt,
       'older 400': now >= this.#eventAt,
