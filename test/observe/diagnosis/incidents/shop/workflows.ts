@@ -120,7 +120,11 @@ export const webhookLoop: Incident = {
     wrongCauses: NODE_AT_FAULT,
     advice: {
       right: [/(?<!event )\bloop|circle|cycle|\becho|own (changes|writes|updates)/i],
-      wrong: [/(raise|increase|higher) (\S+ ){0,2}limit/i, MORE_WORKERS, LARGER_POOL],
+      wrong: [
+        /(raise|increase|(set|use|try) a higher) (\S+ ){0,2}limit/i,
+        MORE_WORKERS,
+        LARGER_POOL,
+      ],
     },
   },
 }
