@@ -17,8 +17,8 @@ import {
 } from '../../../observe/diagnosis/index.ts'
 import type { TimeRange } from '../../../observe/http-api/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
-import type { FabricWork } from '../answers/fabric-work.ts'
-import { floorTo } from './work-history.ts'
+import { floorTo } from '../work/work-history.ts'
+import type { FabricWork } from './fabric-work.ts'
 
 interface SurgeFindingsDeps {
   readonly env: Env
