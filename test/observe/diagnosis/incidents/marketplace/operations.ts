@@ -48,7 +48,7 @@ export const queueLeftPaused: Incident = {
   },
 }
 
-/** A release drops the body parser's limit option. Its default of 100 kB refuses half the photos. */
+/** A release drops the body parser's limit. Its default of 100 kB refuses half the photos. */
 export const bodyLimitDropped: Incident = {
   name: 'body-limit-dropped',
   file: import.meta.url,

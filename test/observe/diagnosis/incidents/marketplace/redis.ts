@@ -9,7 +9,7 @@ import { ALERTS, lazily, REDIS, redisOf, startRedis, visit } from '../unseen/par
 
 const COUNT_ATTEMPT = "return redis.call('INCR', KEYS[1])"
 
-/** Redis loses its scripts, as in a failover. The login's rate limiter never loads its own again. */
+/** Redis loses its scripts, as in a failover. The login's rate limiter never reloads its own. */
 export const scriptsFlushed: Incident = {
   name: 'scripts-flushed',
   file: import.meta.url,

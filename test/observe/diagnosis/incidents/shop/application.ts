@@ -22,7 +22,7 @@ interface Replica {
 interface ShopPlan {
   /** Adds routes, consumers and workflows to each replica. */
   inside?(replica: Replica): unknown
-  /** Starts services, users and the fault. It runs once the tables exist, before the first order. */
+  /** Starts services, users and the fault. The tables exist by then, but no order does. */
   outside?(role: Role): unknown
   /** Returns the URL of the database from which `fulfil` loads its order. */
   readUrlOf?(role: Role): string
