@@ -16,6 +16,7 @@ export { type DebugSnapshot, debugSnapshot } from './fabric/debug-snapshot.ts'
 export type { Fabric, PeerExplanation } from './fabric/fabric.ts'
 export type { LostNodes } from './fabric/lost-nodes.ts'
 export { MachineCalls } from './fabric/machine-calls.ts'
+export { nodeProblem } from './fabric/node-problem.ts'
 export {
   ASKED_AT_ONCE_MAX,
   type Asking,

@@ -12,7 +12,12 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { NodeRow } from '../../../core/wire/index.ts'
 import { WaitGraph } from '../../../observe/diagnosis/index.ts'
-import { ASKED_AT_ONCE_MAX, type Asking, type RunningFabric } from '../../host/index.ts'
+import {
+  ASKED_AT_ONCE_MAX,
+  type Asking,
+  nodeProblem,
+  type RunningFabric,
+} from '../../host/index.ts'
 
 export type WaitAnswers = {
   /** Another cluster gets no answer, because the facts have the ids of jobs and locks. */
@@ -44,11 +49,13 @@ const ROUNDS_MAX = 12
 export class ClusterWaits {
   readonly answers: WaitAnswers
   readonly #deps: ClusterWaitsDeps
+  readonly #fabric: RunningFabric['fabric']
   readonly #host: RunningFabric['host']
   readonly #self: AskedNode
 
-  constructor({ host, nodeId }: RunningFabric, deps: ClusterWaitsDeps) {
+  constructor({ fabric, host, nodeId }: RunningFabric, deps: ClusterWaitsDeps) {
     this.#deps = deps
+    this.#fabric = fabric
     this.#host = host
     this.#self = { node_id: nodeId, name: deps.name }
     this.answers = {
@@ -67,7 +74,11 @@ export class ClusterWaits {
     const graph = new WaitGraph(env.clock.wall())
     const siblings = this.#deps.others().filter((one) => one.cluster_id === settings.clusterId)
     const all = [this.#self, ...siblings]
-    let nodes = await this.#round(graph, all.slice(0, 1 + ASKED_AT_ONCE_MAX), untilMs)
+    // A node that has just been lost is still listed, and asking it could take half of the time.
+    const reachable = all.filter(
+      (one) => one === this.#self || nodeProblem(this.#fabric, one.node_id) === undefined,
+    )
+    let nodes = await this.#round(graph, reachable.slice(0, 1 + ASKED_AT_ONCE_MAX), untilMs)
     const answered = nodes.length
     const tried = new Set<string>()
     for (let round = 1; round < ROUNDS_MAX && env.clock.monotonic() < untilMs; round++) {
