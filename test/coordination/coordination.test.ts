@@ -200,21 +200,19 @@ describe('three nodes', () => {
     const { values } = await at(0)
       .list()
       .then((all) => ({ values: all.length }))
-    const texts = await Promise.all(
-      nodes.map(
-        async ({ monitoringUrl }) =>
-          await (await fetch(`${monitoringUrl}/metrics/prometheus`)).text(),
-      ),
-    )
-    const sum = (name: string) =>
-      texts.reduce(
-        (total, text) =>
-          total + Number(new RegExp(`^${name}(?:{[^}]*})? (\\d+)`, 'm').exec(text)?.[1]),
-        0,
-      )
-    expect(sum('mpreg_raft_is_leader')).toBe(1)
-    expect(sum('mpreg_raft_leader_changes_total')).toBeGreaterThanOrEqual(3)
-    expect(sum('mpreg_coordination_keys')).toBe(3 * values)
+    async function sum(name: string) {
+      const pattern = new RegExp(`^${name}(?:{[^}]*})? (\\d+)`, 'm')
+      let total = 0
+      for (const { monitoringUrl } of nodes) {
+        const answer = await fetch(`${monitoringUrl}/metrics/prometheus`)
+        total += Number(pattern.exec(await answer.text())?.[1])
+      }
+      return total
+    }
+    // A stall of this process starts an election, and a follower applies a write a moment later.
+    await expect.poll(() => sum('mpreg_raft_is_leader')).toBe(1)
+    await expect.poll(() => sum('mpreg_coordination_keys')).toBe(3 * values)
+    expect(await sum('mpreg_raft_leader_changes_total')).toBeGreaterThanOrEqual(3)
   })
 
   it('keep the settings when the leader stops, and when it returns', async () => {
