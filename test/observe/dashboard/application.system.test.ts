@@ -47,7 +47,7 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
   }
 
   beforeAll(async () => {
-    shop = await startManaged('web', { detectRoutes: true })
+    shop = await startManaged('web', { detectRoutes: true, detectDependencies: true })
     const { node } = shop
     const refuse = () => Promise.reject(new Error('the bank is down'))
     await node.workflow('chat', (run) =>
@@ -68,6 +68,7 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
     await node.workflows.pauseSchedule('chat', 'audit')
     app.get('/orders', () => node.measure('bank', refuse))
     const url = await app.listen({ host: '127.0.0.1', port: 0 })
+    await (await fetch(`${url}/missing`)).text()
     const order = async () => (await fetch(`${url}/orders`)).text()
     load = setInterval(() => void order().catch(() => {}), 100)
     const failures = async () =>
@@ -153,6 +154,12 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
   ])('says which %s fail now', async (address, name) => {
     const page = await open(address)
     await page.getByRole('row', { name: `${name} 100 % failed in the last minute` }).waitFor()
+    await expectReadable(page)
+  })
+
+  it('shows the kinds of answer of a dependency', async () => {
+    const page = await open('dependencies')
+    await page.getByRole('row', { name: /^127\.0\.0\.1:\d+ .*% HTTP 404/ }).waitFor()
     await expectReadable(page)
   })
 

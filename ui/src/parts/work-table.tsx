@@ -6,6 +6,7 @@ import type {
   ListedChange,
   WorkNumbers,
 } from '../../../src/core/wire/monitoring/management-work.ts'
+import { answersText } from '../../../src/core/wire/monitoring/work-units.ts'
 import { link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { amount, clock, named, percent, visible, whole } from '../words.ts'
@@ -69,7 +70,10 @@ export function NumbersTable({
           const losses = Object.entries(numbers.losses)
           return (
             <tr key={key}>
-              <td class="wrap">{title}</td>
+              <td class="wrap">
+                {title}
+                {numbers.answers && <div class="quiet">{visible(answersText(numbers))}</div>}
+              </td>
               <td class="num">{amount(numbers.per_second)}</td>
               <td class={`num ${(numbers.failed_percent ?? 0) >= 1 ? 'warn strong' : ''}`}>
                 {percent(numbers.failed_percent)}

@@ -1,4 +1,5 @@
-/** How the command line and the dashboard name and scale levels and profiles. */
+/** How the command line and the dashboard name and scale levels, profiles and answers. */
+import type { WorkNumbers } from './management-work.ts'
 
 export interface LevelUnit {
   readonly title: string
@@ -45,6 +46,14 @@ export function accountAmount(measure: string, value: number): string {
   if (measure !== 'time') return String(rounded(Number(value.toFixed(2))))
   if (value < 1_000) return `${value < 1 ? Number(value.toFixed(1)) : rounded(value)} ms`
   return value < 120_000 ? `${rounded(value / 1_000)} s` : `${rounded(value / 60_000)} min`
+}
+
+const ANSWERS_SHOWN = 4
+
+/** Writes the shares of a dependency's most frequent kinds of answer. */
+export function answersText({ answers = [], count }: WorkNumbers): string {
+  const shown = answers.slice(0, ANSWERS_SHOWN)
+  return shown.map((one) => `${rounded((100 * one.count) / count)} % ${one.kind}`).join(', ')
 }
 
 /** Histograms are not more exact than two digits. */

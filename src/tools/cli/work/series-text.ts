@@ -2,11 +2,11 @@
 import { callerLabel } from '../../../core/base/index.ts'
 import { shellCommand } from '../../../core/telemetry/index.ts'
 import {
+  answersText,
   type LevelUnit,
   levelUnit,
   type ManagementAnswer,
   type OperationSeries,
-  rounded,
   sizeText,
   type WorkLine,
   type WorkMeasure,
@@ -29,7 +29,6 @@ const TITLES: readonly (readonly [WorkMeasure, string])[] = [
 /** The event loop is sampled, so only its delay means anything. */
 const DELAY_TITLES: typeof TITLES = [['p95_ms', 'delay, p95 ms']]
 const EXAMPLES_MAX = 2
-const ANSWERS_SHOWN = 4
 
 export function seriesText(
   { operations, since, until }: ManagementAnswer<'/work/series'>,
@@ -109,14 +108,9 @@ function numbersTable(title: string, rows: readonly (readonly [string, WorkNumbe
     rows: rows.map(([label, numbers]) => [
       label,
       ...cellsOf(numbers),
-      ...(hasAnswers ? [answersText(numbers)] : []),
+      ...(hasAnswers ? [answersText(numbers) || '-'] : []),
     ]),
   })
-}
-
-function answersText({ answers = [], count }: WorkNumbers): string {
-  const shown = answers.slice(0, ANSWERS_SHOWN)
-  return shown.map((one) => `${rounded((100 * one.count) / count)} % ${one.kind}`).join(', ') || '-'
 }
 
 function sizeLines({ values: { mean_bytes: sizes = [] } }: WorkLine): string[] {
