@@ -1,49 +1,28 @@
-/** Finds out which session's lock made a statement time out. */
+/**
+ * Adds the holder of a lock to the error of a statement that has timed out. It reads the lock
+ * queues directly, because a node that takes no measurements has no sources of waits.
+ */
 import { StorageError } from '../errors.ts'
 import type { DatabaseLock } from '../storage.ts'
 import { PoolTimeoutError } from './connection-pool.ts'
 import type { Database } from './database.ts'
+import { type LockingSession, type LockQueues, readLockQueues } from './lock-queues.ts'
 import { sqlStateOf } from './postgres-error.ts'
 
 /** How long the result of a search is reused for other statements that fail. */
 const SEARCH_CACHE_MS = 5_000
 const SEARCH_TIMEOUT_MS = 1_000
 
-/**
- * Finds the oldest transaction of another application that either blocks a session of a node, or
- * holds a lock that keeps writers out of one of the tables.
- */
-const BLOCKER = `
-  SELECT a.pid, a.application_name AS program, a.usename::text AS user, c.relname::text AS table
-  FROM pg_locks l
-  JOIN pg_class c
-    ON c.oid = l.relation AND c.relkind = 'r' AND c.relnamespace = 'mpreg'::regnamespace
-  JOIN pg_stat_activity a ON a.pid = l.pid AND a.datname = current_database()
-  WHERE l.granted
-    AND a.application_name NOT LIKE 'mpreg %'
-    AND (
-      l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
-      OR l.pid IN (
-        SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity
-        WHERE application_name LIKE 'mpreg %'))
-  ORDER BY a.xact_start, c.relname <> 'message', c.relname
-  LIMIT 1`
-
-interface Blocker {
-  readonly pid: number
-  readonly program: string
-  readonly user: string
-  readonly table: string
-}
-
 export class Blockers {
   readonly #database: Database
-  #latest: { readonly atMs: number; readonly blocker: Promise<Blocker | undefined> } | undefined
+  #latest:
+    | { readonly atMs: number; readonly blocker: Promise<LockingSession | undefined> }
+    | undefined
   /**
    * The result of the latest search. `isLasting` is true if the previous search found the same
    * session.
    */
-  #found: { readonly blocker: Blocker; readonly isLasting: boolean } | undefined
+  #found: { readonly blocker: LockingSession; readonly isLasting: boolean } | undefined
 
   constructor(database: Database) {
     this.#database = database
@@ -76,11 +55,12 @@ export class Blockers {
     return isLasting ? { text: lockText(blocker), remedy: remedyText(blocker) } : undefined
   }
 
-  #search(): Promise<Blocker | undefined> {
+  #search(): Promise<LockingSession | undefined> {
     const nowMs = performance.now()
     if (this.#latest !== undefined && nowMs - this.#latest.atMs <= SEARCH_CACHE_MS)
       return this.#latest.blocker
-    const search = this.#find()
+    const search = readLockQueues(this.#database)
+      .then(intruderIn)
       .catch(() => undefined)
       .then((blocker) => {
         this.#found = blocker && { blocker, isLasting: this.#found?.blocker.pid === blocker.pid }
@@ -89,19 +69,28 @@ export class Blockers {
     this.#latest = { atMs: nowMs, blocker: search }
     return search
   }
-
-  /** Uses the reserved connection, because the blocked statements occupy the others. */
-  async #find(): Promise<Blocker | undefined> {
-    const [blocker] = await this.#database.query<Blocker>(BLOCKER, [], 'lease')
-    return blocker
-  }
 }
 
-function lockText({ pid, program, table, user }: Blocker): string {
-  return `${program || 'a session'} (user ${user}, pid ${pid}) has locked the table ${table}`
+/**
+ * Returns the oldest transaction of another application that has locked a table of MPREG, and is in
+ * the way of the nodes. It may have no waiter, because the statement that timed out has left.
+ */
+function intruderIn(queues: LockQueues): LockingSession | undefined {
+  const { sessions } = queues
+  const ahead = new Set(
+    sessions.flatMap(({ isOfNode, pid }) => (isOfNode ? queues.aheadOf(pid) : [])),
+  )
+  return sessions.find(
+    (one) => !one.isOfNode && one.heldTable !== null && (one.excludesWriters || ahead.has(one)),
+  )
 }
 
-function remedyText({ pid }: Blocker): string {
+function lockText({ heldTable, pid, program, user }: LockingSession): string {
+  const name = program === `user ${user}` ? 'a session' : program
+  return `${name} (user ${user}, pid ${pid}) has locked the table ${heldTable}`
+}
+
+function remedyText({ pid }: LockingSession): string {
   return `Let it finish, or run SELECT pg_terminate_backend(${pid})`
 }
 

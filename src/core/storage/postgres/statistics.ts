@@ -9,7 +9,7 @@ import type { WorkLabels } from '../../wire/index.ts'
 import { CONNECTION_LIMITS } from './connection.ts'
 import type { Database, StatementObserver } from './database.ts'
 import type { IntervalClaims } from './interval-claims.ts'
-import { type LockingSession, readLockQueues } from './lock-queues.ts'
+import { type LockQueues, readLockQueues } from './lock-queues.ts'
 
 interface DatabaseLevel {
   readonly labels: WorkLabels
@@ -31,7 +31,7 @@ interface Session {
   readonly xmin: string | null
   readonly transactionMs: number | null
   readonly statementMs: number | null
-  readonly blocker: number | null
+  readonly isBlocked: boolean
   /** The table on which it waits for a lock, if the server shows that. */
   readonly table: string | null
 }
@@ -66,8 +66,7 @@ const READ_VIEWS = `
       backend_xmin::text AS xmin,
       extract(epoch FROM now() - xact_start) * 1000 AS "transactionMs",
       extract(epoch FROM now() - query_start) * 1000 AS "statementMs",
-      CASE WHEN pid IN (SELECT pid FROM awaited WHERE NOT granted)
-        THEN (pg_blocking_pids(pid))[1] END AS blocker,
+      pid IN (SELECT pid FROM awaited WHERE NOT granted) AS "isBlocked",
       (SELECT min(relname::text) FROM awaited JOIN pg_class ON oid = relation
         WHERE awaited.pid = pg_stat_activity.pid) AS "table"
     FROM pg_stat_activity
@@ -102,7 +101,7 @@ export class DatabaseStatistics {
     this.#database.observer = observer
   }
 
-  lockQueues(): Promise<LockingSession[]> {
+  lockQueues(): Promise<LockQueues> {
     return readLockQueues(this.#database)
   }
 
@@ -114,7 +113,7 @@ export class DatabaseStatistics {
     return [
       ...connections(views),
       ...this.#transactions(here),
-      ...lockWaits(here),
+      ...(await this.#lockWaits(here)),
       ...contention(here),
       ...this.#scans(new Map(Object.entries(views.scannedRows ?? {}))),
       ...Object.entries(views.deadRows ?? {}).map(([key, level]) => ({
@@ -122,6 +121,20 @@ export class DatabaseStatistics {
         level,
       })),
     ]
+  }
+
+  /** Counts the statements of nodes that wait for a lock, by the session at the queue's head. */
+  async #lockWaits(sessions: readonly Session[]): Promise<DatabaseLevel[]> {
+    const waiters = sessions.filter(
+      ({ isBlocked, isOfNode, statementMs }) =>
+        isBlocked && isOfNode && (statementMs ?? 0) > LASTING_MS,
+    )
+    const queues = waiters.length === 0 ? undefined : await this.lockQueues()
+    const waits = waiters.map(({ pid, statementMs }) => ({
+      labels: { program: queues?.aheadOf(pid).at(-1)?.program },
+      ms: statementMs ?? 0,
+    }))
+    return lasting('lock_waits', waits)
   }
 
   /** Returns the rows a second since the previous reading. */
@@ -172,24 +185,9 @@ function connections({ limits: [server, user, database], sessions }: Views): Dat
     }))
 }
 
-/** Counts the statements of nodes that wait for a lock, by the session at the head of the chain. */
-function lockWaits(sessions: readonly Session[]): DatabaseLevel[] {
-  const byPid = new Map(sessions.map((session) => [session.pid, session]))
-  const waits = sessions
-    .filter(({ blocker, isOfNode }) => isOfNode && blocker !== null)
-    .map((waiter) => {
-      let head: Session | undefined = waiter
-      // The sessions of a deadlock form a cycle.
-      for (let hops = 0; head !== undefined && head.blocker !== null && hops < byPid.size; hops++)
-        head = byPid.get(head.blocker)
-      return { labels: { program: head?.program }, ms: waiter.statementMs ?? 0 }
-    })
-  return lasting('lock_waits', waits)
-}
-
 /** Counts the statements of other applications that wait for a lock, however briefly. */
 function contention(sessions: readonly Session[]): DatabaseLevel[] {
-  const waiting = sessions.filter(({ blocker, isOfNode }) => !isOfNode && blocker !== null)
+  const waiting = sessions.filter(({ isBlocked, isOfNode }) => isBlocked && !isOfNode)
   const levels = [...Map.groupBy(waiting, ({ table }) => table)].map(([key, { length }]) => ({
     labels: { operation: 'contention', key: key ?? undefined },
     level: length,

@@ -1,6 +1,9 @@
 /** Statements of a driver that is not measured are seen only by the database. */
 import { expect, it } from 'vitest'
-import type { LockingSession } from '../../../../src/core/storage/index.ts'
+import {
+  type LockingSession,
+  LockQueues,
+} from '../../../../src/core/storage/postgres/lock-queues.ts'
 import type { Finding } from '../../../../src/core/telemetry/index.ts'
 import { WaitReport } from '../../../../src/core/telemetry/waits/wait-report.ts'
 import { rootCauses } from '../../../../src/observe/diagnosis/doctor/root-causes.ts'
@@ -10,6 +13,7 @@ import { reportSessions } from '../../../../src/observe/recording/database-waits
 const session = (pid: number, program: string, blockers: number[]): LockingSession => ({
   ...{ pid, program, blockers, isOfDatabase: true, state: 'active', command: null },
   ...{ transactionMs: 30_000, waitedMs: 20_000, table: 'orders', lockType: 'relation' },
+  ...{ user: 'app', isOfNode: false, heldTable: null, excludesWriters: false },
 })
 
 const finding = (code: string, work: NonNullable<Finding['work']>): Finding => ({
@@ -20,7 +24,8 @@ const finding = (code: string, work: NonNullable<Finding['work']>): Finding => (
 it('follows the lead about a lock through a migration to the head of its queue', () => {
   const report = new WaitReport('a', { monotonic: () => 0, wall: () => 0 })
   const queries = [3, 4, 5].map((pid) => session(pid, 'shop', [2]))
-  reportSessions(report, [session(1, 'metabase', []), session(2, 'migrate', [1]), ...queries], 0)
+  const sessions = [session(1, 'metabase', []), session(2, 'migrate', [1]), ...queries]
+  reportSessions(report, new LockQueues(sessions), 0)
   const graph = new WaitGraph(0)
   graph.add('a', report.finish())
   const database = { kind: 'database', name: 'PostgreSQL' }
