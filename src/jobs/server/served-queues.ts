@@ -82,7 +82,7 @@ export class ServedQueues implements QueueApi {
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
-    this.#stuckLines = new StuckLines(env.clock)
+    this.#stuckLines = new StuckLines(host)
     this.#warnings = new CreationWarnings(env.log.scope('queue.manager'))
     this.meter =
       events &&

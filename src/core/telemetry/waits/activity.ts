@@ -79,6 +79,8 @@ export const waitIds = {
   /** No id of a job has a space. */
   job: (queue: string, id: string) => `job ${id} ${queue}`,
   consumers: (queue: string) => `consumers ${queue}`,
+  /** A few of the suspended jobs of a queue, of all ages. */
+  sample: (queue: string) => `sample ${queue}`,
   lock: (name: string) => `lock ${name}`,
   /** A session of the nodes' database. */
   session: (pid: number) => `session ${pid}`,

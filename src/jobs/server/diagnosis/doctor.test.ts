@@ -197,7 +197,7 @@ describe('the doctor on queues', () => {
     expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
       finds,
     )
-    expect(found[0]?.summary).toContain("Run site-1 has the slot, and waits for signal 'approval'.")
+    expect(found[0]?.unexplained).toBe("Run site-1 has the slot, and waits for signal 'approval'.")
   })
 
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {

@@ -1,7 +1,11 @@
 /**
  * Finds the keys whose line of runs grows while its head does not move, because the runs that have
  * the key's slots do not end. A line that only is long, such as a batch, is no problem.
+ *
+ * This is only a trigger. The sources of waits say who has the slot, and the chain of waits that
+ * begins at the head of the line gives the problem its cause and its advice.
  */
+import type { SystemHost } from '../../../cluster/contract/index.ts'
 import { type Clock, counted } from '../../../core/base/index.ts'
 import {
   duration,
@@ -12,6 +16,7 @@ import {
   rule,
   shellCommand,
   subjects,
+  waitIds,
 } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_STEP, workflowQueue } from '../../../core/wire/index.ts'
 import type { WaitingLine } from '../front/jobs/slot-store.ts'
@@ -27,7 +32,10 @@ const stuckLine = record({
   since: time,
   /** The id of that run. Release 0.6.0 does not send it. */
   head: optional(text),
-  /** The first run that has a slot, what it waits for, and the number of such runs. */
+  /**
+   * The first run that has a slot, what it waits for, and the number of such runs. Release 0.6.0
+   * requires them, and they stand in for a chain that is missing or has found no cause.
+   */
   holder: text,
   reason: text,
   holders: number,
@@ -66,12 +74,16 @@ const STILL_TURNS = 3
 /** Another replica may take over the looking. It then needs this long to see the same. */
 const KEPT_MS = 90_000
 
+type LinesHost = Pick<SystemHost, 'env' | 'nodeId' | 'work'>
+
 export class StuckLines {
   readonly #clock: Clock
+  readonly #host: LinesHost
   readonly #looks = new Map<string, Look>()
 
-  constructor(clock: Clock) {
-    this.#clock = clock
+  constructor(host: LinesHost) {
+    this.#clock = host.env.clock
+    this.#host = host
   }
 
   /** Rejects if the storage fails. */
@@ -85,7 +97,7 @@ export class StuckLines {
     const [longest, ...others] = watched
       .filter((one) => isStuck(one, atMs))
       .sort((a, b) => b.line.count - a.line.count)
-    const stuck = longest && (await describe(queue, longest.line))
+    const stuck = longest && (await this.#withHolder(queue, longest.line))
     this.#looks.set(workflow, {
       atMs,
       lines: new Map(watched.map((one) => [one.line.key, one])),
@@ -97,6 +109,31 @@ export class StuckLines {
     this.#forgetOld()
     const all = [...this.#looks.values()].flatMap(({ stuck }) => stuck ?? [])
     return all.length === 0 ? {} : { stuck_lines: all }
+  }
+
+  /** Returns undefined if the head waits for something else, such as the run that it replaces. */
+  async #withHolder({ name }: Queue, { count, head, key }: WaitingLine) {
+    const first = await this.#lookUp(waitIds.job(name, head))
+    if (first?.wait?.kind !== 'slot') return undefined
+    const since = this.#clock.wall() - first.wait.ms / 1000
+    const [held] = first.heldBy
+    const holding = held === undefined ? undefined : await this.#lookUp(held)
+    if (holding?.job === undefined) return undefined
+    const { job, wait } = holding
+    const reason = wait === undefined || IN_QUEUE.includes(wait.kind) ? ON_WORKER : wait.text
+    return { key, count, head, since, holder: job.id, reason, holders: first.heldBy.length }
+  }
+
+  /** Asks this node's sources of waits about a run. Returns undefined if the run has ended. */
+  async #lookUp(id: string) {
+    const { nodeId, work } = this.#host
+    const facts = await work?.waits.read(nodeId(), { wanted: [id], with_shared: true })
+    const run = facts?.activities.find((one) => one.id === id)
+    if (run === undefined && facts?.is_partial) throw new Error(`${id} could not be read`)
+    if (run === undefined || facts === undefined) return undefined
+    const [wait] = run.waits
+    const heldBy = facts.relays.flatMap((relay) => (relay.id === wait?.on ? relay.to : []))
+    return { job: run.job, wait, heldBy }
   }
 
   #forgetOld(): void {
@@ -117,26 +154,7 @@ function isStuck({ grownMs, headMs, turnMs }: Watched, nowMs: number): boolean {
   return nowMs - headMs >= patienceMs && grownMs - headMs >= patienceMs / 2
 }
 
-async function describe({ jobs }: Queue, { count, head, key }: WaitingLine) {
-  const hold = await jobs.slots.slotWaitOf(head)
-  const [holder] = hold?.holders ?? []
-  // A head that waits for the run which it replaces holds up no other run.
-  if (hold === undefined || hold.hasRivals || holder === undefined) return undefined
-  const [first, holding] = await Promise.all([jobs.stored(head), jobs.stored(holder)])
-  if (first === undefined || holding === undefined) return undefined
-  const reason =
-    holding.state === 'suspended' ? (holding.waitReason ?? 'a signal, a job or a timer') : ON_WORKER
-  return {
-    key,
-    count,
-    head,
-    since: first.sinceMs / 1000,
-    holder,
-    reason,
-    holders: hold.holders.length,
-  }
-}
-
+const IN_QUEUE = ['consumer', 'turn']
 const ON_WORKER = `a worker or ${WAIT_FOR_STEP}`
 
 export const slotHeld = rule({
@@ -149,12 +167,11 @@ export const slotHeld = rule({
   subject: ({ workflow }) => workflow,
   subjects: ({ by, workflow }) => [subjects.queue(by.cluster_id, workflowQueue(workflow))],
   since: ({ since }) => since,
-  summary: ({ by, count, holder, holders, key, other_keys, reason, since, workflow }) =>
-    [
-      `${count} runs of workflow '${workflow}' wait for a slot of key '${key}', the oldest for ${duration(Math.max(0, by.wall_clock - since))}, and their line does not move.`,
-      `Run ${holder} has ${holders === 1 ? 'the slot' : 'one of the slots'}, and waits for ${reason}.`,
-      ...(other_keys > 0 ? [`The same goes for ${counted(other_keys, 'other key')}.`] : []),
-    ].join(' '),
+  summary: ({ by, count, key, other_keys, since, workflow }) =>
+    `${count} runs of workflow '${workflow}' wait for a slot of key '${key}', the oldest for ${duration(Math.max(0, by.wall_clock - since))}, and their line does not move${other_keys > 0 ? `, as with ${counted(other_keys, 'other key')}` : ''}.`,
+  // The end of the chain replaces this sentence and the remedy.
+  unexplained: ({ holder, holders, reason }) =>
+    `Run ${holder} has ${holders === 1 ? 'the slot' : 'one of the slots'}, and waits for ${reason}.`,
   remedy: (line) =>
     `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
   command: (line) => commandFor('show', line),

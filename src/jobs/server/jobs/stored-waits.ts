@@ -39,10 +39,24 @@ interface StoredWaitsDeps {
 type AwaitedThing = Omit<OpenWait, 'ms'>
 
 const GROUPS_MAX = 8
-const AWAITED_JOBS_MAX = 5
+const AWAITED_JOBS_MAX = 100
+const AWAITED_QUEUES_MAX = 10
+/** A sample is spread over the newest suspended jobs that are old enough to be stuck. */
+const SAMPLE = { size: 8, scanned: 1_000, ageMsMin: 10_000 }
 /** The statements of a look must leave connections for the node's work. */
 const READS_AT_ONCE = 4
 const LIMIT_ID = 'limit '
+const SLOT = {
+  kind: 'slot',
+  text: 'a slot of the same key',
+  held_by: 'That slot is held by',
+  if_normal: 'raise maxOpenPerKey',
+}
+const REPLACED_RUN = {
+  kind: 'replaced_run',
+  text: 'the end of a run with the same replace key',
+  held_by: 'That key is held by',
+}
 
 export class StoredWaits implements WaitSource {
   readonly isShared: boolean
@@ -61,6 +75,10 @@ export class StoredWaits implements WaitSource {
     if (ids.some((id) => id.startsWith(LIMIT_ID)))
       for (const limit of await this.#deps.limits.list())
         if (ids.includes(LIMIT_ID + limit.name)) reportPermits(report, limit)
+    const sampled = this.#deps.queues
+      .list()
+      .filter(({ name }) => ids.includes(waitIds.sample(name)))
+    await readAll(report, sampled, (queue) => reportSample(report, queue))
     await readAll(report, ids, (id) => this.#reportJob(report, id))
   }
 
@@ -76,7 +94,9 @@ export class StoredWaits implements WaitSource {
     const ms = Math.max(0, 1000 * report.at - sinceMs)
     report.add({
       ...{ ...subjectOf(queue), id, job, ms, holds: [] },
-      waits: isRunning ? [] : [{ ...(await awaitedBy(report, queue, stored)), ms }],
+      waits: isRunning
+        ? []
+        : (await awaitedBy(report, queue, stored)).map((one) => ({ ...one, ms })),
       ...(isRunning && { state: `running in ${attempt?.worker ?? 'a client'}` }),
     })
   }
@@ -107,9 +127,17 @@ async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
     const stored = id === undefined ? undefined : await queue.jobs.stored(id)
     const ofGroup = waitsForConsumer(reason) ? consumersOf(queue) : withoutHolder(reason)
     const isHeldBack = stored?.state === 'suspended' || stored?.state === 'blocked'
-    const awaited = isHeldBack ? await awaitedBy(report, queue, stored) : ofGroup
-    report.add({ ...group, waits: [{ ...awaited, ms }] })
+    const awaited = isHeldBack ? await awaitedBy(report, queue, stored) : [ofGroup]
+    report.add({ ...group, waits: awaited.map((one) => ({ ...one, ms })) })
   }
+}
+
+async function reportSample(report: WaitReport, { jobs, name }: Queue): Promise<void> {
+  const before = { id: '', submittedMs: Math.floor(1000 * report.at - SAMPLE.ageMsMin) }
+  const all = await jobs.scan({ states: ['suspended'], before, sinceMs: 0, max: SAMPLE.scanned })
+  const step = Math.ceil(all.length / SAMPLE.size)
+  for (const [at, { id }] of all.entries())
+    if (at % step === step >> 1) report.relay(waitIds.sample(name), waitIds.job(name, id))
 }
 
 /** The holders of permits are not in the way of a step that waits for the rate or a pause. */
@@ -120,53 +148,58 @@ function reportPermits(report: WaitReport, limit: LimitStatus): void {
     report.relay(LIMIT_ID + name, waitIds.job(workflowQueue(workflow), run))
 }
 
-async function awaitedBy(report: WaitReport, queue: Queue, job: StoredJob): Promise<AwaitedThing> {
+/** The first wait is the one under which the job is counted. */
+async function awaitedBy(
+  report: WaitReport,
+  queue: Queue,
+  job: StoredJob,
+): Promise<AwaitedThing[]> {
   const { jobs, name } = queue
-  const on = `obstacles of ${waitIds.job(name, job.id)}`
   const behind = (others: readonly JobReference[], awaited: AwaitedThing): AwaitedThing => {
+    const on = `${awaited.text} for ${waitIds.job(name, job.id)}`
     for (const { job_id, queue_name } of others.slice(0, AWAITED_JOBS_MAX))
       report.relay(on, waitIds.job(queue_name, job_id))
     return { ...awaited, on }
   }
-  if (job.state === 'waiting') return awaitedInQueue(queue, job)
+  if (job.state === 'waiting') return [awaitedInQueue(queue, job)]
   if (job.state === 'blocked')
-    return behind((await jobs.reports([job.id]))[0]?.waits_for ?? [], withoutHolder('other jobs'))
+    return [behind((await jobs.reports([job.id]))[0]?.waits_for ?? [], withoutHolder('other jobs'))]
   const reason = job.waitReason ?? 'a signal, a job or a timer'
   if (reason === WAIT_FOR_SLOT) {
     const wait = await jobs.slots.slotWaitOf(job.id)
-    if (wait?.dueMs != null) return withoutHolder('the end of a delay')
-    return behind(
-      (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id })),
-      {
-        kind: 'slot',
-        name,
-        text: 'a slot of the same key',
-        held_by: 'That slot is held by',
-        if_normal: 'raise maxOpenPerKey',
-      },
-    )
+    if (wait?.dueMs != null) return [withoutHolder('the end of a delay')]
+    const holders = (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id }))
+    return [behind(holders, { name, ...(wait?.hasRivals ? REPLACED_RUN : SLOT) })]
   }
-  if (!isJobWait(reason) && !reason.startsWith('limit ')) return withoutHolder(reason)
+  if (!isJobWait(reason) && !reason.startsWith('limit ')) return [withoutHolder(reason)]
   const steps = await openSteps(jobs, job.id)
   const limit = steps.find((step) => step.limit !== undefined)?.limit?.name
-  if (isJobWait(reason) || limit === undefined) {
-    const children = steps.flatMap((step) => step.job ?? [])
-    const named = children.filter((one) => jobWaitReason(foldIds(one.queue_name)) === reason)
-    return behind(named, withoutHolder(reason))
-  }
+  if (!isJobWait(reason) && limit !== undefined) return [permitsOf(limit, reason)]
+  const children = Map.groupBy(
+    steps.flatMap((step) => step.job ?? []),
+    ({ queue_name }) => jobWaitReason(foldIds(queue_name)),
+  )
+  return [...new Set([reason, ...children.keys()])]
+    .slice(0, AWAITED_QUEUES_MAX)
+    .map((text) => behind(children.get(text) ?? [], withoutHolder(text)))
+}
+
+function permitsOf(limit: string, text: string): AwaitedThing {
   return {
     ...{ kind: 'limit', name: limit, on: LIMIT_ID + limit },
-    ...{ text: reason, held_by: 'Its permits are held by' },
+    ...{ text, held_by: 'Its permits are held by' },
     if_normal: 'raise the concurrency of the limit',
   }
 }
 
 /** The record of a job does not say whether its message is ready, so only a plain one counts. */
 function awaitedInQueue(queue: Queue, { attemptLog, message }: StoredJob): AwaitedThing {
-  if (queue.isPaused) return withoutHolder(WAIT_FOR_RESUME)
-  if (attemptLog.at(-1)?.error) return withoutHolder(WAIT_FOR_RETRY)
+  if (queue.isPaused) return withoutHolder(WAIT_FOR_RESUME, 'turn')
+  if (attemptLog.at(-1)?.error) return withoutHolder(WAIT_FOR_RETRY, 'turn')
   const { delay_seconds, order_key } = message?.options ?? {}
-  return delay_seconds || order_key ? withoutHolder('its turn in the queue') : consumersOf(queue)
+  return delay_seconds || order_key
+    ? withoutHolder('its turn in the queue', 'turn')
+    : consumersOf(queue)
 }
 
 function consumersOf(queue: Queue): AwaitedThing {
@@ -181,8 +214,8 @@ function consumersOf(queue: Queue): AwaitedThing {
   }
 }
 
-function withoutHolder(reason: string): AwaitedThing {
-  const awaited = { kind: 'stored', name: reason, text: reason }
+function withoutHolder(reason: string, kind = 'stored'): AwaitedThing {
+  const awaited = { kind, name: reason, text: reason }
   // A timer, a retry, a rate or a pause ends as planned, or has a finding of its own.
   return isSignalWait(reason) ? awaited : { ...awaited, is_fault: false }
 }

@@ -63,6 +63,8 @@ export class FollowedFindings {
       const key = findingKey(finding)
       if (stuck === undefined || (!known.has(key) && known.size >= INQUIRIES_MAX)) return finding
       hasNewDegradation ||= !known.has(key) && isDegradation(finding)
+      // The chain of one run says nothing about another.
+      if (known.get(key)?.stuck.id !== stuck.id) known.delete(key)
       const earlier = known.get(key) ?? { looks: 0, nextAtMs: seenMs }
       const inquiry: Inquiry = Object.assign(earlier, { stuck, seenMs })
       known.set(key, inquiry)
@@ -104,7 +106,11 @@ export class FollowedFindings {
 
   async #updateChains(inquiries: readonly Inquiry[]): Promise<void> {
     const { graph } = await this.#waits.look((known) =>
-      inquiries.flatMap(({ stuck }) => wantedFor(known, stuck)),
+      // A chain with many branches must not use up the rounds of the others.
+      inquiries
+        .map(({ stuck }) => wantedFor(known, stuck))
+        .sort((a, b) => a.length - b.length)
+        .flat(),
     )
     for (const inquiry of inquiries) {
       const chain = chainOf(graph, inquiry.stuck)

@@ -31,8 +31,7 @@ export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | 
   return leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
 }
 
-export function leadText({ summary, waits }: Finding): string {
-  const head = waits?.is_cause && waits.links.length > 1 && waits.links.at(-1)?.who
-  const holder = head ? ` Most of the waiting statements are held up by ${head}.` : ''
-  return `Since about the same time, ${summary}${holder}`
+/** The detail of a lead is the end of its own chain of waits. */
+export function leadText({ detail = '', summary }: Finding): string {
+  return `Since about the same time, ${summary} ${detail}`.trim()
 }

@@ -18,6 +18,7 @@ import {
 import { isDegradation, isFigure, SEVERITIES } from '../../../core/wire/index.ts'
 import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
+import { withCommonEnds } from '../waits/common-ends.ts'
 import { withChainAmong } from '../waits/with-chain.ts'
 import { leadFor, leadsAmong, leadText } from './leads.ts'
 
@@ -67,7 +68,7 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
   const explained = causesAmong(merged)
   const quiet = quietPrograms([...merged].flatMap(([key, one]) => (explained.has(key) ? [] : one)))
   for (const finding of quiet) merged.set(findingKey(finding), finding)
-  const causeOf = quiet.length === 0 ? explained : causesAmong(merged)
+  const causeOf = withCommonEnds(merged, quiet.length === 0 ? explained : causesAmong(merged))
   const consequences = new Map<string, Finding[]>()
   for (const [key, finding] of merged) {
     const root = rootOf(key, causeOf)

@@ -9,7 +9,8 @@ import {
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { wordedChain } from './chain-wording.ts'
-import { followWaits, type Member } from './follow-waits.ts'
+import { followWaits, type Member, memberOf } from './follow-waits.ts'
+import { hiddenWaits, hidingPlaces, mayHideWaits } from './hidden-waits.ts'
 import type { PlacedActivity, WaitGraph } from './wait-graph.ts'
 
 /** A chain in which nothing has lasted this long shows only that the work is busy. */
@@ -18,22 +19,30 @@ const SHOWN_MS_MIN = 1_000
 export function chainOf(graph: WaitGraph, stuck: StuckWork): WaitChain | undefined {
   const start = startOf(graph, stuck)
   if (start.length === 0) return undefined
-  const chain = wordedChain(graph, followWaits(graph, start))
+  const followed = followWaits(graph, start)
+  for (const hidden of mayHideWaits(followed) ? hiddenWaits(graph, start, followed) : []) {
+    const chain = wordedChain(graph, hidden)
+    if (chain.is_cause || chain.is_contended) return chain
+  }
+  const chain = wordedChain(graph, followed)
   return chain.is_cause || chain.links.some(({ ms }) => ms >= SHOWN_MS_MIN) ? chain : undefined
 }
 
 /** Returns the ids that the sources must look up before the chain can go further. */
 export function wantedFor(graph: WaitGraph, stuck: StuckWork): string[] {
-  if (stuck.id !== undefined) return graph.unknownBehind([waitIds.job(queueOf(stuck), stuck.id)])
-  return graph.unknownBehind(startOf(graph, stuck).flatMap(({ wait }) => wait?.on ?? []))
+  const start = startOf(graph, stuck)
+  const ids =
+    stuck.id === undefined
+      ? start.flatMap(({ wait }) => wait?.on ?? [])
+      : [waitIds.job(queueOf(stuck), stuck.id)]
+  const wanted = graph.unknownBehind(ids)
+  if (start.length === 0 || !mayHideWaits(followWaits(graph, start))) return wanted
+  return [...wanted, ...graph.unknownBehind(hidingPlaces(graph, start), Number.POSITIVE_INFINITY)]
 }
 
 function startOf(graph: WaitGraph, stuck: StuckWork): Member[] {
   const { id, kind, name, reason } = stuck
-  const member = (activity: PlacedActivity, wait = graph.waitsOf(activity)[0]): Member => ({
-    ...{ activity, wait, ms: activity.ms },
-    weight: activity.count ?? 1,
-  })
+  const member = (activity: PlacedActivity, wait?: OpenWait) => memberOf(graph, activity, wait)
   const holding = (held: string) => graph.holdersOf(held).map(({ activity }) => member(activity))
   const waiting = (isAwaited: (wait: OpenWait) => boolean) =>
     graph.activities().flatMap((activity) => {

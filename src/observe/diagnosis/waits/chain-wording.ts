@@ -9,7 +9,7 @@ import { type WaitChain, type WaitLink, workflowOfQueue } from '../../../core/wi
 import { listed, timeText } from '../detectors/amounts.ts'
 import { capitalized } from '../detectors/wording.ts'
 import { activitiesText, countOf } from './activity-wording.ts'
-import { type FollowedWaits, type Member, medianMsOf } from './follow-waits.ts'
+import { type FollowedWaits, isContended, type Member, medianMsOf } from './follow-waits.ts'
 import type { WaitGraph } from './wait-graph.ts'
 
 type End = FollowedWaits['end']
@@ -18,7 +18,7 @@ type End = FollowedWaits['end']
  * Busy work is always in some wait, so an end counts as the cause only once it has lasted this
  * long. A circle never resolves by itself, but the timeouts of its members may keep it young.
  */
-const CAUSE_MS_MIN: Readonly<Record<End, number>> = {
+export const CAUSE_MS_MIN: Readonly<Record<End, number>> = {
   holder: 10_000,
   edge: 10_000,
   leak: 10_000,
@@ -46,9 +46,10 @@ export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWait
   return {
     ...{ at, links, end, is_partial: isPartial },
     subject: wait?.name ?? (activity.name || who),
-    work: activity.name,
+    // Two sessions of one application are different ends.
+    work: activity.text ?? activity.name,
     is_cause: isCause(end, wait, ending.ms),
-    is_contended: stages.slice(0, -1).some(([first]) => first?.wait?.held_by !== undefined),
+    is_contended: isContended(stages.slice(0, -1)),
     summary:
       links.length === 1 ? ending.summary : `This work is held up by ${who}, which ${predicate}.`,
     remedy: [remedyOf(end, last), ...otherRemedyOf(followed)].join(' '),
@@ -105,7 +106,7 @@ function remedyOf(end: End, members: readonly Member[]): string {
     case 'edge':
       if (wait?.remedy !== undefined) return wait.remedy
       return cancel && wait?.is_fault !== false
-        ? `Give run ${activity.job?.id} what it waits for, or end it with ${cancel}.`
+        ? `Give run ${activity.job?.id} what it waits for, or end it with ${cancel}. A timeoutMs would limit such waits.`
         : `Check whether the wait for ${wait?.text} is meant to take so long.`
     case 'divided':
       return `Run ${commands.workOpen} to see what each of them waits for.`

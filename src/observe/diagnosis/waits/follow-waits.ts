@@ -6,7 +6,7 @@
  * share of a snapshot is also their share of the time.
  */
 import type { OpenWait } from '../../../core/telemetry/index.ts'
-import type { Holding, WaitGraph } from './wait-graph.ts'
+import type { Holding, PlacedActivity, WaitGraph } from './wait-graph.ts'
 
 export interface Member extends Holding {
   /** The number of operations that it stands for. */
@@ -22,8 +22,15 @@ export interface FollowedWaits {
 
 const STAGES_MAX = 12
 
-/** @param start It must not be empty. */
-export function followWaits(graph: WaitGraph, start: readonly Member[]): FollowedWaits {
+/**
+ * @param start It must not be empty.
+ * @param narrow Chooses one or more holders to follow, up to the first thing that work competes for.
+ */
+export function followWaits(
+  graph: WaitGraph,
+  start: readonly Member[],
+  narrow = (holders: readonly Member[]) => holders,
+): FollowedWaits {
   const stages: (readonly Member[])[] = []
   const passed = new Set<string | undefined>()
   for (let members = start; ; ) {
@@ -42,14 +49,36 @@ export function followWaits(graph: WaitGraph, start: readonly Member[]): Followe
     const isKnown = ids.filter((id) => held.has(id)).length >= most.length / 2
     if (!isKnown || stages.length === STAGES_MAX) return { stages, end: 'edge' }
     for (const id of ids) passed.add(id)
-    members = weighted(graph, most).map((holder) => {
-      // Code that runs many queries at once holds and awaits one pool, but its queries go on. It
-      // is in its own way only if it has begun to wait after it took hold.
-      const waits = graph.waitsOf(holder.activity)
-      const onward = waits.find(({ on }) => !passed.has(on))
-      return { ...holder, wait: onward ?? waits.find(({ ms }) => ms <= holder.ms) }
-    })
+    members = holdersOf(graph, most, passed)
+    if (!isContended(stages)) members = narrow(members)
   }
+}
+
+/** Whether any of these stages waits for something that other work competes for. */
+export function isContended(stages: FollowedWaits['stages']): boolean {
+  return stages.some(([first]) => first?.wait?.held_by !== undefined)
+}
+
+export function memberOf(
+  graph: WaitGraph,
+  activity: PlacedActivity,
+  wait = graph.waitsOf(activity)[0],
+): Member {
+  return { activity, wait, ms: activity.ms, weight: activity.count ?? 1 }
+}
+
+function holdersOf(
+  graph: WaitGraph,
+  waiters: readonly Member[],
+  passed: ReadonlySet<string | undefined>,
+): Member[] {
+  return weighted(graph, waiters).map((holder) => {
+    // Code that runs many queries at once holds and awaits one pool, but its queries go on. It is
+    // in its own way only if it has begun to wait after it took hold.
+    const waits = graph.waitsOf(holder.activity)
+    const onward = waits.find(({ on }) => !passed.has(on))
+    return { ...holder, wait: onward ?? waits.find(({ ms }) => ms <= holder.ms) }
+  })
 }
 
 /**
@@ -72,7 +101,7 @@ function majorityOf(members: readonly Member[]): readonly Member[] | undefined {
   return weightOf(largest) >= weightOf(members) / 2 ? largest : undefined
 }
 
-function weightOf(members: readonly Member[]): number {
+export function weightOf(members: readonly Member[]): number {
   return members.reduce((sum, { weight }) => sum + weight, 0)
 }
 

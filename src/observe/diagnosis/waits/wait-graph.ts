@@ -17,6 +17,8 @@ export interface Holding {
   readonly ms: number
 }
 
+const HOLDERS_WANTED = 5
+
 export class WaitGraph {
   /** When the nodes were asked, in Unix seconds. */
   readonly at: number
@@ -68,14 +70,20 @@ export class WaitGraph {
     return [...inherited.sort(oldestFirst), ...waits.toSorted(oldestFirst)]
   }
 
-  /** Returns the ids without a known holder to which these lead, the nearest first. */
-  unknownBehind(ids: readonly string[]): string[] {
+  /**
+   * Returns the ids without a known holder to which these lead, the nearest first.
+   * @param holdersMax Only this many holders of one thing are looked up.
+   */
+  unknownBehind(ids: readonly string[], holdersMax = HOLDERS_WANTED): string[] {
     const reached = new Set(ids)
     const unknown: string[] = []
     for (const id of reached) {
       const holders = this.#directHoldersOf(id)
       if (holders.length === 0 && !this.#relays.has(id)) unknown.push(id)
-      for (const to of this.#relays.get(id) ?? []) reached.add(to)
+      const relayed = [...(this.#relays.get(id) ?? [])].filter(
+        (to, at) => at < holdersMax || this.#directHoldersOf(to).length > 0,
+      )
+      for (const to of relayed) reached.add(to)
       for (const { activity } of holders)
         for (const { on } of this.waitsOf(activity)) if (on !== undefined) reached.add(on)
     }

@@ -10,8 +10,7 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
   // A single link adds something only if it says what is awaited, such as a greeting.
   const shown = isNamed && links.length === 1 && end !== 'edge' ? finding : { ...finding, waits }
-  // It is unknown whose statements contend for a lock, so their chain explains no other finding.
-  if (!is_cause || profile !== undefined || finding.work?.operation === 'contention') return shown
+  if (!is_cause || profile !== undefined) return shown
   const linked = { ...shown, ...linksOf(finding, waits) }
   if (isNamed) return linked
   const { unexplained: _, ...explained } = linked

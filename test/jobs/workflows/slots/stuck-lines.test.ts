@@ -3,17 +3,19 @@ import { expect, it } from 'vitest'
 import type { SettingsInput, StartOptions } from '../../../../src/index.ts'
 import { setUp } from '../sim-world.ts'
 
-/** A run waits for an approval, or works for the given time. */
+/** A run waits for an approval, sleeps, or works for the given time. */
 async function withSlots(settings: SettingsInput = {}) {
   const { fabric, node, pause } = await setUp(settings, 1, true)
   const worker = node.workflow(
     'publish',
-    (run, ms: number | null) =>
-      ms === null ? run.waitFor('approved') : run.step('work', () => pause(ms)),
+    (run, ms: number | null | 'sleeps') => {
+      if (ms === 'sleeps') return run.sleep('a day', 86_400_000)
+      return ms === null ? run.waitFor('approved') : run.step('work', () => pause(ms))
+    },
     { queue: { maxOpenPerKey: 1 } },
   )
   await fabric.settle(worker.ready)
-  const start = (ms: number | null, options: StartOptions) =>
+  const start = (ms: number | null | 'sleeps', options: StartOptions) =>
     fabric.settle(node.workflows.start('publish', ms, options))
   const held = () => fabric.problems(0).filter(({ code }) => code === 'slot_held')
   /** Returns all summaries that appear while the work is repeated every five seconds. */
@@ -41,8 +43,11 @@ it.each([{}, { persistenceConfig: { mode: 'memory' } }] as const)(
       {
         severity: 'warning',
         command: 'mpreg workflow show publish forgotten',
+        remedy: expect.stringMatching(
+          /workflow cancel publish forgotten.*timeoutMs.*maxOpenPerKey/,
+        ),
         summary: expect.stringMatching(
-          /^\d+ runs of workflow 'publish' wait for a slot of key 'acme', the oldest for \d+ s, and their line does not move. Run forgotten has the slot, and waits for signal 'approved'.$/,
+          /^\d+ runs of workflow 'publish' wait for a slot of key 'acme', the oldest for \d+ s, and their line does not move. This work is held up by run forgotten of workflow 'publish', which has waited .+ for signal 'approved'.$/,
         ),
       },
     ])
@@ -53,6 +58,18 @@ it.each([{}, { persistenceConfig: { mode: 'memory' } }] as const)(
     expect(held()).toEqual([])
   },
 )
+
+it.each([
+  [3_600_000, /move. This work is held up by step 'work' in run first of workflow 'publish'/],
+  ['sleeps', /move. Run first has the slot, and waits for a timer.$/],
+] as const)('names a holder that hangs or sleeps, and only once (%s)', async (plan, words) => {
+  const { during, held, start } = await withSlots()
+  await start(plan, { ...ACME, id: 'first' })
+  await during(100, () => start(10, ACME))
+  expect(held()).toMatchObject([
+    { summary: expect.stringMatching(words), command: 'mpreg workflow show publish first' },
+  ])
+})
 
 it('says nothing about a batch, even if each of its runs takes minutes', async () => {
   const { during, start } = await withSlots()

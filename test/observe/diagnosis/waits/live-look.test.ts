@@ -149,3 +149,56 @@ it('sees no circle in one call whose parts take turns at a lock', async () => {
   await fabric.advance(25_000)
   expect((await investigate('import')).waits).toMatchObject({ end: 'holder', is_cause: false })
 })
+
+it('ends within five seconds if the database is slow in every round', async () => {
+  const { fabric, node, open, pause } = await application()
+  const waiter = (id: string) => ({
+    ...{ id, kind: 'session', name: 'app', ms: 1, holds: [] },
+    waits: [{ kind: 'database', name: 'db', text: 'a lock', ms: 1, on: `${id}+` }],
+  })
+  sourcesOf(node).add({
+    isShared: true,
+    report: (report) => pause(1_400).then(() => report.add(waiter('first'))),
+    lookUp: (report, [id = '']) => pause(1_400).then(() => report.add(waiter(id))),
+  })
+  const startMs = fabric.env(0).clock.monotonic()
+  expect(await open()).toMatchObject({ open: [{ name: 'app' }], is_partial: true })
+  expect(fabric.env(0).clock.monotonic() - startMs).toBeLessThan(5_000)
+})
+
+it('shows no argument, input, result or key of the work that it follows', async () => {
+  const { call, fabric, investigate, node, open } = await application()
+  const worker = node.workflow(
+    'publish',
+    async (run) => [await run.step('read', () => 'secret result'), await run.step('send', never)],
+    { queue: { maxOpenPerKey: 1 } },
+  )
+  await fabric.settle(worker.ready)
+  node.register('edit', async (text: string) =>
+    (await node.workflows.start('publish', text, { fairKey: 'secret-key' })).result(),
+  )
+  for (let time = 0; time < 3; time++) call('edit', 'secret text')
+  await fabric.advance(15_000)
+  const { waits } = await investigate('edit')
+  expect(waits?.links).toHaveLength(3)
+  expect(JSON.stringify([waits, await open()])).not.toContain('secret')
+})
+
+it.each([
+  ['one function', ['audit', 'audit'], 1],
+  ['two functions', ['audit', 'export'], 2],
+])('lists a problem for each end if %s have leaked two locks', async (_, leakers, count) => {
+  const { call, fabric, node } = await application()
+  const victims = ['pay', 'ship']
+  for (const name of new Set(leakers))
+    node.register(name, async (lock: string) => void (await lockOn(node, lock)))
+  for (const name of victims) {
+    node.register(name, async () => (await lockOn(node, `${name}-lock`)).release())
+    fabric.env(0).timers.every(1_000, () => call(name))
+  }
+  await fabric.advance(60_000)
+  for (const [at, name] of leakers.entries()) call(name, `${victims[at]}-lock`)
+  await fabric.advance(60_000)
+  const problems = fabric.problems(0).filter(({ waits }) => waits)
+  expect(problems.map(({ summary }) => summary)).toHaveLength(count)
+})
