@@ -36,7 +36,7 @@ export function withTimeLeft<O extends { readonly timeoutMs?: number | undefined
 /** Returns the `caller` label for a call that is made now, if it is made inside other work. */
 export function callerOf(options: CallTarget, fun: string): string | undefined {
   // Sends are collected and leave later, and consumers poll for themselves.
-  if (fun.startsWith('queue_') && fun !== 'queue_job_submit' && fun !== 'queue_job_signal')
+  if (fun.startsWith('queue_') && fun !== 'queue_job_submit' && !fun.endsWith('_signal'))
     return (options as InternalTarget)[WITHIN]
   return fun === 'lock_renew' ? undefined : currentScope()?.site?.label
 }

@@ -82,7 +82,11 @@ interface CommonInput {
 export function operationAtQueue<Name extends QueueOperationName>(
   access: QueueAccess,
   fun: Name,
-  run: (queue: Queue, input: QueueInput<Name>) => QueueOutput<Name> | Promise<QueueOutput<Name>>,
+  run: (
+    queue: Queue,
+    input: QueueInput<Name>,
+    call: Call,
+  ) => QueueOutput<Name> | Promise<QueueOutput<Name>>,
   { admit, ...options }: FunctionOptions & { readonly admit?: (call: Call) => void } = {},
 ): SystemFunction {
   const { input: params } = QUEUE_OPERATIONS[fun]
@@ -102,7 +106,7 @@ export function operationAtQueue<Name extends QueueOperationName>(
       // Earlier releases refuse an argument that they do not know.
       return { ...others, ...(token && { token }), ...(keep_for_retry && { keep_for_retry }) }
     }
-    return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named), cluster)
+    return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named, call), cluster)
   }
   return operation(fun, find, options)
 }

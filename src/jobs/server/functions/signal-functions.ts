@@ -44,7 +44,7 @@ export function signalFunctions(
     operationAtQueue(
       access,
       'queue_job_prepare_signal',
-      (queue, input) => {
+      (queue, input, call) => {
         const { job_id: id, name } = input
         checkPlaces(queue.name, id, {})
         const row = encodeJson({
@@ -56,7 +56,8 @@ export function signalFunctions(
           keep_for_retry: input.keep_for_retry,
         })
         // The node does not learn whether the transaction commits.
-        if (queue.shared !== undefined) deps.meters?.runs.signalled(queue.name, name, undefined)
+        if (queue.shared !== undefined)
+          deps.meters?.runs.signalled(queue.name, name, undefined, originOf(call)?.caller)
         return { queue_id: queue.shared?.id ?? null, row }
       },
       { raw: true },
@@ -146,6 +147,7 @@ function startOrSignalFunction(
           payload,
           options: ofRun,
           isFromHook: input.is_from_hook,
+          caller: originOf(call)?.caller,
         })
         if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
         return answer

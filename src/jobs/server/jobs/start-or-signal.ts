@@ -26,6 +26,8 @@ export interface StartingSignal {
   readonly options: QueueSendOptions
   /** Whether the caller is the hook of the ended run, which must not wait for itself. */
   readonly isFromHook: boolean
+  /** The work that sends the signal, for the measurements. */
+  readonly caller?: string | undefined
 }
 
 export interface StartOrSignalAnswer {
@@ -57,12 +59,12 @@ export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
-  { isFromHook, options, payload, signal: given }: StartingSignal,
+  { caller, isFromHook, options, payload, signal: given }: StartingSignal,
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
   const signal = { ...given, start: `{"input":${payload.text}}` }
   const answer = { job_id: id, error_message: null, is_new: false }
-  const signalled = await jobs.signals.add(id, signal, 'sender')
+  const signalled = await jobs.signals.add(id, signal, 'sender', caller)
   if (isAccepted(signalled)) return answer
   if (signalled.outcome === 'full')
     throw new JobArgumentError(name, 'the signals of one job', `at most ${JOB_STEPS_MAX}`)
@@ -80,7 +82,7 @@ export async function startOrSignal(
   const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined) {
     // The key may be full because another sender has just begun this very run.
-    const again = await jobs.signals.add(id, signal, 'sender')
+    const again = await jobs.signals.add(id, signal, 'sender', caller)
     if (isAccepted(again)) return answer
     if (again.outcome === 'ending') return { ...answer, is_ending: true }
     return { ...answer, error_message: refusal.text, error_code: refusal.code }
@@ -98,7 +100,7 @@ export async function startOrSignal(
   if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
-  return isAccepted(await jobs.signals.add(id, signal, 'sender'))
+  return isAccepted(await jobs.signals.add(id, signal, 'sender', caller))
     ? answer
     : { ...answer, is_ending: true }
 }

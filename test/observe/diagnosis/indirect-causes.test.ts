@@ -1,0 +1,105 @@
+/** Work that waits for nothing broken: it loops, or its helper is held up somewhere else. */
+import { describe, expect, it } from 'vitest'
+import { application } from './sim-application.ts'
+import { lockOn } from './waits/generated-chain.ts'
+
+describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
+  it.each(['loops', 'hangs', 'retries'])('is explained if it %s', async (fault) => {
+    const { load, node, pause, problemsAfter } = await application()
+    let isBroken = false
+    const page = () =>
+      node.measure('stock.test', async () => {
+        await pause(300)
+        if (isBroken && fault === 'retries') throw new Error('bad gateway')
+      })
+    async function work() {
+      do await page().catch(() => {})
+      while (isBroken && fault !== 'hangs')
+      if (isBroken) await pause(3_600_000)
+    }
+    node.register('import', work)
+    node.workflow('import', (run) => run.step('read', work))
+    await node.declareQueue('imports')
+    node.consume('imports', work, { concurrency: 3 })
+    load(1_000, () => {
+      if (kind === 'call') return node.callWith({ timeoutMs: 600_000 }, 'import')
+      return kind === 'step' ? node.workflows.start('import', null) : node.send('imports', 1)
+    })
+    expect(await problemsAfter(90)).toEqual([])
+    isBroken = true
+    for (const seconds of [80, 70]) {
+      const problems = await problemsAfter(seconds)
+      const summaries = problems.map(({ summary }) => summary)
+      if (fault === 'hangs') expect(summaries.join()).toMatch(/^(?!.*repeat).+/)
+      else if (fault === 'retries') expect(summaries).toEqual([expect.stringMatching(/bad gate/)])
+      else {
+        expect(summaries).toEqual([expect.stringMatching(/repeat requests to stock\.test/)])
+        expect(problems[0]?.remedy).toContain('loop')
+      }
+    }
+  })
+})
+
+it.each(['signal', 'startOrSignal'])(
+  'follows a missing %s to the paused queue whose handler used to send it',
+  async (method) => {
+    const { fabric, load, node, pause, problemsAfter } = await application()
+    await node.declareQueue('thumbnails')
+    node.consume<string>('thumbnails', async ({ payload: id }) => {
+      await pause(200)
+      if (method === 'signal') await node.workflows.get('offer', id).signal('resized', true)
+      else await node.workflows.startOrSignal('offer', id, { id, signal: 'resized', value: true })
+    })
+    node.workflow('offer', async (run) => {
+      await run.step('ask', () => node.send('thumbnails', run.id))
+      await run.waitFor('resized')
+    })
+    load(1_000, () => node.workflows.start('offer', null))
+    expect(await problemsAfter(90)).toEqual([])
+    void node.anywhere.queues.pause('thumbnails')
+    await fabric.advance(1)
+    const remedy = expect.stringContaining('mpreg queue resume thumbnails')
+    for (const seconds of [80, 200])
+      expect(await problemsAfter(seconds)).toMatchObject([{ severity: 'critical', remedy }])
+  },
+)
+
+it('follows many short waits for a lock to the slow service that its holder asks', async () => {
+  const { load, node, pause, problemsAfter } = await application(1, { enableCoordination: true })
+  const locked = lockOn(node, 'auction')
+  let ms = 30
+  node.register('screen', () => locked(() => node.measure('fraud.test', () => pause(ms))))
+  node.register('bid', () => locked(() => pause(1)))
+  await problemsAfter(10)
+  load(3_300, () => node.call('screen'))
+  load(700, () => node.call('bid'))
+  expect(await problemsAfter(90)).toEqual([])
+  ms = 3_000
+  const problems = await problemsAfter(100)
+  expect(problems).toMatchObject([{ subject: 'fraud.test' }])
+  expect(JSON.stringify(problems[0]?.waits?.links)).toMatch(/'bid'.*auction.*'screen'/)
+})
+
+it.each([
+  ['HTTP 401', true],
+  ['HTTP 500', false],
+])('mentions failing background requests beside %s: %s', async (error, isMentioned) => {
+  const { load, node, pause, problemsAfter } = await application()
+  const errors = new Map<string, string>()
+  const ask = (host: string) =>
+    node.measure(host, async () => {
+      await pause(20)
+      if (errors.has(host)) throw new Error(errors.get(host))
+    })
+  node.register('rates', () => ask('carrier.test'))
+  load(1_000, () => node.call('rates'))
+  load(2_000, () => ask('issuer.test'))
+  await problemsAfter(90)
+  errors.set('issuer.test', 'HTTP 503')
+  await problemsAfter(120)
+  errors.set('carrier.test', error)
+  const problems = await problemsAfter(60)
+  expect(problems).toMatchObject([{ subject: 'carrier.test' }, { subject: 'issuer.test' }])
+  expect(problems[0]?.summary.includes('issuer.test')).toBe(isMentioned)
+  expect(problems[0]?.remedy.includes('issuer.test')).toBe(isMentioned)
+})
