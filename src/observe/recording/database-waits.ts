@@ -1,10 +1,37 @@
-/** Reports the sessions of the nodes' database that wait for a lock or block another session. */
-import type { LockingSession, LockQueues } from '../../core/storage/index.ts'
-import { type Activity, type WaitReport, waitIds } from '../../core/telemetry/index.ts'
+/** Reports the sessions of the nodes' database that are waiting or block another session. */
+import type { LastingEvent, LockingSession, LockQueues } from '../../core/storage/index.ts'
+import {
+  type Activity,
+  type OpenWait,
+  type WaitReport,
+  waitIds,
+} from '../../core/telemetry/index.ts'
 import { OWN_DATABASE } from '../../core/wire/index.ts'
 
 /** When a statement may have been sent, counted from the start of its wait. */
 const SENT_SECONDS = [-0.75, -0.5, -0.25, 0, 0.25]
+
+const LOG_DISK = {
+  text: 'the disk of the write-ahead log',
+  remedy: 'Check the latency and the free space of the disk that has pg_wal.',
+}
+const EVENTS: Readonly<Record<LastingEvent, Pick<OpenWait, 'remedy' | 'text'>>> = {
+  syncrep: {
+    text: 'a synchronous standby to confirm the commit',
+    remedy:
+      'Compare pg_stat_replication with synchronous_standby_names. Bring the standby back, or remove it from that setting if you accept commits without a copy.',
+  },
+  walwrite: LOG_DISK,
+  walsync: LOG_DISK,
+  safesnapshot: {
+    text: 'a snapshot for a deferrable transaction',
+    remedy: 'End the oldest serializable transaction that writes.',
+  },
+  bufferpin: {
+    text: 'a page that another session has pinned',
+    remedy: 'Close the cursor or end the query that has stopped in the middle of that table.',
+  },
+}
 
 /** @param readAt When the sessions were read, in Unix seconds. */
 export function reportSessions(report: WaitReport, queues: LockQueues, readAt: number): void {
@@ -17,7 +44,8 @@ export function reportSessions(report: WaitReport, queues: LockQueues, readAt: n
       ...activityOf(session, queues.blockerOf(session.pid), queues.ageMsOf(session)),
       ...level,
     })
-    if (!mayBeOfApplication || session.blockers.length === 0 || session.waitedMs === null) continue
+    const isWaiting = session.blockers.length > 0 || session.waitEvent !== null
+    if (!mayBeOfApplication || !isWaiting || session.waitedMs === null) continue
     for (const offset of SENT_SECONDS)
       report.relay(
         waitIds.statements(readAt - session.waitedMs / 1000 + offset),
@@ -47,11 +75,17 @@ function activityOf(
   return {
     ...{ id: waitIds.session(pid), kind: 'session', name: program, ms, holds: [] },
     ...(session.isOfNode && { reason: 'lock_waits' }),
-    waits: isBlocked ? [wait] : [],
+    waits: isBlocked ? [wait] : eventWaits(session),
     text: `${isBlocked ? (command ?? 'a statement') : `a ${holder}`} of ${program} (pid ${pid})`,
     state: state === 'idle' ? 'idle' : 'open',
     remedy: `If that ${holder} is still open, let it finish or end it with SELECT pg_terminate_backend(${pid}).`,
   }
+}
+
+function eventWaits({ waitedMs, waitEvent }: LockingSession): OpenWait[] {
+  if (waitEvent === null) return []
+  const event = EVENTS[waitEvent]
+  return [{ ...event, kind: 'database', name: event.text, ms: Math.max(0, waitedMs ?? 0) }]
 }
 
 function lockText({ lockType, table }: LockingSession): string {

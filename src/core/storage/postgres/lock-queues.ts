@@ -6,6 +6,13 @@
  */
 import type { Database } from './database.ts'
 
+/**
+ * A statement passes through most other wait events so quickly that one reading says nothing.
+ * https://www.postgresql.org/docs/current/monitoring-stats.html#WAIT-EVENT-TABLE
+ */
+const LASTING_EVENTS = ['syncrep', 'walwrite', 'walsync', 'safesnapshot', 'bufferpin'] as const
+export type LastingEvent = (typeof LASTING_EVENTS)[number]
+
 /** Without the role `pg_read_all_stats`, a session of another user has no state, kind or age. */
 export interface LockingSession {
   readonly pid: number
@@ -22,6 +29,8 @@ export interface LockingSession {
   readonly blockers: readonly number[]
   readonly table: string | null
   readonly lockType: string | null
+  /** What its statement waits for inside the server, if that is no lock and can last. */
+  readonly waitEvent: LastingEvent | null
   /** A table of MPREG on which it holds a lock, and whether that lock keeps all writers out. */
   readonly heldTable: string | null
   readonly excludesWriters: boolean
@@ -42,7 +51,10 @@ const READ_QUEUES = `
   WITH locks AS MATERIALIZED (SELECT * FROM pg_locks),
   awaited AS MATERIALIZED (SELECT * FROM locks WHERE NOT granted OR locktype = 'tuple'),
   activity AS MATERIALIZED (
-    SELECT *, application_name LIKE 'mpreg %' AS "isOfNode" FROM pg_stat_activity),
+    SELECT *, application_name LIKE 'mpreg %' AS "isOfNode",
+      CASE WHEN state = 'active' AND backend_type = 'client backend'
+        AND lower(wait_event) = ANY ('{${LASTING_EVENTS}}') THEN lower(wait_event) END AS "waitEvent"
+    FROM pg_stat_activity),
   waiter AS MATERIALIZED (
     SELECT pid, locktype, since, pg_blocking_pids(pid) AS blockers
     FROM (
@@ -61,7 +73,7 @@ const READ_QUEUES = `
       AND relkind = 'r' AND relnamespace = to_regnamespace('mpreg')
     ORDER BY pid, is_strong DESC, relname <> 'message', relname),
   session AS (
-    SELECT pid, state, usename::text AS "user", "isOfNode", "heldTable",
+    SELECT pid, state, usename::text AS "user", "isOfNode", "heldTable", "waitEvent",
       is_strong IS TRUE AS "excludesWriters",
       datname = current_database() AS "isOfDatabase",
       coalesce(nullif(application_name, ''), 'user ' || usename, 'PostgreSQL') AS program,
@@ -73,7 +85,8 @@ const READ_QUEUES = `
       (SELECT min(relname::text) FROM awaited JOIN pg_class ON oid = relation
         WHERE awaited.pid = a.pid AND a.datname = current_database()) AS "table"
     FROM activity a LEFT JOIN waiter USING (pid) LEFT JOIN held USING (pid)
-    WHERE blockers IS NOT NULL OR is_strong OR pid IN (SELECT unnest(blockers) FROM waiter))
+    WHERE blockers IS NOT NULL OR is_strong OR "waitEvent" IS NOT NULL
+      OR pid IN (SELECT unnest(blockers) FROM waiter))
   SELECT coalesce(json_agg(session), '[]')::text AS sessions FROM session`
 
 /** Uses the reserved connection, because all others may be taken or blocked. */

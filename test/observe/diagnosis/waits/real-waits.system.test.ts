@@ -119,6 +119,17 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
     expect(JSON.stringify([found, await views()?.openWork({})])).not.toContain('secret')
   })
 
+  it.concurrent('ends at a wait inside the server that is no lock', async (context) => {
+    const begin = 'BEGIN ISOLATION LEVEL SERIALIZABLE'
+    await session(context, 'writer', begin, 'SELECT 1')
+    const pool = poolOf(2)
+    void start(context, 'audit', 2, () => pool.query(`${begin} READ ONLY DEFERRABLE; SELECT 1`))
+    expect((await causeOf(context, 'audit')).waits).toMatchObject({
+      subject: 'a snapshot for a deferrable transaction',
+      remedy: expect.stringContaining('serializable'),
+    })
+  })
+
   it.concurrent('names the function that has leaked the connections of a pool', async (context) => {
     const pool = poolOf(2)
     await start(context, 'coupon', 2, async () => void (await pool.connect()))
