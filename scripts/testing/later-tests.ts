@@ -32,7 +32,7 @@ const COSTLY = [
   'test/jobs/workflows/slots/{deadlocks,simulated,stuck-lines}',
   'test/node/app/{loaded-features,log-scopes,system-pages}',
   'test/node/custom-systems/shared-counter',
-  'test/observe/diagnosis/{accounts/accounts,cases,detectors,investigations}',
+  'test/observe/diagnosis/{accounts/accounts,cases,detectors,indirect-causes,investigations}',
   'test/observe/diagnosis/waits/hidden-waits',
   'test/observe/monitoring/{audit,dependencies,evidence,failed-calls,job-browser}',
   'test/observe/monitoring/{node-actions,open-work,real-node-bodies,routes}',

@@ -1,7 +1,8 @@
 /** Work that waits for nothing broken: it loops, or its helper is held up somewhere else. */
 import { describe, expect, it } from 'vitest'
+import { simUrl } from '../../../src/tools/sim/index.ts'
 import { application } from './sim-application.ts'
-import { lockOn } from './waits/generated-chain.ts'
+import { locked } from './waits/generated-chain.ts'
 
 describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
   it.each(['loops', 'hangs', 'retries'])('is explained if it %s', async (fault) => {
@@ -13,8 +14,10 @@ describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
         if (isBroken && fault === 'retries') throw new Error('bad gateway')
       })
     async function work() {
+      // A function gives up soon after its caller has.
+      let turns = kind === 'call' ? 105 : Number.POSITIVE_INFINITY
       do await page().catch(() => {})
-      while (isBroken && fault !== 'hangs')
+      while (isBroken && fault !== 'hangs' && --turns > 0)
       if (isBroken) await pause(3_600_000)
     }
     node.register('import', work)
@@ -22,18 +25,22 @@ describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
     await node.declareQueue('imports')
     node.consume('imports', work, { concurrency: 3 })
     load(1_000, () => {
-      if (kind === 'call') return node.callWith({ timeoutMs: 600_000 }, 'import')
+      if (kind === 'call') return node.call('import')
       return kind === 'step' ? node.workflows.start('import', null) : node.send('imports', 1)
     })
     expect(await problemsAfter(90)).toEqual([])
     isBroken = true
-    for (const seconds of [80, 70]) {
+    for (const seconds of kind === 'message' ? [80, 70] : [80]) {
+      // After two minutes, a rule reports the consumers of a queue too.
       const problems = await problemsAfter(seconds)
       const summaries = problems.map(({ summary }) => summary)
       if (fault === 'hangs') expect(summaries.join()).toMatch(/^(?!.*repeat).+/)
-      else if (fault === 'retries') expect(summaries).toEqual([expect.stringMatching(/bad gate/)])
+      else if (fault === 'retries')
+        expect(summaries).toEqual([expect.stringMatching(/stock\.test fail/)])
       else {
-        expect(summaries).toEqual([expect.stringMatching(/repeat requests to stock\.test/)])
+        // A call ends at its deadline, so its loop shows in the account of its time.
+        const cause = `${kind === 'call' ? 'more' : 'repeat'} requests to stock.test`
+        expect(summaries).toEqual([expect.stringContaining(cause)])
         expect(problems[0]?.remedy).toContain('loop')
       }
     }
@@ -65,11 +72,15 @@ it.each(['signal', 'startOrSignal'])(
 )
 
 it('follows many short waits for a lock to the slow service that its holder asks', async () => {
-  const { load, node, pause, problemsAfter } = await application(1, { enableCoordination: true })
-  const locked = lockOn(node, 'auction')
+  const { load, node, pause, problemsAfter } = await application(1, {
+    coordinationMembers: [simUrl(0)],
+    persistenceConfig: { mode: 'memory' },
+  })
   let ms = 30
-  node.register('screen', () => locked(() => node.measure('fraud.test', () => pause(ms))))
-  node.register('bid', () => locked(() => pause(1)))
+  node.register('screen', () =>
+    locked(node, 'auction', () => node.measure('fraud.test', () => pause(ms))),
+  )
+  node.register('bid', () => locked(node, 'auction', () => pause(1)))
   await problemsAfter(10)
   load(3_300, () => node.call('screen'))
   load(700, () => node.call('bid'))
@@ -78,28 +89,4 @@ it('follows many short waits for a lock to the slow service that its holder asks
   const problems = await problemsAfter(100)
   expect(problems).toMatchObject([{ subject: 'fraud.test' }])
   expect(JSON.stringify(problems[0]?.waits?.links)).toMatch(/'bid'.*auction.*'screen'/)
-})
-
-it.each([
-  ['HTTP 401', true],
-  ['HTTP 500', false],
-])('mentions failing background requests beside %s: %s', async (error, isMentioned) => {
-  const { load, node, pause, problemsAfter } = await application()
-  const errors = new Map<string, string>()
-  const ask = (host: string) =>
-    node.measure(host, async () => {
-      await pause(20)
-      if (errors.has(host)) throw new Error(errors.get(host))
-    })
-  node.register('rates', () => ask('carrier.test'))
-  load(1_000, () => node.call('rates'))
-  load(2_000, () => ask('issuer.test'))
-  await problemsAfter(90)
-  errors.set('issuer.test', 'HTTP 503')
-  await problemsAfter(120)
-  errors.set('carrier.test', error)
-  const problems = await problemsAfter(60)
-  expect(problems).toMatchObject([{ subject: 'carrier.test' }, { subject: 'issuer.test' }])
-  expect(problems[0]?.summary.includes('issuer.test')).toBe(isMentioned)
-  expect(problems[0]?.remedy.includes('issuer.test')).toBe(isMentioned)
 })

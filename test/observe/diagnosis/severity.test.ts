@@ -1,25 +1,6 @@
 /** How severe the problems of simulated nodes are, what explains them, and in which words. */
 import { describe, expect, it } from 'vitest'
-import { setUp } from '../../jobs/workflows/sim-world.ts'
-
-async function application(nodes = 1) {
-  const world = await setUp(
-    (index) => ({ name: `app-${index}`, defaults: '0.6', mgmtEnabled: true }),
-    nodes,
-    true,
-  )
-  const { fabric } = world
-  return {
-    ...world,
-    /** Starts some work at even intervals, from now on. */
-    load: (everyMs: number, start: () => Promise<unknown>) =>
-      fabric.env(0).timers.every(everyMs, () => void start().catch(() => {})),
-    async problemsAfter(seconds: number) {
-      await fabric.advance(1000 * seconds)
-      return fabric.problems(0)
-    },
-  }
-}
+import { application } from './sim-application.ts'
 
 describe.each(['call', 'run'])('the severity of a %s', (kind) => {
   it.each<readonly [string, number, string]>([

@@ -40,6 +40,14 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     /\b(?:40P01|ER_LOCK_DEADLOCK)\b|deadlock detected/,
     'Make these transactions take their locks in the same order, and retry the one that fails.',
   ],
+  [
+    /no partition of relation /,
+    'Create the missing partition, and check the job that should have done so.',
+  ],
+  [
+    /\bNOSCRIPT\b/,
+    'Redis forgets its scripts in a restart or a failover. Load them again, and make the client fall back to EVAL.',
+  ],
   [/\b(?:SQLSTATE 53100|ENOSPC)\b/, 'Free some space on the full disk, or enlarge it.'],
   [/\b(?:SQLSTATE 53200|OOM)\b/, 'Free some memory on that server, or raise its limit.'],
   [/\b(?:ENOTFOUND|EAI_AGAIN)\b/, 'Check the name of that host, and the DNS server.'],

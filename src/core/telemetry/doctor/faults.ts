@@ -98,6 +98,8 @@ export const faults = {
   databaseUnusable: about('unusable'),
   /** The application's own statements in that database have got worse. This only admits leads. */
   statementsDegraded: about('statements'),
+  /** A service answers the application with the status 401. This only admits leads. */
+  tokenRefused: about('token-refused'),
 
   // The subject of these faults is the name of a function.
   /** A rule knows why calls of the function fail. */

@@ -119,7 +119,7 @@ export class FollowedFindings {
       const { factor, max, min } = isBusy ? BUSY_PAUSE_MS : PAUSE_MS
       const pauseMs = chain?.is_cause ? max : Math.min(max, min * factor ** inquiry.looks++)
       inquiry.nextAtMs = this.#env.clock.monotonic() + pauseMs
-      const isWeaker = chain === undefined || (!chain.is_cause && inquiry.chain?.is_cause)
+      const isWeaker = strengthOf(chain) < strengthOf(inquiry.chain)
       if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
     }
   }
@@ -129,4 +129,11 @@ export class FollowedFindings {
     this.#cancelWithholding = undefined
     this.#problems.examineNow()
   }
+}
+
+/** A look may fall between two short holds, and must not replace a chain that has caught one. */
+function strengthOf(chain: WaitChain | undefined): number {
+  if (chain === undefined) return 0
+  if (chain.is_cause) return 3
+  return chain.is_contended && chain.end === 'edge' ? 2 : 1
 }

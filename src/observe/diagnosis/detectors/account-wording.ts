@@ -1,15 +1,24 @@
 /** States the account of a degradation: where the time has gone, or which child has failed. */
-import { remedyForError } from '../../../core/telemetry/index.ts'
-import { OPEN_WORK, rounded } from '../../../core/wire/index.ts'
+import { remedyForError, shellCommand } from '../../../core/telemetry/index.ts'
+import {
+  isSignalWait,
+  OPEN_WORK,
+  rounded,
+  WAIT_FOR_RESUME,
+  type WorkKind,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import { accountOfFailures, accountOfRunning } from '../accounts/children.ts'
 import type { Line } from '../accounts/entries.ts'
 import { accountOfLoad, type Holder, rateOf, stagesOf } from '../accounts/load.ts'
-import type { Books } from '../accounts/sheet.ts'
+import type { Loop } from '../accounts/loops.ts'
+import { refusedAsFailed } from '../accounts/refusals.ts'
+import { type Books, openIn } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
 import { remedyForAnswer, shiftText } from './answer-wording.ts'
-import { type Degradation, effectOf, endedWorkOf } from './degradation.ts'
+import { type Degradation, effectOf, endedWorkOf, isRouteRefusal, loopOf } from './degradation.ts'
 import { ACCEPT } from './next-steps.ts'
 import { callerText, isHandler, operationsOf } from './wording.ts'
 
@@ -18,6 +27,8 @@ export interface AccountWords {
   readonly cause?: string | undefined
   /** A sentence for a summary that names no cause. */
   readonly ruledOut?: string | undefined
+  /** Whether `remedy` says how to undo the change, so that it is the whole advice. */
+  readonly undoes?: boolean
   /** Replaces the advice for the symptom. */
   readonly remedy?: string | undefined
   readonly evidence: readonly string[]
@@ -36,17 +47,15 @@ export function accountWords(
   if (books === undefined || isStanding || symptom === 'own_time') return NO_WORDS
   const { kind, operation } = endedWorkOf(degradation)
   const effect = effectOf(degradation)
-  if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged') {
-    const { holder } = accountOfLoad(books, stagesOf(kind, operation))
-    const { cause } = timeWords(accountOfTime(books, operation)?.terms ?? [])
-    return { cause: cause ?? (holder && holderText(holder, kind === 'lock')), evidence: [] }
-  }
+  if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged')
+    return holderWords(books, kind)
+  if (isRouteRefusal(degradation)) return refusalWords(books)
+  const loop = loopOf(degradation)
+  if (loop !== undefined) return loopWords(loop)
   if (effect === 'slow') return slownessWords(books, operation)
-  if (effect === 'stopped' && !hasLosses && isNeverDue(degradation, books))
-    return {
-      cause: 'Sends continue, and no waiting message has been seen, so check their delay.',
-      evidence: [],
-    }
+  if (effect === 'stopped') return stopWords(degradation, books, hasLosses)
+  // Runs that wait for a signal are not running, so the time of those that are says nothing.
+  if (isSignalWait(degradation.reading?.labels.reason ?? '')) return NO_WORDS
   if (effect !== 'failing' && effect !== 'waiting') return NO_WORDS
   const isFailing = effect === 'failing'
   const { terms } = (isFailing ? accountOfFailures : accountOfRunning)(books, operation)
@@ -59,6 +68,54 @@ export function accountWords(
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
   return { evidence, ...(isFailing && fatalAnswerWords(degradation, books)) }
+}
+
+function holderWords(books: Books, kind: WorkKind): AccountWords {
+  const { cause } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [])
+  const { holder } = accountOfLoad(books, stagesOf(kind, 'acquire'))
+  if (cause !== undefined || holder === undefined) return { cause, evidence: [] }
+  const isLock = kind === 'lock'
+  const remedy = `Find out who sends the additional work to ${callerText(holder.name)}, and limit its rate${isLock ? '' : ', or give it a separate pool'}. ${ACCEPT}`
+  return {
+    cause: holderText(holder, isLock),
+    ...(!holdsLonger(holder) && { remedy }),
+    evidence: [],
+  }
+}
+
+function refusalWords(books: Books): AccountWords {
+  const answer = answerBehindFailures(refusedAsFailed(books), undefined)
+  if (answer === undefined) return NO_WORDS
+  return {
+    cause: `Behind the refusals, ${shiftText(answer.line.name, answer)}.`,
+    remedy: `${remedyForAnswer(answer.kind)} If all is well there, check what the clients ask for.`,
+    evidence: [],
+  }
+}
+
+function loopWords({ line, perSecond, usualCount }: Loop): AccountWords {
+  return {
+    cause: `The running ones do not end, but repeat ${childText(line)}: ${rounded(perSecond)} a second, although each used to need ${rounded(usualCount)}.`,
+    remedy:
+      'Find the loop around that work, and what keeps it from ending, such as a lock that is never released or a cursor that does not advance. Give the loop a deadline.',
+    evidence: [],
+  }
+}
+
+function stopWords(degradation: Degradation, books: Books, hasLosses: boolean): AccountWords {
+  const { kind, name, operation } = degradation.series
+  if (operation !== 'send' && openIn(books.now, (reason) => reason === WAIT_FOR_RESUME) > 0) {
+    const resume = shellCommand('mpreg queue resume', kind === 'run' ? workflowQueue(name) : name)
+    return {
+      cause: 'The queue is paused.',
+      remedy: `If the pause is over, run ${resume}`,
+      undoes: true,
+      evidence: [],
+    }
+  }
+  if (hasLosses || !isNeverDue(degradation, books)) return NO_WORDS
+  const cause = 'Sends continue, and no waiting message has been seen, so check their delay.'
+  return { cause, evidence: [] }
 }
 
 function fatalAnswerWords({ error, series }: Degradation, books: Books) {
@@ -147,10 +204,15 @@ export function termText(term: TimeTerm): string {
   }
 }
 
-export function holderText({ eachMs, name, perSecond, share }: Holder, isLock: boolean): string {
+/** Whether the time of each hold has grown more than their number. */
+function holdsLonger({ eachMs, perSecond }: Holder): boolean {
+  return eachMs.now * perSecond.before >= eachMs.before * perSecond.now
+}
+
+export function holderText(holder: Holder, isLock: boolean): string {
+  const { eachMs, name, perSecond, share } = holder
   const what = `${callerText(name)} accounts for ${percent(share)} of the time for which ${isLock ? 'it is' : 'they are'} held`
-  const isLonger = eachMs.now * perSecond.before >= eachMs.before * perSecond.now
-  const how = isLonger
+  const how = holdsLonger(holder)
     ? `${isLock ? 'it' : 'one'} for ${fromText(eachMs, timeText)}`
     : `${isLock ? 'it' : 'one'} more often: ${fromText(perSecond, (rate) => `${rounded(rate)} times a second`)}`
   return `${what.charAt(0).toUpperCase()}${what.slice(1)}, and keeps ${how}.`

@@ -1,5 +1,5 @@
 /** Says how the answers of a dependency have changed, and what to do about that. */
-import { ANSWERS } from '../../../core/telemetry/index.ts'
+import { ANSWERS, remedyForError } from '../../../core/telemetry/index.ts'
 import { rounded } from '../../../core/wire/index.ts'
 import type { AnswerShift } from '../accounts/answers.ts'
 
@@ -10,7 +10,7 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ],
   [
     ANSWERS.noRow,
-    'If that server is a replica, check its replication lag, and read new rows from the primary. Otherwise check that the rows are committed before this work begins, and that nothing deletes them.',
+    'If that server is a replica, check its replication lag, and read new rows from the primary. Otherwise check that the rows are committed before this work begins, that nothing deletes them, and that no row-level policy hides them.',
   ],
 ])
 
@@ -33,6 +33,7 @@ export function remedyForAnswer(kind: string): string {
     return 'Check that the path, and whatever these requests name, still exist at that service.'
   return (
     REMEDIES.get(kind) ??
+    remedyForError(kind) ??
     `Look up what ${kind} means for that server, and compare these requests with what it accepts.`
   )
 }

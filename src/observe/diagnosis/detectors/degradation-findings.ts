@@ -5,7 +5,7 @@ import type { Finding } from '../../../core/telemetry/index.ts'
 import { commands, subjects } from '../../../core/telemetry/index.ts'
 import { queueOfStep, type Subject, workflowQueue } from '../../../core/wire/index.ts'
 import { accountOfLoad, stagesOf } from '../accounts/load.ts'
-import { accountWords } from './account-wording.ts'
+import { type AccountWords, accountWords } from './account-wording.ts'
 import {
   affectedValues,
   comesOfSurge,
@@ -165,7 +165,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     ...(!isExplained(degradation) && !account.cause && { unexplained }),
     subjects: subjectsOf(degradation, names, related),
     evidence: [...evidenceOf(degradation), ...account.evidence, ...(surge ? growthOf(surge) : [])],
-    remedy: remedyOf(degradation, related, account.remedy),
+    remedy: remedyOf(degradation, related, account),
     command:
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
     work,
@@ -232,13 +232,17 @@ function isExplained(degradation: Degradation): boolean {
 function remedyOf(
   degradation: Degradation,
   { coinciding, harm }: Related,
-  ofAccount?: string,
+  { remedy: ofAccount, undoes }: AccountWords,
 ): string {
   const { change } = degradation
   const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
   // Failures that come of an answer are no sign of an overload.
   const mayBeOverload = coinciding && !(ofAccount && degradation.symptom === 'failures')
-  return [isUndone && UNDO, mayBeOverload && RETRIES, ofAccount ?? adviceFor(degradation).remedy]
+  return [
+    isUndone && !undoes && UNDO,
+    mayBeOverload && RETRIES,
+    ofAccount ?? adviceFor(degradation).remedy,
+  ]
     .filter(Boolean)
     .join(' ')
 }

@@ -4,6 +4,7 @@ import { remedyForError } from '../../../core/telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
 import { endedLineOf } from '../accounts/entries.ts'
 import { isOverrun } from '../accounts/load.ts'
+import { type Loop, loopIn } from '../accounts/loops.ts'
 import type { Books } from '../accounts/sheet.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'
@@ -159,6 +160,18 @@ export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradatio
   // Pools word their timeouts in many ways, but a known error is an answer of the server.
   const hasWaited = series.operation === 'acquire' && remedyForError(error) === undefined
   return isConsumerSilent === true || hasWaited || TIMED_OUT.test(error)
+}
+
+/** Returns the child that the work keeps repeating, if that is why it does not end. */
+export function loopOf(degradation: Degradation): Loop | undefined {
+  const { books, series, symptom } = degradation
+  const isUnfinished =
+    ['abandoned', 'age', 'stopped', 'turnover'].includes(symptom) ||
+    (symptom === 'failures' && hasTimedOut(degradation))
+  // Runs repeat steps on purpose, and their retries have an account of their own.
+  if (books === undefined || !isUnfinished || series.kind === 'run') return undefined
+  const loop = loopIn(books, endedWorkOf(degradation).operation)
+  return loop?.line.kind === 'step' ? undefined : loop
 }
 
 /** Returns the degraded operation. For open work, that is the operation with which it would end. */

@@ -95,7 +95,7 @@ export function explainOpenWork(
 }
 
 function formerSenders(
-  { reading, since }: Degradation,
+  { reading, signalSenders, since }: Degradation,
   signals: readonly IntervalRows[],
 ): Degradation['signalSenders'] {
   const isAwaited = ({ labels }: JudgedRow) =>
@@ -106,6 +106,7 @@ function formerSenders(
     awaited.filter(({ at }) => at > since + WORK_INTERVAL_SECONDS),
   ]
   const rate = (some: typeof awaited) => per(countIn(some.flatMap(({ rows }) => rows)), some.length)
+  if (rate(before) === 0) return rate(later) === 0 ? signalSenders : undefined
   return rate(later) < rate(before) / 2 ? describedByPast(before, since).contributions : undefined
 }
 

@@ -13,6 +13,7 @@ const OUTAGE_SHARE = 0.5
 const LASTING_SHARE = 0.35
 /** Fewer successes than this can be missing by chance. */
 const EXPECTED_MIN = 5
+const PROMPT_RUN_MS = 30_000
 
 /** @param wasOutage What this function returned for the previous interval. */
 export function losesMostWork(degradation: Degradation, wasOutage: boolean): boolean {
@@ -44,7 +45,9 @@ function lostShareOf(degradation: Degradation): number {
 }
 
 /** Whether the runs that have not ended mostly sleep, or wait for something like an approval. */
-function waitsAsPlanned({ books, reading }: Degradation): boolean {
+function waitsAsPlanned(degradation: Degradation): boolean {
+  const { books, reading } = degradation
+  if (missesPromptSignal(degradation)) return false
   // Only the finding about open work learns what a child waits for. See planned-waits.ts.
   const isPlanned = (reason = '') =>
     reason === WAIT_FOR_TIMER ||
@@ -55,6 +58,12 @@ function waitsAsPlanned({ books, reading }: Degradation): boolean {
   const added = (isWanted: typeof isPlanned) =>
     growthOf(changeOf(books, (sheet) => openIn(sheet, isWanted)))
   return added(isPlanned) > Math.max(0, added(() => true) / 2)
+}
+
+/** Whether a signal has ceased that used to come too soon to depend on the hours of a person. */
+function missesPromptSignal({ books, signalSenders = [] }: Degradation): boolean {
+  const { count = 0, ms = 0 } = books?.before.own(undefined) ?? {}
+  return signalSenders.length > 0 && ms < PROMPT_RUN_MS * count
 }
 
 /** Returns the share of the arriving requests that fail or stay open. */

@@ -253,7 +253,9 @@ export class SeriesWatch {
   /** Until some work has ended, it is not known what that work usually waits for. */
   #stuck(one: Degradation, related: SeriesOfSubject): Degradation[] {
     const known = this.#open.get(one.symptom)
-    const stuck = explainOpenWork({ ...one, flood: known?.flood }, related, this.#sliced.recent)
+    // The rows that have shown these are soon too old to be kept.
+    const { flood, signalSenders } = known ?? {}
+    const stuck = explainOpenWork({ ...one, flood, signalSenders }, related, this.#sliced.recent)
     if (known !== undefined || (usedToEnd(one, related) && !isNextStage(stuck))) return [stuck]
     for (const detector of this.#sliced.whole.detectors) detector.accept()
     return []

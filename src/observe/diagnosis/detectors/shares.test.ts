@@ -79,6 +79,34 @@ describe('requests that a route refuses', () => {
     ])
   })
 
+  const asked = (cell: Partial<WorkCell>) =>
+    server({ ...timed(100, 2), ...cell }, { caller: 'route:POST /paid' })
+  const missing = (count: number) =>
+    asked({ answers: { rows: { count: 100 - count }, 'no row': { count, tolerated: count } } })
+
+  it.each([
+    [100, 100, true],
+    [60, 60, true],
+    [40, 100, false],
+    [90, 20, false],
+  ])('in %i cases of 100 are put down to %i missing rows: %s', (refusals, misses, isCause) => {
+    const now = [served(100 - refusals), refused(refusals), missing(misses)]
+    const [summary] = afterHealthyMinute([served(100), missing(0)]).run(7, now)
+    expect(summary?.includes('queries to db.test now find no row')).toBe(isCause)
+  })
+
+  it.each([
+    [100, 1],
+    [40, 2],
+  ])('in %i cases of 100 make %i problems with a server that always fails', (refusals, count) => {
+    const now = [
+      served(100 - refusals),
+      refused(refusals),
+      asked({ failures: 100, tolerated: 100 }),
+    ]
+    expect(afterHealthyMinute([served(100), asked({})]).run(7, now)).toHaveLength(count)
+  })
+
   it('are no problem if they come on top of the usual ones, as those of a scanner do', () => {
     expect(afterHealthyMinute([served(100)]).run(7, [served(100), refused(100)])).toEqual([])
   })
@@ -201,4 +229,21 @@ it('lists a stall that explains nothing below work that fails', () => {
     'work_failing',
     'cpu_starved',
   ])
+})
+
+it.each([
+  ['HTTP 401', undefined, true],
+  ['HTTP 500', undefined, false],
+  ['HTTP 401', 'call:other', false],
+])('mentions, beside %s, the failing requests of the caller %s: %s', (error, caller, isLead) => {
+  const failing = (example: string) => ({
+    ...{ ...timed(30, 2), failures: 30 },
+    errors: { x: { count: 30, example } },
+  })
+  const issuer = (cell: WorkCell) =>
+    row('dependency', 'issuer.test', cell, caller ? { caller } : {})
+  const bench = afterHealthyMinute([server(timed(30, 2)), issuer(timed(30, 2))])
+  const summaries = bench.run(7, [server(failing(error)), issuer(failing('HTTP 503'))])
+  expect(summaries).toHaveLength(2)
+  expect(summaries.some((one) => /db\.test.*issuer\.test/.test(one))).toBe(isLead)
 })

@@ -29,6 +29,7 @@ import {
   rateOf,
   stagesOf,
 } from '../accounts/load.ts'
+import { refusedAsFailed } from '../accounts/refusals.ts'
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, restOf, type TimeTerm } from '../accounts/time.ts'
 import {
@@ -38,6 +39,7 @@ import {
   endedWorkOf,
   hasTimedOut,
   isRouteRefusal,
+  loopOf,
   weightsOf,
 } from './degradation.ts'
 import { byNodes, type Places, part } from './node-shares.ts'
@@ -50,7 +52,13 @@ const SHARE_MIN = 0.05
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
   const { books, flood } = degradation
-  if (isRouteRefusal(degradation)) return []
+  if (isRouteRefusal(degradation)) return books === undefined ? [] : ofRefusals(books)
+  const loop = loopOf(degradation)
+  if (loop !== undefined)
+    return [
+      part('retries', faults.failing(loop.line), loop.failedShare),
+      part('own', faults.repeated(endedWorkOf(degradation)), 1),
+    ]
   const all = [
     ...(books === undefined ? [] : ACCOUNTS[effect](degradation, books)),
     // A flood is explained by its sender, and not by the load that it puts on the nodes.
@@ -95,6 +103,11 @@ function ofChildren(
   whole = 1,
 ): FindingPart[] {
   return terms.map(({ line, share }) => part(of, fault(line), whole * share))
+}
+
+function ofRefusals(books: Books): FindingPart[] {
+  const account = accountOfFailures(refusedAsFailed(books), undefined)
+  return ofChildren('children', account, faults.failing)
 }
 
 /** The steps of a run are also those of its deliveries to workers. */

@@ -22,6 +22,7 @@ import {
   endedWorkOf,
   hasTimedOut,
   isRouteRefusal,
+  loopOf,
 } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 import { DELAYS_PER_OPERATION, type Places } from './node-shares.ts'
@@ -67,12 +68,14 @@ export function statedFaults(
     return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls }
   }
   const shares = sharesOf(degradation, context)
-  const hasChild = shareOfChild(shares) >= 0.5 || failsOnAnswer(degradation)
+  const loops = loopOf(degradation) !== undefined
+  const hasChild = shareOfChild(shares) >= 0.5 || failsOnAnswer(degradation) || loops
   const links = [
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
     atDoor(degradation),
     withoutAccount(degradation),
+    ...(loops ? [asLoop(degradation)] : []),
   ]
   return {
     causes: links.flatMap(({ causes }) => causes),
@@ -87,6 +90,15 @@ export function statedFaults(
 function failsOnAnswer({ books, series, symptom }: Degradation): boolean {
   if (symptom !== 'failures' || books === undefined) return false
   return answerBehindFailures(books, series.operation) !== undefined
+}
+
+/** A loop delays its work, and multiplies the child that it repeats. */
+function asLoop(degradation: Degradation): Links {
+  const work = endedWorkOf(degradation)
+  const queue = queueOf(work)
+  const delivery = queue && ({ kind: 'message', name: queue, operation: 'handle' } as const)
+  const causes = [faults.delayed(work), faults.repeated(work), faults.output('surged', work)]
+  return { causes: [...causes, ...(delivery ? [faults.delayed(delivery)] : [])], effects: [] }
 }
 
 /** Returns how much a fault of a node must delay each operation to explain the degradation. */
@@ -131,9 +143,14 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
       ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
       ...when(isStorage, faults.databaseStrained(clusterId)),
       ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
+      ...when(isUnauthorized(degradation), faults.tokenRefused(clusterId)),
       ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
     ],
   }
+}
+
+function isUnauthorized({ error = '', series, symptom }: Degradation): boolean {
+  return series.kind === 'dependency' && symptom === 'failures' && error.includes('HTTP 401')
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Says which unfinished work a degradation is about, so that its waits can be followed. */
 import type { StuckWork } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK, WAIT_FOR_POOL, workflowOfQueue } from '../../../core/wire/index.ts'
-import { type Degradation, effectOf, hasTimedOut } from './degradation.ts'
+import { type Degradation, effectOf, hasTimedOut, loopOf } from './degradation.ts'
 
 const LOCK_LEVELS: ReadonlySet<string | undefined> = new Set(['lock_waits', 'contention'])
 
@@ -16,6 +16,8 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
   // A flood waits for consumers that are doing nothing wrong.
   if ((flood ?? surge) !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))
     return undefined
+  // A look would catch the work in one turn of its loop, or in the pause between two.
+  if (loopOf(degradation) !== undefined) return undefined
   const reason = reading?.labels.reason
   switch (kind) {
     case 'dependency':

@@ -1,7 +1,8 @@
 /**
- * Finds a lead for a problem in the application's own code or queries. Its statements are not
- * stored, but they often run in the nodes' database, which says what has changed there. Nothing
- * links the two but the time, so a lead is stated beside the problem, and never as its cause.
+ * Finds a lead for a problem whose cause may reach it on a path that is not measured. Statements
+ * often run in the nodes' database, which says what has changed there, and a refused token is often
+ * renewed in the background. Nothing links the two but the time, so a lead is stated beside the
+ * problem, and never as its cause.
  */
 import type { Finding } from '../../../core/telemetry/index.ts'
 
@@ -18,20 +19,41 @@ const KINDS: ReadonlySet<string | undefined> = new Set(['call', 'message', 'rout
 const TOGETHER_SECONDS = 60
 
 export function leadsAmong(findings: Iterable<Finding>): Finding[] {
-  return [...findings].filter(({ work }) => LEADS.has(work?.operation))
+  return [...findings].filter((one) => LEADS.has(one.work?.operation) || failsInBackground(one))
+}
+
+/** Whether requests to a service have begun to fail, and no measured work waits for them. */
+function failsInBackground({ causes = [], code, minor, work }: Finding): boolean {
+  const hasCaller = causes.some(({ fault }) => fault === 'nested-failing')
+  return code === 'work_failing' && work?.kind === 'dependency' && !minor && !hasCaller
 }
 
 export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | undefined {
   const { afterChange, code, effects = [], profile, since = 0, work } = finding
+  if (effects.some(({ fault }) => fault === 'token-refused'))
+    return leads.find(
+      (one) =>
+        failsInBackground(one) && one.subject !== finding.subject && (one.since ?? 0) <= since,
+    )
   const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
   if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
   // A chain that has reached its holder leaves nothing to guess.
   if (finding.waits?.is_cause && finding.waits.end !== 'edge') return undefined
   if (afterChange !== undefined && code === 'work_failing') return undefined
-  return leads.find((one) => Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS)
+  return leads.find(
+    (one) => !failsInBackground(one) && Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS,
+  )
 }
 
 /** The detail of a lead is the end of its own chain of waits. */
-export function leadText({ detail = '', summary }: Finding): string {
-  return `Since about the same time, ${summary} ${detail}`.trim()
+export function leadText(lead: Finding): string {
+  const { detail = '', summary } = lead
+  const when = failsInBackground(lead) ? 'In the background' : 'Since about the same time'
+  return `${when}, ${summary} ${detail}`.trim()
+}
+
+export function remedyWithLead({ remedy }: Finding, lead: Finding): string {
+  return failsInBackground(lead)
+    ? `If ${lead.subject} issues the refused tokens, repair that service first. Otherwise: ${remedy}`
+    : remedy
 }

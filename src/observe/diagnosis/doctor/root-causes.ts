@@ -20,7 +20,7 @@ import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
 import { withCommonEnds } from '../waits/common-ends.ts'
 import { withChainAmong } from '../waits/with-chain.ts'
-import { leadFor, leadsAmong, leadText } from './leads.ts'
+import { leadFor, leadsAmong, leadText, remedyWithLead } from './leads.ts'
 
 /**
  * Maximum number of evidence lines per finding. The first few make the point, and hundreds would
@@ -99,7 +99,12 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         .join(' ')
       return {
         finding: withHarm(
-          { ...finding, severity, summary, ...(lead && { relatedWork: lead.work }) },
+          {
+            ...finding,
+            severity,
+            summary,
+            ...(lead && { relatedWork: lead.work, remedy: remedyWithLead(finding, lead) }),
+          },
           sorted,
         ),
         consequences: sorted,

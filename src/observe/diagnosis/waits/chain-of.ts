@@ -2,6 +2,7 @@
 import { type OpenWait, type StuckWork, waitIds } from '../../../core/telemetry/index.ts'
 import {
   isWaitForPool,
+  NOTICEABLE_MS,
   WAIT_FOR_HANDLER,
   WAIT_FOR_SOCKET,
   WAIT_FOR_STEP,
@@ -13,7 +14,10 @@ import { followWaits, type Member, memberOf } from './follow-waits.ts'
 import { hiddenWaits, hidingPlaces, mayHideWaits } from './hidden-waits.ts'
 import type { PlacedActivity, WaitGraph } from './wait-graph.ts'
 
-/** A chain in which nothing has lasted this long shows only that the work is busy. */
+/**
+ * A chain in which nothing has lasted this long shows only that the work is busy, unless a holder
+ * makes others wait while it waits itself.
+ */
 const SHOWN_MS_MIN = 1_000
 
 export function chainOf(graph: WaitGraph, stuck: StuckWork): WaitChain | undefined {
@@ -25,7 +29,8 @@ export function chainOf(graph: WaitGraph, stuck: StuckWork): WaitChain | undefin
     if (chain.is_cause || chain.is_contended) return chain
   }
   const chain = wordedChain(graph, followed)
-  return chain.is_cause || chain.links.some(({ ms }) => ms >= SHOWN_MS_MIN) ? chain : undefined
+  const shownMs = chain.is_contended && chain.end === 'edge' ? NOTICEABLE_MS : SHOWN_MS_MIN
+  return chain.is_cause || chain.links.some(({ ms }) => ms >= shownMs) ? chain : undefined
 }
 
 /** Returns the ids that the sources must look up before the chain can go further. */

@@ -10,7 +10,8 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
   // A single link adds something only if it says what is awaited, such as a greeting.
   const shown = isNamed && links.length === 1 && end !== 'edge' ? finding : { ...finding, waits }
-  if (!is_cause || profile !== undefined) return shown
+  if (profile !== undefined) return shown
+  if (!is_cause) return isBehindServer(waits) ? withSlowServer(shown, waits) : shown
   const linked = { ...shown, ...linksOf(finding, waits) }
   if (isNamed) return linked
   const { unexplained: _, ...explained } = linked
@@ -23,8 +24,22 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
 
 /** A problem must not call its cause unknown while one of its consequences has found it. */
 export function withChainAmong(root: Finding, consequences: readonly Finding[]): Finding {
-  const waits = consequences.find((one) => one.waits?.is_cause)?.waits
-  return root.unexplained === undefined || waits === undefined ? root : withChain(root, waits)
+  const chains = consequences.flatMap(({ waits }) => waits ?? [])
+  const waits = chains.find(({ is_cause }) => is_cause)
+  if (root.unexplained !== undefined && waits !== undefined) return withChain(root, waits)
+  // This chain shows how a slow server delays work that never asks it.
+  const indirect = chains.find((one) => isBehindServer(one) && one.subject === root.subject)
+  return indirect === undefined || root.waits?.is_cause ? root : { ...root, waits: indirect }
+}
+
+function isBehindServer({ end, is_contended }: WaitChain): boolean {
+  return end === 'edge' && is_contended
+}
+
+/** A short wait proves nothing, unless the measurements show that its server has become slow. */
+function withSlowServer(finding: Finding, { subject: name }: WaitChain): Finding {
+  const part = { of: 'waits', effect: faults.delayed({ kind: 'dependency', name }), share: 1 }
+  return { ...finding, parts: [...(finding.parts ?? []), part] }
 }
 
 /** If the chains of several findings have one end, the nearest finding explains the others. */

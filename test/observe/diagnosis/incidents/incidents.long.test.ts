@@ -7,8 +7,10 @@ import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents, type Verdict } from './harness/trial.ts'
 import { runHealthy } from './healthy-run.ts'
 import { KNOWN_INCIDENTS } from './known/set.ts'
+import { MARKETPLACE_INCIDENTS } from './marketplace/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
+import { SHOP_INCIDENTS } from './shop/set.ts'
 import { UNSEEN_INCIDENTS } from './unseen/set.ts'
 
 /** Runs a set, and returns a function that describes the incidents with the given verdicts. */
@@ -52,6 +54,16 @@ describe('incidents on real processes', { timeout: 2_700_000 }, () => {
   it('names no false cause for incidents that were written without the detectors in mind', async () => {
     const withVerdict = await run(UNSEEN_INCIDENTS)
     expect(withVerdict('false', 'not provoked')).toEqual([])
+  })
+
+  it.each([
+    ['shop', SHOP_INCIDENTS],
+    ['marketplace', MARKETPLACE_INCIDENTS],
+  ])('gives the whole answer for all but one incident of the %s', async (_, set) => {
+    const withVerdict = await run(set)
+    expect(withVerdict('false', 'not provoked')).toEqual([])
+    const missed = withVerdict('symptom only', 'silent')
+    expect(missed.length, missed.join('\n')).toBeLessThanOrEqual(1)
   })
 
   it('lists no problem in 30 healthy minutes with rolling deploys', async () => {

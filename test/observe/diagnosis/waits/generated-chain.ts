@@ -28,7 +28,7 @@ export function lockOn({ coordination }: Node, name: string) {
   return (coordination as NonNullable<typeof coordination>).lock(name)
 }
 
-async function locked(node: Node, name: string, work: () => unknown = () => {}) {
+export async function locked(node: Node, name: string, work: () => unknown = () => {}) {
   const lease = await lockOn(node, name)
   try {
     await work()

@@ -11,7 +11,7 @@ export type Clue = string | RegExp
 export interface Truth {
   /** The right problem has all of these in its headline. */
   readonly headline?: readonly Clue[]
-  /** It has all of these, the whole cause and its place, in its headline or its chain of waits. */
+  /** It has all of these, the whole cause and its place, in its impact, headline or chain. */
   readonly cause?: readonly Clue[]
   /** It also has all of these in its headline, its nodes or its evidence. */
   readonly details?: readonly Clue[]
@@ -72,7 +72,7 @@ function judge(problem: Problem, truth: Truth): Judgement {
     ...(nodes.length === 1 ? nodes : []),
   ].join('\n')
   const whole = [headline, ...nodes, ...evidence].join('\n')
-  const explanation = [headline, ...chainOf(problem)].join('\n')
+  const explanation = [problem.impact, headline, ...chainOf(problem)].join('\n')
   const { cause = [], details = [], headline: names = [], symptoms, wrongCauses = [] } = truth
   if (names.every(isIn(headline)) && cause.every(isIn(explanation)) && details.every(isIn(whole)))
     return 'right'

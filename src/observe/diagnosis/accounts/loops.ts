@@ -1,0 +1,48 @@
+/**
+ * Finds work that never ends although it waits for nothing, because it keeps repeating a child. A
+ * poll for an orphaned lock does that, and so does a reader whose cursor no longer advances.
+ */
+import { OPEN_WORK } from '../../../core/wire/index.ts'
+import { isRunning } from './children.ts'
+import type { Line } from './entries.ts'
+import { rateOf } from './load.ts'
+import { type Books, linesIn, openIn, per, unitsOf } from './sheet.ts'
+import { changeOf, hasChildren } from './time.ts'
+
+export interface Loop {
+  /** The child that is repeated. */
+  readonly line: Line
+  readonly perSecond: number
+  /** How many of them one unit used to need. */
+  readonly usualCount: number
+  /** The share of the repetitions that fail. */
+  readonly failedShare: number
+}
+
+/** Each unit that may have begun lately must have had this many times its usual children. */
+const REPEATS_FACTOR = 4
+
+export function loopIn(books: Books, operation: string | undefined): Loop | undefined {
+  const { before, now } = books
+  const ended = rateOf(books, operation)
+  const eachMs = changeOf(books, (sheet) =>
+    per(sheet.own(operation).ms, sheet.own(operation).count),
+  )
+  // A loop that ends is in the account of time.
+  if (!hasChildren(operation) || ended.now >= ended.before / 2 || eachMs.now > 2 * eachMs.before)
+    return undefined
+  // A pile that grows evenly ends at twice its mean. Steps are not counted while they run.
+  const running = 2 * openIn(now, isRunning) || ended.before * now.seconds
+  const begun = unitsOf(now.own(operation)) + running
+  // A wait for a pool or a lock comes with each repetition, but is not its purpose.
+  const isRequest = (line: Line) => ![OPEN_WORK, 'acquire'].includes(line.operation ?? '')
+  const loops = linesIn(books, (line) => line.isChild === true && isRequest(line)).flatMap(
+    (line) => {
+      const { count, failures } = now.sumsOf(line)
+      const usualCount = per(before.sumsOf(line).count, unitsOf(before.own(operation)))
+      if (count < REPEATS_FACTOR * Math.max(1, usualCount) * Math.max(1, begun)) return []
+      return { line, usualCount, perSecond: per(count, now.seconds), failedShare: failures / count }
+    },
+  )
+  return loops.sort((a, b) => b.perSecond - a.perSecond)[0]
+}
