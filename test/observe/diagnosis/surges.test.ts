@@ -151,3 +151,22 @@ describe.each([
     expect(JSON.stringify(problems)).not.toContain('circle')
   })
 })
+
+it.each(['queue', 'workflow'])(
+  'does not call a %s that pages through data a circle',
+  async (kind) => {
+    const { load, node, pause, problemsAfter, serve } = await application()
+    const page: Work = await serve(kind, 'export', async (left) => {
+      await pause(300)
+      if (left > 0) await page(left - 1)
+    })
+    load(2_000, page)
+    await problemsAfter(120)
+    node.register('backfill', () => page(10_000))
+    void node.call('backfill')
+    const summary = expect.stringContaining('Each round starts the next')
+    const problems = await problemsAfter(90)
+    expect(problems).toMatchObject([{ severity: 'info', summary }])
+    expect(JSON.stringify(problems)).not.toContain('circle')
+  },
+)

@@ -3,7 +3,7 @@
  * subject, so the way upstream is read from the history of the cluster, while the finding lasts.
  */
 import { callingWork, type Env } from '../../../core/base/index.ts'
-import { type Finding, findingKey, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { type Finding, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { WorkSubject } from '../../../core/wire/index.ts'
 import {
   type CountHistory,
@@ -11,6 +11,7 @@ import {
   flowEndOf,
   followSurge,
   hasGrown,
+  Inquiries,
   type StepCounts,
   type SurgeOrigin,
   withOrigin,
@@ -27,19 +28,19 @@ interface SurgeFindingsDeps {
   readonly problems: Pick<NodeProblems, 'verdict'>
 }
 
-/** All times are Unix seconds. */
+/** The times `since` and `at` are Unix seconds. */
 interface Inquiry {
   readonly work: string
   readonly since: number
-  nextAt: number
-  /** The arrivals in a second at the first look. */
-  firstRate?: number
-  found?: { readonly origin: SurgeOrigin; readonly at: number; readonly isEscalating: boolean }
+  nextAtMs: number
+  /** The arrivals in a second at the latest looks, the oldest first. */
+  rates: readonly { readonly at: number; readonly rate: number }[]
+  found?: { readonly origin: SurgeOrigin; readonly at: number }
 }
 
 type Periods = Readonly<Record<keyof StepCounts, TimeRange>>
 
-const INQUIRIES_MAX = 50
+const RATES_MAX = 100
 const BEFORE_SECONDS = 300
 const NOW_SECONDS = 120
 /** Surges that began within this time are taken for one event, and share a look. */
@@ -51,52 +52,48 @@ const CIRCLE_KEPT_SECONDS = 180
 
 export class SurgeFindings {
   readonly #deps: SurgeFindingsDeps
-  #inquiries = new Map<string, Inquiry>()
-  #isLooking = false
+  readonly #inquiries: Inquiries<Inquiry>
 
   constructor(deps: SurgeFindingsDeps) {
     this.#deps = deps
+    this.#inquiries = new Inquiries(deps.env, 'following a surge')
   }
 
   /** Takes all current findings. A look is asynchronous, so a later call adds its result. */
   attach(findings: readonly Finding[]): Finding[] {
     const { clusterId, env, problems } = this.#deps
     const now = env.clock.wall()
-    const known = this.#inquiries
-    this.#inquiries = new Map()
-    const due: Inquiry[] = []
-    const all = findings.flatMap((finding) => {
-      const { hasSurged, minor, since = now, work } = finding
-      if (!hasSurged || work === undefined || this.#inquiries.size >= INQUIRIES_MAX) return finding
-      const key = findingKey(finding)
-      const inquiry = known.get(key) ?? { work: flowEndOf(work), since, nextAt: firstLookAt(since) }
-      this.#inquiries.set(key, inquiry)
-      const { found, nextAt } = inquiry
-      // An ordinary burst causes no requests between nodes while all is well.
-      if (nextAt <= now && (!minor || found || problems.verdict !== 'healthy')) due.push(inquiry)
-      return found ? withOrigin(finding, found.origin, { ...found, clusterId }) : finding
+    const inquiries = this.#inquiries.update(findings, (finding, earlier) => {
+      const { hasSurged, since = now, work } = finding
+      if (!hasSurged || work === undefined) return undefined
+      const nextAtMs = env.clock.monotonic() + 1000 * (firstLookAt(since) - now)
+      return earlier ?? { work: flowEndOf(work), since, nextAtMs, rates: [] }
     })
-    if (due.length > 0 && !this.#isLooking) void this.#look(due, now)
-    return all
+    const due = [...inquiries]
+      .filter(([, inquiry]) => this.#inquiries.isDue(inquiry))
+      // An ordinary burst causes no requests between nodes while all is well.
+      .filter(([{ minor }, { found }]) => !minor || found || problems.verdict !== 'healthy')
+      .map(([, inquiry]) => inquiry)
+    if (due.length > 0) void this.#inquiries.look(() => this.#followOldest(due, now))
+    return findings.flatMap((finding) => {
+      const origin = inquiries.get(finding)?.found?.origin
+      return origin ? withOrigin(finding, origin, clusterId) : finding
+    })
   }
 
-  async #look(due: readonly Inquiry[], now: number): Promise<void> {
+  #followOldest(due: readonly Inquiry[], now: number): Promise<void> {
     const since = Math.min(...due.map((one) => one.since))
     const together = due.filter((one) => one.since - since <= TOGETHER_SECONDS)
     const pause = Math.max(PAUSE.secondsMin, PAUSE.share * (now - since))
-    for (const inquiry of together) inquiry.nextAt = now + Math.min(PAUSE.secondsMax, pause)
-    this.#isLooking = true
-    try {
-      await this.#follow(together, periodsAround(since, now))
-    } catch (error) {
-      this.#deps.env.log.scope('fabric.monitoring').error('following a surge failed', error)
-    }
-    this.#isLooking = false
+    const nextAtMs = this.#deps.env.clock.monotonic() + 1000 * Math.min(PAUSE.secondsMax, pause)
+    for (const inquiry of together) inquiry.nextAtMs = nextAtMs
+    return this.#follow(together, periodsAround(since, now))
   }
 
   async #follow(inquiries: readonly Inquiry[], periods: Periods): Promise<void> {
     const { clusterId: cluster, work } = this.#deps
-    const rowsIn = (range: TimeRange) => work.rows({ cluster }, range, ['caller', 'program'])
+    const rowsIn = (range: TimeRange) =>
+      work.rows({ cluster }, range, ['caller', 'program', 'reason'])
     const [before, now] = await Promise.all([rowsIn(periods.before), rowsIn(periods.now)])
     // A node that is missing from only one period would feign a change.
     if (before.answered !== now.answered || before.rows.length === 0) return
@@ -104,14 +101,16 @@ export class SurgeFindings {
     const history = new StepHistory(this.#deps, periods)
     const at = periods.now.until
     for (const inquiry of inquiries) {
-      const origin = await followSurge(flows, inquiry.work, history)
+      const { found, rates, since } = inquiry
       const rate = flows.arrivalsAt(inquiry.work).now
-      inquiry.firstRate ??= rate
-      const { firstRate, found } = inquiry
+      // The traffic of a circle at least doubles with its age, and that of paging levels off.
+      const halfway = rates.findLast((one) => one.at <= (since + at) / 2) ?? rates[0]
+      const isEscalating = hasGrown({ before: halfway?.rate ?? rate, now: rate })
+      inquiry.rates = [...rates, { at, rate }].slice(-RATES_MAX)
+      const origin = await followSurge(flows, inquiry.work, { history, isEscalating })
       const isRecent = found !== undefined && at - found.at < CIRCLE_KEPT_SECONDS
       if (isRecent && isCircle(found.origin) && !isCircle(origin)) continue
-      const isEscalating = hasGrown({ before: firstRate, now: rate })
-      inquiry.found = origin && { origin, at, isEscalating }
+      inquiry.found = origin && { origin, at }
     }
   }
 }
@@ -148,7 +147,7 @@ class StepHistory implements CountHistory {
 }
 
 function isCircle(origin: SurgeOrigin | undefined): boolean {
-  return origin !== undefined && origin.is !== 'source'
+  return origin?.is === 'circle' || origin?.is === 'echo'
 }
 
 /** An earlier look would find a rate of 0, and any later rate would count as an escalation. */

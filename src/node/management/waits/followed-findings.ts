@@ -3,30 +3,25 @@
  * appears, because the operator arrives later, and is repeated now and then while it lasts.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { type Finding, findingKey, type StuckWork } from '../../../core/telemetry/index.ts'
+import type { Finding, StuckWork } from '../../../core/telemetry/index.ts'
 import { isDegradation, type WaitChain } from '../../../core/wire/index.ts'
-import { chainOf, wantedFor, withChain } from '../../../observe/diagnosis/index.ts'
+import { chainOf, Inquiries, wantedFor, withChain } from '../../../observe/diagnosis/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { ClusterWaits } from './cluster-waits.ts'
 
 interface Inquiry {
   stuck: StuckWork
-  /** When its finding was last reported, in monotonic milliseconds. */
-  seenMs: number
   /** How many of its looks have found no cause. */
   looks: number
   nextAtMs: number
   chain?: WaitChain
 }
 
-const INQUIRIES_MAX = 100
 /** The pause between two looks grows, and is the longest at once if the cause has been found. */
 const PAUSE_MS = { min: 4_000, factor: 1.5, max: 60_000 }
 /** A chain with a young end shows busy work, and needs about ten seconds to show a cause. */
 const BUSY_PAUSE_MS = { ...PAUSE_MS, min: 10_000, factor: 3 }
 const YOUNG_MS = 2_500
-/** A finding may vanish for this long whenever the holder times out, and then keeps its chain. */
-const ABSENT_MS_MAX = 30_000
 /** A finding outlasts its fault for a while, and should not lose its chain meanwhile. */
 const STALE_SECONDS = 180
 /** An alert is sent only once, so a new finding waits for its chain for at most this long. */
@@ -36,9 +31,8 @@ export class FollowedFindings {
   readonly #env: Env
   readonly #waits: Pick<ClusterWaits, 'look'>
   readonly #problems: Pick<NodeProblems, 'examineNow' | 'verdict'>
-  readonly #inquiries = new Map<string, Inquiry>()
+  readonly #inquiries: Inquiries<Inquiry>
   #latest: readonly Finding[] = []
-  #state: 'idle' | 'looking' | 'stopped' = 'idle'
   /** It is set while new findings are withheld. */
   #cancelWithholding: Cancel | undefined
 
@@ -48,32 +42,32 @@ export class FollowedFindings {
     problems: Pick<NodeProblems, 'examineNow' | 'verdict'>,
   ) {
     this.#env = env
+    this.#inquiries = new Inquiries(env, 'following the waits of work')
     this.#waits = waits
     this.#problems = problems
   }
 
   /** Takes all current findings. When a look has ended, the node is examined again. */
   attach(findings: readonly Finding[]): readonly Finding[] {
-    const seenMs = this.#env.clock.monotonic()
-    const known = this.#inquiries
-    for (const [key, one] of known) if (seenMs - one.seenMs > ABSENT_MS_MAX) known.delete(key)
-    const present: Inquiry[] = []
     let hasNewDegradation = false
-    const followed = findings.map(({ stuck, ...finding }) => {
-      const key = findingKey(finding)
-      if (stuck === undefined || (!known.has(key) && known.size >= INQUIRIES_MAX)) return finding
-      hasNewDegradation ||= !known.has(key) && isDegradation(finding)
-      const earlier = known.get(key) ?? { looks: 0, nextAtMs: seenMs }
-      const inquiry: Inquiry = Object.assign(earlier, { stuck, seenMs })
-      known.set(key, inquiry)
-      present.push(inquiry)
-      return inquiry.chain === undefined ? finding : withChain(finding, inquiry.chain)
+    const inquiries = this.#inquiries.update(findings, ({ code, stuck }, earlier) => {
+      if (stuck === undefined) return undefined
+      hasNewDegradation ||= earlier === undefined && isDegradation({ code })
+      return Object.assign(earlier ?? { looks: 0, nextAtMs: 0 }, { stuck })
     })
-    const isDue = present.some(({ nextAtMs }) => nextAtMs <= seenMs)
-    if (this.#state === 'idle' && isDue && this.#isWorthALook(findings)) {
+    const followed = findings.map((one) => {
+      const { stuck: _, ...finding } = one
+      const chain = inquiries.get(one)?.chain
+      return chain === undefined ? finding : withChain(finding, chain)
+    })
+    const present = [...inquiries.values()]
+    if (present.some((one) => this.#inquiries.isDue(one)) && this.#isWorthALook(findings)) {
       if (hasNewDegradation)
         this.#cancelWithholding = this.#env.timers.after(WITHHELD_MS_MAX, () => this.#publish())
-      void this.#look(present)
+      void this.#inquiries.look(
+        () => this.#updateChains(present),
+        () => this.#publish(),
+      )
     }
     // All news is withheld together, or a consequence could be reported without its cause.
     if (this.#cancelWithholding === undefined) this.#latest = followed
@@ -81,7 +75,7 @@ export class FollowedFindings {
   }
 
   stop(): void {
-    this.#state = 'stopped'
+    this.#inquiries.stop()
     this.#cancelWithholding?.()
   }
 
@@ -89,17 +83,6 @@ export class FollowedFindings {
   #isWorthALook(findings: readonly Finding[]): boolean {
     const hasProblem = findings.some(({ minor, stuck }) => !minor && stuck !== undefined)
     return hasProblem || this.#problems.verdict !== 'healthy'
-  }
-
-  async #look(inquiries: readonly Inquiry[]): Promise<void> {
-    this.#state = 'looking'
-    try {
-      await this.#updateChains(inquiries)
-      if (this.#state === 'looking') this.#publish()
-    } catch (error) {
-      this.#env.log.scope('fabric.monitoring').error('following the waits of work failed', error)
-    }
-    if (this.#state === 'looking') this.#state = 'idle'
   }
 
   async #updateChains(inquiries: readonly Inquiry[]): Promise<void> {

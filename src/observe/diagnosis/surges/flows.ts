@@ -1,6 +1,7 @@
 /** Says how much work each route, function, queue, topic and workflow gives to each other one. */
 import { callerLabel, callingWork } from '../../../core/base/index.ts'
 import {
+  isChildWait,
   OPEN_WORK,
   OTHER_WORK,
   queueOfStep,
@@ -74,9 +75,12 @@ export class Flows {
 
   /** Whether work arrives faster than it reaches the code that sends this flow, and piles up. */
   hasLineBefore(flow: Flow): boolean {
-    const { from = '' } = flow
-    const excess = this.arrivalsAt(from).now - this.executionsBehind(flow).now
-    return Math.min(excess * this.#seconds, growthOf(this.#open.get(from) ?? NONE)) >= LINE_MIN
+    return this.#hasLine(flow.from ?? '', this.executionsBehind(flow))
+  }
+
+  /** Whether this work arrives faster than it succeeds, and piles up. */
+  hasLineAt(work: string): boolean {
+    return this.#hasLine(work, this.#successes.get(work) ?? NONE)
   }
 
   /** Whether the application borrows connections to this dependency, as it does for a database. */
@@ -84,13 +88,19 @@ export class Flows {
     return this.#pooled.has(dependency)
   }
 
+  #hasLine(work: string, served: Change): boolean {
+    const excess = this.arrivalsAt(work).now - served.now
+    return Math.min(excess * this.#seconds, growthOf(this.#open.get(work) ?? NONE)) >= LINE_MIN
+  }
+
   #count(row: WorkRow, time: keyof Change, seconds: number): void {
     const { count, failures = 0, level = 0 } = row.cell
-    const { operation } = row.labels
+    const { operation, reason = '' } = row.labels
     const add = (sums: Map<string, Change>, key: string, amount: number) =>
       sums.set(key, added(sums.get(key), time, amount))
     if (operation === 'hold') this.#pooled.add(callerLabel(row))
-    if (operation === OPEN_WORK) add(this.#open, flowEndOf(row), level)
+    // A run that waits for its child stands in no line.
+    if (operation === OPEN_WORK && !isChildWait(reason)) add(this.#open, flowEndOf(row), level)
     if (operation === stagesOf(row.kind, undefined).service)
       add(this.#successes, callerLabel(row), per(count - failures, seconds))
   }

@@ -8,14 +8,15 @@ import { type CountHistory, echoTo } from './echo.ts'
 import { type Flow, type Flows, hasGrown, rateOfAll } from './flows.ts'
 
 export interface SurgeOrigin {
-  /** An `echo` is a circle whose last step, from a dependency back to a route, is inferred. */
-  readonly is: 'source' | 'circle' | 'echo'
+  /**
+   * An `echo` is a circle whose last step, from a dependency back to a route, is inferred. In a
+   * `sequence`, each round also starts the next, but the work does not accumulate, as in paging.
+   */
+  readonly is: 'source' | 'sequence' | 'circle' | 'echo'
   /** The flows from the source to the surge, or around the circle. It is never empty. */
   readonly path: readonly Flow[]
   /** Other dependencies whose requests fit an echo as well. */
   readonly alternatives?: readonly string[]
-  /** Whether work piles up in the circle. */
-  readonly hasLine?: boolean
 }
 
 const STEPS_MAX = 12
@@ -24,7 +25,7 @@ const STEPS_MAX = 12
 export async function followSurge(
   flows: Flows,
   work: string,
-  history: CountHistory,
+  { history, isEscalating }: { readonly history: CountHistory; readonly isEscalating: boolean },
 ): Promise<SurgeOrigin | undefined> {
   let path: Flow[] = []
   let flow = mainOf(flows.into(work))
@@ -33,7 +34,7 @@ export async function followSurge(
     path = [flow, ...path]
     if (from === undefined) {
       const echo = callingWork(to).kind === 'route' ? await echoTo(flows, to, history) : undefined
-      if (echo !== undefined) return { is: 'echo', ...echo, hasLine: true }
+      if (echo !== undefined) return { is: 'echo', ...echo }
       break
     }
     const circle = path.slice(0, path.findIndex((one) => one.to === from) + 1)
@@ -46,7 +47,7 @@ export async function followSurge(
     const arrivals = circle.flatMap((one) => flows.into(one.to))
     const inputs = arrivals.filter((one) => !members.has(one.from))
     if (!passesOn(rateOfAll(inputs), rateOfAll(arrivals)))
-      return { is: 'circle', path: circle, hasLine: circle.some((one) => flows.hasLineBefore(one)) }
+      return { is: isEscalating ? 'circle' : kindAtSteadyPace(flows, circle), path: circle }
     flow = mainOf(inputs)
     const entry = flow?.to ?? from
     path = path.slice(path.findIndex((one) => one.to === entry) + 1)
@@ -56,6 +57,11 @@ export async function followSurge(
     ({ from, rate }) => from !== undefined && !passesOn(flows.arrivalsAt(from), rate),
   )
   return path.length === 0 ? undefined : { is: 'source', path: path.slice(Math.max(0, source)) }
+}
+
+/** Work that never leaves a circle either raises its traffic, or else piles up at a limit. */
+function kindAtSteadyPace(flows: Flows, circle: readonly Flow[]): SurgeOrigin['is'] {
+  return circle.some(({ to }) => flows.hasLineAt(to)) ? 'circle' : 'sequence'
 }
 
 /** The steps of one workflow count together, and the largest stands for them. */

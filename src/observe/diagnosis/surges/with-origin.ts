@@ -23,26 +23,16 @@ const WORDS: ReadonlyMap<string, readonly [noun: string, verb: string]> = new Ma
   ['run', ['workflow', 'starts']],
 ])
 
-interface CircleContext {
-  readonly clusterId: string
-  /** Whether the traffic has grown further since its origin was first sought. */
-  readonly isEscalating: boolean
-}
-
-export function withOrigin(
-  finding: Finding,
-  origin: SurgeOrigin,
-  { clusterId, isEscalating }: CircleContext,
-): Finding[] {
+export function withOrigin(finding: Finding, origin: SurgeOrigin, clusterId: string): Finding[] {
   if (origin.is === 'source') return [withSource(finding, origin.path)]
+  if (origin.is === 'sequence') return [withSequence(finding, fromFirstName(origin.path))]
   const path = origin.is === 'circle' ? fromFirstName(origin.path) : origin.path
   const head = path[0]?.from ?? ''
   const work = { ...callingWork(head), by: 'caller', is_circle: true }
   const fault = faults.feedsItself({ caller: head })
   const circle: Finding = {
     code: 'work_surged',
-    // A crawler also feeds itself, and does no harm while it keeps its pace.
-    severity: origin.hasLine || isEscalating ? 'warning' : 'info',
+    severity: 'warning',
     ...{ node: finding.node, nodes: [], subject: work.name, since: finding.since },
     place: `${clusterId} ${work.kind} circle`,
     ...(origin.is === 'echo' ? echoWords(origin) : circleWords(path)),
@@ -63,6 +53,15 @@ function withSource(finding: Finding, path: readonly Flow[]): Finding {
   if (first === undefined || rest.length === 0) return finding
   const source = first.from === undefined ? first.sender : nameOf(first.from)
   const sentence = `The added work comes from ${source}, which ${pathText([first, ...rest])}.`
+  return withDetail(finding, sentence)
+}
+
+function withSequence(finding: Finding, path: readonly Flow[]): Finding {
+  const round = `${nameOf(path[0]?.from)} ${pathText(path)}`
+  return withDetail(finding, `Each round starts the next, at a steady pace: ${round}.`)
+}
+
+function withDetail(finding: Finding, sentence: string): Finding {
   return { ...finding, detail: `${sentence} ${finding.detail ?? ''}`.trim() }
 }
 
