@@ -46,7 +46,13 @@ export {
   word,
 } from './diagnostics.ts'
 export { aged } from './doctor/ages.ts'
-export { type Cases, DELAYED_CASES, endingOf } from './doctor/cases.ts'
+export {
+  type Cases,
+  DELAYED_CASES,
+  endingOf,
+  failedStepIn,
+  UNSERVED_CASES,
+} from './doctor/cases.ts'
 export { causesAmong, rootOf } from './doctor/causality.ts'
 export { commands, isKnownCommand } from './doctor/commands.ts'
 export { remedyForError } from './doctor/error-remedies.ts'

@@ -119,3 +119,6 @@ export function isCredentialRefusal(message: string): boolean {
 
 /** The reason with which the calls of a closed connection are aborted. */
 export const CALLER_DISCONNECTED = 'the caller disconnected'
+
+/** The error of a run begins like this if a step has caused it. */
+export const FAILED_STEP = /^step '([^']{1,200})' failed: /

@@ -5,6 +5,7 @@
 
 export { ConnectionMeters } from './connection-meters.ts'
 export { measureDriver } from './drivers/driver-classes.ts'
+export { productAt } from './drivers/server-products.ts'
 export type { FunctionWindow } from './function-window.ts'
 export type { Meters, MetersDeps } from './meters.ts'
 export { TopicMeters } from './topic-meters.ts'

@@ -3,9 +3,20 @@ import { expect, it } from 'vitest'
 import { type Examination, type Finding, faults } from '../../../src/core/telemetry/index.ts'
 import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
+import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
 import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
 import { crossedThresholds } from '../../../src/observe/diagnosis/rules/crossed-thresholds.ts'
-import { afterHealthyMinute, Bench, quote, row, slow, timed } from '../../support/judge-bench.ts'
+import { driverServer } from '../../../src/observe/recording/drivers/driver-watch.ts'
+import { productAt } from '../../../src/observe/recording/drivers/server-products.ts'
+import {
+  afterHealthyMinute,
+  Bench,
+  NAMES,
+  quote,
+  row,
+  slow,
+  timed,
+} from '../../support/judge-bench.ts'
 
 const NODE = { clusterId: 'shop', nodeId: 'ws://api-1', nodeName: 'api-1' }
 const failed = (example: string) => ({
@@ -60,6 +71,25 @@ it.each([
       alerts.map(({ cases: _cases, ...older }) => older),
     ),
   ).toBe(true)
+})
+
+it('lets a surge explain an alert about the calls that are refused for overload', () => {
+  const contributor = { function: 'quote', failed: 999, last_at: 119 }
+  const alert = { metric: 'error_rate_percent', severity: 'warning', since: 60, contributor }
+  const words = { alert_id: 'a', message: '', current_value: 9, threshold_value: 5 }
+  const alerts = crossedThresholds.examine(examined({ alerts: [{ ...alert, ...words }] }))
+  const bench = afterHealthyMinute()
+  bench.run(6, [quote({ ...timed(500, 9), losses: { refused: 300 } })])
+  expect(bench.roots(...alerts)).toMatchObject([{ finding: { code: 'work_surged' } }])
+})
+
+it('names the kind of a server that a driver has used', () => {
+  const server = driverServer('10.0.0.7', 7000, 'redis')
+  const bench = afterHealthyMinute([row('dependency', server, timed(80, 9))])
+  bench.run(6, [row('dependency', server, timed(80, 900))])
+  const summary = expect.stringMatching(/^Requests to Redis at 10.0.0.7:7000 take/)
+  const findings = findingsAbout(bench.found, { ...NAMES, productAt })
+  expect([...findings.keys()]).toMatchObject([{ subject: '10.0.0.7:7000', summary }])
 })
 
 const paused = limitPaused.examine(

@@ -1,5 +1,6 @@
 /** How severe the problems of simulated nodes are, what explains them, and in which words. */
 import { describe, expect, it } from 'vitest'
+import { distinctConsequences } from '../../../src/core/wire/index.ts'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
 
 async function application(nodes = 1) {
@@ -90,6 +91,95 @@ it.each([1, 6])('does not explain the errors of a function by %i wrong calls', a
   )
   expect(errors?.summary).toContain('no such item')
   expect(wrong).toMatchObject({ code: 'version_unsatisfied', consequences: [] })
+})
+
+it('files an alert under the workflow that has most of its failures', async () => {
+  const { fabric, load, node, problemsAfter } = await application()
+  const fail = () => Promise.reject(new Error('no such item'))
+  await fabric.settle(node.declareQueue('mails', { maxRetries: 0 }))
+  node.consume('mails', fail, { onError() {} })
+  node.workflow('order', (run) => run.step('pay', fail), { steps: { retries: 0 }, onError() {} })
+  load(4_000, () => node.send('mails', 1))
+  load(500, () => node.workflows.start('order', null))
+  const problems = await problemsAfter(40)
+  expect(problems).toHaveLength(2)
+  const alerts = problems.flatMap(({ consequences, subject }) =>
+    consequences
+      .filter(({ code }) => code === 'alert_active')
+      .map((one) => `${subject}: ${one.summary}`),
+  )
+  expect(alerts).not.toEqual([])
+  for (const alert of alerts) expect(alert).toMatch(/^order.pay: .* runs of workflow 'order'/)
+})
+
+it('does not explain the refusals of a function by the errors of its few other calls', async () => {
+  const { load, node, problemsAfter } = await application()
+  node.register('price', () => Promise.reject(new Error('no such item')), { version: '1.2.0' })
+  load(2_000, () => node.call('price'))
+  load(200, () => node.callWith({ versionConstraint: '>=2' }, 'price'))
+  const problems = await problemsAfter(40)
+  expect(problems.toSorted((a, b) => a.code.localeCompare(b.code))).toMatchObject([
+    { code: 'function_failing', consequences: [{ code: 'work_failing' }] },
+    { code: 'version_unsatisfied' },
+  ])
+})
+
+it.each([
+  ['a few failures', 1, 2],
+  ['retries that are most of its load', 7, 1],
+])('tells whether a queue is full because of %s', async (_, bad, count) => {
+  const { fabric, load, node, pause, problemsAfter } = await application()
+  let [isBroken, handled] = [false, 0]
+  await fabric.settle(node.declareQueue('mails', { maxRetries: bad - 1, maxSize: 30 }))
+  const send = async () => {
+    await pause(isBroken && count === 2 ? 1_100 : 200)
+    if (isBroken && (3 * handled++) % 10 < bad) throw new Error('no such address')
+  }
+  node.consume('mails', send, { concurrency: 1, onError() {} })
+  load(250, () => node.send('mails', 1))
+  await problemsAfter(70)
+  isBroken = true
+  const problems = await problemsAfter(60)
+  expect(problems.map(({ summary }) => summary)).toHaveLength(count)
+  expect(problems.at(-1)?.summary).toContain('no such address')
+})
+
+it('blames failed runs on their own step, and not on one whose retries succeed', async () => {
+  const { load, node, problemsAfter } = await application()
+  let [isBroken, asked, saved] = [false, 0, 0]
+  const ask = () =>
+    node.measure('ai.test', async () => isBroken && ++asked % 2 && Promise.reject(new Error('odd')))
+  const save = async () => isBroken && ++saved % 25 === 0 && Promise.reject(new Error('too long'))
+  node.workflow(
+    'chat',
+    async (run) => {
+      await run.step('ask', ask, { retries: 20 })
+      await run.step('save', save, { retries: 0 })
+    },
+    { onError() {} },
+  )
+  load(500, () => node.workflows.start('chat', null))
+  await problemsAfter(70)
+  isBroken = true
+  const summaries = (await problemsAfter(70)).map(({ summary }) => summary)
+  expect(summaries).toHaveLength(2)
+  expect(summaries).toContainEqual(expect.stringContaining('too long'))
+})
+
+it('names the queue that a slow dependency delays, and says so once', async () => {
+  const { fabric, load, node, pause, problemsAfter } = await application()
+  let ms = 20
+  await fabric.settle(node.declareQueue('mails'))
+  node.consume('mails', () => node.measure('smtp.test', () => pause(ms)), { concurrency: 4 })
+  load(500, () => node.send('mails', 1))
+  await problemsAfter(70)
+  ms = 3_000
+  const problems = await problemsAfter(70)
+  const impact = "Messages of queue 'mails' are delayed."
+  expect(problems).toMatchObject([{ subject: 'smtp.test', impact }])
+  expect(problems[0]?.consequences.length).toBeGreaterThan(1)
+  const summary = expect.not.stringContaining('smtp.test')
+  expect(problems.flatMap(distinctConsequences)).toMatchObject([{ summary }])
 })
 
 it('names the deploy that has replaced the version which callers ask for', async () => {

@@ -306,6 +306,7 @@ export const ELSEWHERE: readonly Elsewhere[] = [
 export const NOT_ALWAYS_THERE: readonly string[] = [
   // This number appears when no single function accounts for half of a metric.
   ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'failed', 'seen_at[]', 'shares[].share'),
+  ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'queues[].share'),
   ...['cpu', 'memory'].flatMap((what) =>
     on(
       '/performance/bottlenecks',

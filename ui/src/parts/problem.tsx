@@ -6,6 +6,7 @@ import type { ComponentChildren } from 'preact'
 import { FAILED_RUN_TEXT } from '../../../src/core/wire/fixed-texts.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { specificCommand } from '../../../src/core/wire/monitoring/problem-command.ts'
+import { firstSentence, headlineOf } from '../../../src/core/wire/monitoring/problem-text.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
 import { clock, counted, duration, named, visible } from '../words.ts'
@@ -65,13 +66,13 @@ export function ProblemList({ children, detail, isOpen = false, problems }: Prob
 
 function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProps) {
   const { code, evidence, severity, silenced, since, subjects, summary } = problem
-  const { impact = '', nodes, until } = problem
+  const { impact, nodes, until } = problem
   const [node, ...others] = nodes
   const page = problemPage(problem.id)
   const chain = detail === 'brief' ? undefined : problem.waits
-  const text = `${impact} ${withoutChain(summary, chain)}`.trimStart()
+  const text = headlineOf({ impact, summary: withoutChain(summary, chain) })
   // Only the first sentence is the headline, because the others may quote a long error.
-  const [headline = ''] = text.split(/(?<=\.) (?=[A-Z\d])/, 1)
+  const headline = firstSentence(text)
   return (
     <li class="problem" id={problem.id}>
       <Glyph mark={problem.until === null ? severity : (problem.worst_severity ?? severity)} />

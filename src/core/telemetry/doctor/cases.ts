@@ -3,6 +3,8 @@
  * findings about one function or node may concern quite different operations: a call that was
  * refused has not thrown, and a stall does not make a server answer 401.
  */
+import { foldIds } from '../../base/index.ts'
+import { CONSUMER_DISCONNECTED, CONSUMER_SILENT, FAILED_STEP } from '../../wire/index.ts'
 
 /**
  * With `timeout`, the operation got no answer. With `unavailable`, it failed because something that
@@ -19,6 +21,8 @@ export interface Cases {
   readonly share?: number | undefined
   /** The signal, limit or child for which they wait, as in the label `reason`. */
   readonly wait?: string | undefined
+  /** The step of a workflow in which they have failed. */
+  readonly step?: string | undefined
 }
 
 /** The operations that a fault can have harmed. */
@@ -33,6 +37,11 @@ export interface ExplainedCases {
 /** A delay makes work slow, lets it time out, and fills the limits at which more is refused. */
 export const DELAYED_CASES: ExplainedCases = { endings: ['slow', 'timeout', 'refused'] }
 
+/** Work that is not served may end in any way, except with an error of its own. */
+export const UNSERVED_CASES: ExplainedCases = {
+  endings: ['slow', 'timeout', 'refused', 'unavailable'],
+}
+
 /** The other side may also end a wait, by closing the connection. */
 const UNANSWERED_CODE =
   /\b(?:E(?:SOCKET)?TIMEDOUT|ECONN(?:RESET|ABORTED)|EPIPE|ABORT_ERR|UND_ERR_(?:SOCKET|ABORTED|CLOSED)|(?:PROTOCOL_)?CONNECTION_(?:LOST|CLOSED)|(?:Abort|Socket|SocketClosedUnexpectedly|ConnectionLost|NotConnected)Error|HTTP 50[24])\b|TimeoutError|_TIMEOUT\b/
@@ -41,9 +50,16 @@ const UNANSWERED_PHRASE =
 const UNAVAILABLE_CODE =
   /\b(?:E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH|ADDRNOTAVAIL|AI_AGAIN|NOTFOUND|BUSY|[MN]FILE|NOSPC|NOMEM|NOBUFS)|SQLITE_FULL|429|503|529)\b|(?:Rpc|Storage|NotStored|NodeLost|NodeStopped|NoMajority|NotLeader|NoQueueNode|CommandNotFound|QueueNotFound|Unknown|Full|TooManyPending|RateLimit)Error/
 const UNAVAILABLE_PHRASE =
-  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
+  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
 
 export function endingOf(error: string): Ending {
+  if (error.includes(CONSUMER_SILENT) || error.includes(CONSUMER_DISCONNECTED)) return 'timeout'
   if (UNANSWERED_CODE.test(error) || UNANSWERED_PHRASE.test(error)) return 'timeout'
   return UNAVAILABLE_CODE.test(error) || UNAVAILABLE_PHRASE.test(error) ? 'unavailable' : 'error'
+}
+
+/** Returns the step that the error of a run names, under the name by which it is measured. */
+export function failedStepIn(error: string): string | undefined {
+  const step = FAILED_STEP.exec(error)?.[1]
+  return step && foldIds(step)
 }

@@ -51,6 +51,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
         hasActedOn(cause, finding) &&
         coversCases(cause, finding) &&
         !isSuperseded(effect, cause, finding) &&
+        !isOfOtherStep(effect, cause, finding) &&
         fits(cause)
       )
     })
@@ -117,6 +118,13 @@ function causeOfMost(
 /** This fault says only that a function has changed, so it links only findings without cases. */
 function isSuperseded({ fault }: Fault, cause: Finding, effect: Finding): boolean {
   return fault === 'degraded' && cause.cases !== undefined && effect.cases !== undefined
+}
+
+/** These faults name only the queue of a workflow, whose steps can fail for unrelated reasons. */
+function isOfOtherStep({ fault }: Fault, cause: Finding, effect: Finding): boolean {
+  if (fault !== 'handler-failing' && fault !== 'consumers') return false
+  const [one, other] = [cause.cases?.step, effect.cases?.step]
+  return one !== undefined && other !== undefined && one !== other
 }
 
 function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {

@@ -69,6 +69,7 @@ export const faults = {
   storageSlow: about('slow-storage'),
   /** The node cannot read or store messages, and so delivers none. */
   deliveriesStopped: about('deliveries'),
+  /** Only older releases need it, because their alerts do not name the queue. */
   deadLetters: about('deaths'),
   cacheMissing: about('missing'),
   cacheEvicting: about('evicting'),
@@ -112,11 +113,14 @@ export const faults = {
 
   /** A rule knows what is wrong with the consumers. */
   consumersFailing: ofQueue('consumers'),
-  /** A detector has found that they got worse, or that they get more messages. */
+  /** A detector has found that they got worse or get more work. Only older releases need it. */
   consumersDegraded: ofQueue('consumers-degraded'),
   /** A detector has also found the child, release or change behind that. */
   handlerTraced: (state: 'failing' | 'slow', clusterId: string, queue: string) =>
     ofQueue(`handler-${state}`)(clusterId, queue),
+  /** At least half of the deliveries fail, so that retries are most of the consumers' load. */
+  mostlyRetrying: ofQueue('retrying'),
+  deadLettersIn: ofQueue('dead-letters'),
   backlog: ofQueue('backlog'),
   queueDivided: ofQueue('divided'),
 

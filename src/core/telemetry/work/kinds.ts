@@ -13,7 +13,8 @@ import type { WorkKind, WorkRow } from '../../wire/index.ts'
  *   that node as its operation.
  * - `topic_operation`: a `publish`, a `deliver` or a `subscribe`.
  * - `queue_send`: a message that a queue accepted.
- * - `queue_outcome`: a message that was acknowledged or failed for good.
+ * - `queue_outcome`: a message that was acknowledged or failed for good. Only the rows of failed
+ *   messages have a name, that of their queue.
  * - `cache_access`: a read or a change.
  */
 export const LOCAL_KINDS = [

@@ -233,6 +233,8 @@ export const consequence = record({
   subjects: list(subject),
   /** The work that has become worse, if a detector has found that. */
   work: optional(record({ kind: text, name: text, operation: optional(text) })),
+  /** Other measured work that its summary reports to be in trouble. */
+  related_work: optional(record({ kind: text, name: text })),
 })
 
 export const acknowledgement = record({

@@ -45,6 +45,11 @@ export function isChildWait(reason: string | undefined): boolean {
   return reason?.startsWith("workflow '") === true
 }
 
+/** Returns the step for whose retry a run waits, if that is its `reason`. */
+export function retriedStepIn(reason: string): string | undefined {
+  return /^a retry of step '(.*)'$/.exec(reason)?.[1]
+}
+
 /** The values of `reason` for a message that has failed, and for those that must follow another. */
 export const WAIT_FOR_RETRY = 'a retry'
 export const WAIT_FOR_ORDER_KEY = 'an earlier message with their order key'

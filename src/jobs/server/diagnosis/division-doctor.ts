@@ -8,6 +8,7 @@ import {
   faults,
   rule,
   subjects,
+  UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 
 /**
@@ -104,6 +105,7 @@ export const divisionRules = [
         ? 'Merge them into one queue, which keeps all messages.'
         : `Merge them into one queue, which keeps all messages. First update ${foreign.join(', ')}: queues of that release cannot be merged, or consume their messages there and delete them.`,
     causes: ({ cluster, name }) => [faults.queueDivided(cluster, name)],
+    explainsCases: UNSERVED_CASES,
     command: ({ foreign, name, nodes }) =>
       commands.queueMerge(name, nodes.find((id) => !foreign.includes(id)) ?? ''),
   }),

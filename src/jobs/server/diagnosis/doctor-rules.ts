@@ -5,15 +5,19 @@
 import { counted } from '../../../core/base/index.ts'
 import {
   asSentence,
+  type Cases,
   commands,
   duration,
   type Examination,
+  endingOf,
   type Fault,
+  failedStepIn,
   faults,
   remedyForError,
   rule,
   shellCommand,
   subjects,
+  UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
@@ -106,14 +110,29 @@ function joined(one: QueueFacts, other: QueueFacts): QueueFacts {
   }
 }
 
-function consumersOf({ cluster, isCause, queue }: Case): Fault[] {
-  // A backlog is no fault of the consumers, but it explains waiting and refused messages.
-  return [(isCause ? faults.consumersFailing : faults.backlog)(cluster, queue.name)]
+function consumersOf({ cluster, queue }: Case): Fault[] {
+  return [faults.consumersFailing(cluster, queue.name)]
 }
 
 /** Dead letters also explain a node's error rate, which includes them. */
-function causesOfDeaths(one: Case): Fault[] {
-  return [...consumersOf(one), ...one.nodes.map(faults.deadLetters)]
+function causesOfDeaths({ cluster, nodes, queue }: Case): Fault[] {
+  return [
+    faults.consumersFailing(cluster, queue.name),
+    faults.deadLettersIn(cluster, queue.name),
+    ...nodes.map(faults.deadLetters),
+  ]
+}
+
+/** Says what more than half of the recent dead letters have in common. */
+function casesOfDeaths({ queue }: Case): Cases {
+  const deaths = deathsByError(queue)
+  const sum = (some: typeof deaths) => some.reduce((all, [, count]) => all + count, 0)
+  const ofMost = <T>(read: (error: string) => T) =>
+    [...Map.groupBy(deaths, ([error]) => read(error))].find(
+      ([, alike]) => 2 * sum(alike) > sum(deaths),
+    )?.[0]
+  // The finding about a queue without a consumer reports its dead letters too.
+  return { ending: isUnattended(queue) ? undefined : ofMost(endingOf), step: ofMost(failedStepIn) }
 }
 
 /** What all findings about a queue have in common. */
@@ -129,16 +148,26 @@ const about = {
   severity: ({ fault }: Case) => fault.severity,
   since: ({ fault: { seconds }, now }: Case) => (seconds === undefined ? undefined : now - seconds),
   causes: consumersOf,
+  explainsCases: UNSERVED_CASES,
   effects: ({ cluster, isCause, nodes, queue }: Case) =>
     // A root cause may itself be due to a node that cannot read or store messages, and so delivers
     // none.
-    isCause
-      ? nodes.map(faults.deliveriesStopped)
-      : [
-          faults.consumersFailing(cluster, queue.name),
-          faults.consumersDegraded(cluster, queue.name),
-        ],
+    isCause ? nodes.map(faults.deliveriesStopped) : [faults.consumersFailing(cluster, queue.name)],
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
+} as const
+
+/** A backlog is no fault of the consumers, but it explains waiting and refused messages. */
+const aboutBacklog = {
+  ...about,
+  cases: { ending: 'slow' },
+  causes: (one: Case) => [
+    ...(one.isCause ? consumersOf(one) : []),
+    faults.backlog(one.cluster, one.queue.name),
+  ],
+  effects: (one: Case) => [
+    ...about.effects(one),
+    faults.mostlyRetrying(one.cluster, one.queue.name),
+  ],
 } as const
 
 function failedMessages({ queue }: Case) {
@@ -259,6 +288,8 @@ export const queueRules = [
     find: casesOf('queue_failing'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
+    // Nearly all messages fail, so these are also the ones that are slow or wait.
+    explainsCases: undefined,
     summary: ({ queue: { failing, name } }) => failingText(name, failing as Failing),
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
@@ -272,7 +303,7 @@ export const queueRules = [
     command: whyMessagesDied,
   }),
   rule({
-    ...about,
+    ...aboutBacklog,
     code: 'queue_full',
     find: casesOf('queue_full'),
     summary: ({ nodes, queue }) =>
@@ -286,7 +317,7 @@ export const queueRules = [
     },
   }),
   rule({
-    ...about,
+    ...aboutBacklog,
     code: 'queue_filling',
     find: casesOf('queue_filling'),
     summary: ({ nodes, queue }) =>
@@ -303,6 +334,7 @@ export const queueRules = [
     find: casesOf('queue_dead_letters'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
+    cases: casesOfDeaths,
     // A few dead letters do not explain why the other messages are slow or wait.
     explainsCases: { endings: ['error', 'timeout', 'unavailable'] },
     summary: ({ queue }) => {
@@ -346,6 +378,7 @@ export const queueRules = [
     remedy: ({ queue }) =>
       `If they are no longer needed, remove them with mpreg queue delete-dead-letters. Otherwise fix their error, ${repairText(queue.name, ':')}`,
     command: ({ cluster, queue }) => commands.jobList(`${cluster}/${queue.name}`, 'failed'),
+    cases: { ending: 'error' },
     // Another node or a detector may see that the failures go on.
     effects: ({ cluster, queue, workflow }) => [
       faults.consumersFailing(cluster, queue.name),
@@ -423,7 +456,7 @@ function countsLine(nodes: readonly string[], queue: QueueFacts): string {
 
 function moreConsumers({ held = 0, name, waiting }: QueueFacts): string {
   if (held * 2 > waiting)
-    return `Limits for each key hold ${held} of the messages, so more consumers would not help: the info of '${name}' lists the keys. Slow down their senders.`
+    return `Limits for each key hold ${held} of the ${unitOf(name)}s, so more consumers would not help: the info of '${name}' lists the keys. Slow down their senders.`
   return `Start more consumers of '${name}', find out why they are slow, or run ${shellCommand('mpreg queue update', name, ['--option', 'max_size=N'])} to raise its limit.`
 }
 

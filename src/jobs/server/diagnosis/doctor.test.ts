@@ -301,7 +301,7 @@ describe('the doctor on queues', () => {
   })
 
   it('explains a queue that is full, or fills, by what keeps its consumers from working', () => {
-    const ofConsumers = [faults.consumersFailing, faults.consumersDegraded].map((fault) =>
+    const ofConsumers = [faults.consumersFailing, faults.mostlyRetrying].map((fault) =>
       fault('oak', 'orders'),
     )
     const full = findingsOf({ ...hanging, waiting: 10 })

@@ -9,6 +9,7 @@ import {
   rule,
   shellCommand,
   subjects,
+  UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 import { jobWaitReason } from '../../../core/wire/index.ts'
 import { waitName } from '../front/jobs/run-waits.ts'
@@ -65,7 +66,7 @@ export const limitPaused = rule({
   causes: ({ by, queues }) => delaysIn(by.cluster_id, queues),
   // The answers that have asked for the pause belong to the same event.
   explainsCases: (limit) => ({
-    endings: [...DELAYED_CASES.endings, 'unavailable' as const],
+    ...UNSERVED_CASES,
     waits: waitsBehind(limit),
   }),
 })

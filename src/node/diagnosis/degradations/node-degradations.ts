@@ -32,6 +32,7 @@ import {
   type ProcessCrash,
   WorkJudge,
 } from '../../../observe/diagnosis/index.ts'
+import { productAt } from '../../../observe/recording/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { type Asking, createAsking } from '../../host/index.ts'
 import { leaveCrashNote, takeCrashNote } from './crash-note.ts'
@@ -284,6 +285,7 @@ export class NodeDegradations {
       clusterId: host.settings.clusterId,
       nodeId,
       databaseServers: postgresServers(host.settings.persistenceConfig?.postgresUrl),
+      productAt,
       nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),
     })

@@ -218,6 +218,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
             count: optional(number),
             share: optional(number),
             wait: optional(text),
+            step: optional(text),
           }),
         ),
         explainsCases: optional(

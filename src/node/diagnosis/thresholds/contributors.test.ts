@@ -29,6 +29,7 @@ function measured({
   const slowest = { function: 'resize', mean_ms: 1_234.5, share, last_at: NOW }
   return {
     latestFailures: new Map(),
+    failedQueues: () => [{ name: 'mails', failures: queue }],
     examples: { listed: () => [{ span: { name: 'quote', at: NOW - 9, ms: 2_000 } }] },
     mostFailed: () => (rpc === 0 ? undefined : { ...largest, last_at: NOW, any_last_at: NOW }),
     times: { slowest: () => slowest },
@@ -75,7 +76,7 @@ describe('an alert on a rate', () => {
   it('names queues if the failures are their dead-lettered messages', () => {
     expect(errors({ rpc: 4, quote: 4, queue: 46 })).toMatchObject({
       facts: { system: 'queue' },
-      text: '46 of 50 failures are dead letters of queues',
+      text: "46 of 50 failures are dead letters of queue 'mails'",
     })
   })
 

@@ -6,12 +6,13 @@
 import type {
   AlertMetric,
   ContributorFacts,
+  Refusal,
   RefusalLedger,
   TraceExamples,
   UnifiedMonitor,
 } from '../../../core/telemetry/index.ts'
-import { SLOW_CALL_MS } from '../../../core/telemetry/index.ts'
-import { MONITORED_SYSTEMS, type WorkSpan } from '../../../core/wire/index.ts'
+import { FIGURE_OVER_SECONDS, SLOW_CALL_MS } from '../../../core/telemetry/index.ts'
+import { MONITORED_SYSTEMS, type WorkSpan, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { FunctionWindow } from '../../../observe/recording/index.ts'
 import type { MostFailures } from './failed-requests.ts'
 
@@ -24,9 +25,16 @@ export interface Contributor {
   readonly text?: string
 }
 
+interface FailedQueue {
+  readonly name: string
+  readonly failures: number
+}
+
 export interface ContributorDeps {
   readonly examples: Pick<TraceExamples, 'listed'>
   readonly mostFailed: () => MostFailures | undefined
+  /** Returns the queues with recent dead letters, those with the most first. */
+  readonly failedQueues: () => readonly FailedQueue[]
   /** The times of the calls that the latency alert is judged by. */
   readonly times: Pick<FunctionWindow, 'slowest'>
   readonly refusals: Pick<RefusalLedger, 'of'>
@@ -56,6 +64,7 @@ export function contributorTo(metric: AlertMetric, deps: ContributorDeps): Contr
 }
 
 function mostFailures({
+  failedQueues,
   latestFailures,
   monitor,
   refusals,
@@ -78,8 +87,8 @@ function mostFailures({
     const known = latestFailures.get(system)
     const at = known?.total === total ? known.at : reading.collection_info.collection_timestamp
     latestFailures.set(system, { total, at })
-    const text = `${failuresOf(system)} of ${inSystems} failures are dead letters of queues`
-    return { facts: { system, last_at: at }, ...(system === 'queue' && { text }) }
+    const facts = { system, last_at: at }
+    return system === 'queue' ? withQueues(facts, failedQueues(), inSystems) : { facts }
   }
   const largest = mostFailed()
   if (largest === undefined) return undefined
@@ -105,6 +114,7 @@ function mostFailures({
           failed,
           last_at,
           ...(isOwnError ? { is_own_error: true } : lacked),
+          ...(isMostlyRefused(largest, refused) && { is_refused: true }),
         }
       : {
           last_at: any_last_at,
@@ -114,6 +124,37 @@ function mostFailures({
       text: `${failed} of ${total} failures are '${fun}': ${why}`,
     }),
   }
+}
+
+/** The ledger also counts old refusals, so they must still be going on. */
+function isMostlyRefused({ failed, last_at }: MostFailures, refused: Refusal | undefined): boolean {
+  if (refused === undefined || last_at - refused.last_at >= FIGURE_OVER_SECONDS) return false
+  return refused.count > SHARE_MIN * failed
+}
+
+function withQueues(
+  facts: ContributorFacts,
+  failed: readonly FailedQueue[],
+  counted: number,
+): Contributor {
+  // The total is from a reading that may be a second old.
+  const total = Math.max(
+    counted,
+    failed.reduce((sum, { failures }) => sum + failures, 0),
+  )
+  const queues = failed.map(({ failures, name }) => ({ queue: name, share: failures / total }))
+  const [most] = failed
+  return {
+    facts: { ...facts, queues },
+    ...(most && { text: `${most.failures} of ${total} failures are ${failuresText(most.name)}` }),
+  }
+}
+
+function failuresText(queue: string): string {
+  const workflow = workflowOfQueue(queue)
+  return workflow === undefined
+    ? `dead letters of queue '${queue}'`
+    : `runs of workflow '${workflow}'`
 }
 
 function mostTime({ examples, times }: ContributorDeps): Contributor | undefined {

@@ -26,16 +26,13 @@ export interface MostFailures {
   readonly any_last_at: number
 }
 
-/** Further functions have too few failures to matter. */
-const FUNCTIONS_MAX = 20
+/** Further names have too few failures to matter. */
+const NAMES_MAX = 20
 
 export function mostFailedRequests(requests: RecentRows): MostFailures | undefined {
   const intervals = requests.intervals()
-  const rows = intervals.flatMap(({ rows }) => rows).filter(({ cell }) => cell.failures)
-  const functions = [...Map.groupBy(rows, ({ name }) => name)]
-    .filter(([name]) => name !== OTHER_WORK)
-    .map(([name, group]) => ({ name, failures: 0, ...mergeCells(group.map(({ cell }) => cell)) }))
-    .sort((a, b) => b.failures - a.failures)
+  const rows = intervals.flatMap(({ rows }) => rows)
+  const functions = failuresByName(intervals)
   const [most] = functions
   if (most === undefined) return undefined
   const noted = intervals
@@ -55,8 +52,18 @@ export function mostFailedRequests(requests: RecentRows): MostFailures | undefin
     source: last?.source,
     failed: most.failures,
     total: rows.reduce((sum, { cell }) => sum + (cell.failures ?? 0), 0),
-    functions: functions.slice(0, FUNCTIONS_MAX).map(({ failures, name }) => [name, failures]),
+    functions: functions.map(({ failures, name }) => [name, failures]),
     last_at: last?.at ?? 0,
     any_last_at: noted[0]?.at ?? 0,
   }
+}
+
+/** Adds up the failed rows of each name, and returns those with the most failures first. */
+export function failuresByName(intervals: ReturnType<RecentRows['intervals']>) {
+  const rows = intervals.flatMap(({ rows }) => rows).filter(({ cell }) => cell.failures)
+  return [...Map.groupBy(rows, ({ name }) => name)]
+    .filter(([name]) => name !== OTHER_WORK)
+    .map(([name, group]) => ({ name, failures: 0, ...mergeCells(group.map(({ cell }) => cell)) }))
+    .sort((a, b) => b.failures - a.failures)
+    .slice(0, NAMES_MAX)
 }

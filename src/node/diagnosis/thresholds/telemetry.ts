@@ -27,7 +27,7 @@ import type { RunningFabric } from '../../host/index.ts'
 import { AnnouncedReports } from '../../host/index.ts'
 import { alertFigures } from './alert-figures.ts'
 import { type Contributor, type ContributorDeps, contributorTo } from './contributors.ts'
-import { mostFailedRequests } from './failed-requests.ts'
+import { failuresByName, mostFailedRequests } from './failed-requests.ts'
 import { watchVanishedPeers } from './vanished-peers.ts'
 
 const UNREACHED = Number.MAX_SAFE_INTEGER
@@ -116,6 +116,8 @@ export class NodeTelemetry {
       times: this.#meters.functions,
       examples: this.#running.host.work.examples,
       mostFailed: () => mostFailedRequests(this.#running.host.work.recent('request')),
+      failedQueues: () =>
+        failuresByName(this.#running.host.work.recent('queue_outcome').intervals()),
       monitor: this.monitor,
       refusals: this.#running.host.refusals,
     })

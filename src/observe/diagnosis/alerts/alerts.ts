@@ -19,7 +19,7 @@ import {
   problemAlertId,
   problemOfAlert,
 } from '../../../core/telemetry/index.ts'
-import type { Alert, Problem } from '../../../core/wire/index.ts'
+import { type Alert, headlineOf, type Problem } from '../../../core/wire/index.ts'
 import { type AlertFeed, type AlertSubscriber, createAlertFeed } from './feed.ts'
 
 const HISTORY_MAX = 1_000
@@ -46,7 +46,7 @@ export class Alerts {
 
   /** The metric of a problem's alert is the problem's code, which routing rules can match. */
   showProblem(problem: Problem, clusterId: string): void {
-    const { acknowledged, code, id, impact = '', nodes, remedy, severity, summary, until } = problem
+    const { acknowledged, code, id, nodes, remedy, severity, until } = problem
     const alertId = problemAlertId(problem)
     const isShown = until === null && severity !== 'info' && !THRESHOLD_CODES.has(code)
     if (!isShown || this.#live.get(id)?.alert_id !== alertId) this.show(id, undefined)
@@ -60,7 +60,7 @@ export class Alerts {
       node_id: nodes.length === 1 ? (nodes[0] ?? null) : null,
       current_value: 1,
       threshold_value: 1,
-      message: `${impact} ${summary} ${remedy}`.trim(),
+      message: `${headlineOf(problem)} ${remedy}`.trim(),
       since: now,
     }
     // The log and the events also show a problem that is acknowledged when this node learns of it.

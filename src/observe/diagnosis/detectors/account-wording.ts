@@ -21,6 +21,8 @@ export interface AccountWords {
   /** Replaces the advice for the symptom. */
   readonly remedy?: string | undefined
   readonly evidence: readonly string[]
+  /** The dependency whose changed answers `cause` reports. */
+  readonly answering?: string
 }
 
 const LISTED_SHARE_MIN = 0.05
@@ -67,6 +69,7 @@ function fatalAnswerWords({ error, series }: Degradation, books: Books) {
     answer && {
       cause: `Behind the failures, ${shiftText(answer.line.name, answer)}.`,
       remedy: remedyForError(error) ?? remedyForAnswer(answer.kind),
+      answering: answer.line.name,
     }
   )
 }
@@ -80,6 +83,7 @@ function slownessWords(books: Books, operation: string | undefined): AccountWord
     cause: `Most of the added time is ${more}, because ${shiftText(answer.line.name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} ${ACCEPT}`,
     evidence: termLines(terms),
+    answering: answer.line.name,
   }
 }
 

@@ -23,11 +23,6 @@ export function shiftText(host: string, { frequency, kind }: AnswerShift, whose 
   return `${host} now answers ${kind} for ${now} % of ${whose} ${requests}, up from ${before} %`
 }
 
-/** Returns whether a summary contains a {@link shiftText} about this host. */
-export function namesShiftOf(host: string, summary: string): boolean {
-  return summary.includes(` ${host} now `)
-}
-
 export function remedyForAnswer(kind: string): string {
   if (kind === 'HTTP 404' || kind === 'HTTP 410')
     return 'Check that the path, and whatever these requests name, still exist at that service.'

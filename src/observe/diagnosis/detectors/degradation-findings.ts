@@ -37,6 +37,8 @@ export interface FabricNames {
   readonly nodeId: string
   /** The servers of the nodes' database, under the names that their queries are measured by. */
   readonly databaseServers?: readonly string[]
+  /** Returns what kind of server has this address, such as `Redis`, if that is known. */
+  productAt?(address: string): string | undefined
   nodeIdOf(name: string): string | undefined
   /** Returns the patterns to which any program subscribes. */
   subscribedPatterns(): Iterable<string>
@@ -158,7 +160,10 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     since,
     seenAt,
     ...(isCompletion(degradation) && { isCompletion: true }),
-    summary: [fullSummaryOf(withServers(degradation, databaseServers), related), account.cause]
+    summary: [
+      fullSummaryOf(withServers(degradation, names), related),
+      account.cause && withProducts(account.cause, names),
+    ]
       .filter(Boolean)
       .join(' '),
     ...(change && { afterChange: changeText(change) }),
@@ -169,6 +174,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     command:
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
     work,
+    ...(account.answering && { relatedWork: { kind: 'dependency', name: account.answering } }),
     ...(wantsProfile && { wantsProfile }),
     ...badCasesOf(degradation),
     ...(comesOfSurge(degradation) && { hasSurged: true }),
@@ -185,13 +191,21 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
 }
 
 /** The application's queries are measured by the server's address, so the database has it too. */
-function withServers(degradation: Degradation, servers: readonly string[]): Degradation {
+function withServers(degradation: Degradation, names: FabricNames): Degradation {
   const { series } = degradation
+  const { databaseServers: servers = [] } = names
+  const named = (name: string) => ({ ...degradation, series: { ...series, name } })
+  if (series.kind === 'dependency') return named(withProducts(series.name, names))
   if (series.kind !== 'database' || servers.length === 0) return degradation
-  return {
-    ...degradation,
-    series: { ...series, name: `${series.name} at ${servers.join(' or ')}` },
-  }
+  return named(`${series.name} at ${servers.join(' or ')}`)
+}
+
+/** Turns each address of a known server into words such as `Redis at 10.0.0.7:6379`. */
+function withProducts(text: string, names: FabricNames): string {
+  return text.replace(/\S+/g, (word) => {
+    const product = names.productAt?.(word.replace(/[,.:]$/, ''))
+    return product === undefined ? word : `${product} at ${word}`
+  })
 }
 
 function severityOf(degradation: Degradation, { harm, similar }: Related): Finding['severity'] {

@@ -8,6 +8,7 @@ import {
   NOTICEABLE_MS,
   OPEN_WORK,
   queueOfStep,
+  retriedStepIn,
   type WorkSubject,
   workflowOfQueue,
   workflowQueue,
@@ -126,6 +127,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
         part('children', faults.delayed(series), term.share),
         part('awaited', faults.awaited(term.reason), term.share),
         ...ofStarts(series, books, term),
+        ...ofRetriedStep(series, term),
       ]
     if (term.is !== 'child') return []
     if (term === retried) {
@@ -152,6 +154,21 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     part('arrivals', faults.traffic('surged', arrivals), rest),
     part('size', faults.larger(arrivals), rest),
     ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
+  ]
+}
+
+function ofRetriedStep(
+  { name }: Series,
+  { reason, share }: { readonly reason: string; readonly share: number },
+): FindingPart[] {
+  const step = retriedStepIn(reason)
+  if (step === undefined) return []
+  return [
+    part(
+      'retries',
+      faults.failing({ kind: 'step', name: `${name}/${step}`, operation: 'handle' }),
+      share,
+    ),
   ]
 }
 

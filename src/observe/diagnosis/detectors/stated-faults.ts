@@ -261,7 +261,8 @@ function toRulesOfQueue(
   const effect = effectOf(degradation)
   const state = effect === 'failing' ? 'failing' : 'slow'
   const queue = queueOf(series)
-  if (queue === undefined) return { causes: [], effects: [] }
+  // No rule knows why messages have grown.
+  if (queue === undefined || effect === 'larger') return { causes: [], effects: [] }
   const isInHandler = kind !== 'run' && series.operation === 'handle' && isOwnFault(effect)
   const isPiling = effect === 'waiting' || effect === 'surged' || degradation.flood !== undefined
   const isBacklog = effect === 'waiting' || effect === 'stopped' || symptom === 'refused'
@@ -271,6 +272,7 @@ function toRulesOfQueue(
     causes: [
       ...when(isInHandler || isPiling, faults.consumersDegraded(clusterId, queue)),
       ...when((isInHandler || hasChild) && isTraced, faults.handlerTraced(state, clusterId, queue)),
+      ...when(isMostlyRetrying(degradation), faults.mostlyRetrying(clusterId, queue)),
       ...when(isInHandler || symptom === 'age', faults.awaited(jobWaitReason(queue))),
     ],
     effects: [
@@ -282,6 +284,11 @@ function toRulesOfQueue(
       ...when(kind === 'message', faults.queueDivided(clusterId, queue)),
     ],
   }
+}
+
+function isMostlyRetrying({ overallShare = 0, series, symptom }: Degradation): boolean {
+  const isDelivery = series.kind === 'message' && series.operation === 'handle'
+  return isDelivery && symptom === 'failures' && overallShare >= 0.5
 }
 
 function isOwnFault(effect: string): boolean {

@@ -167,10 +167,12 @@ function joined(one: Finding, other: Finding): Finding {
   const [a, b] = isFirst ? [one, other] : [other, one]
   const { acknowledged: _, acted, minor, ...said } = a
   const acknowledged = latestAcknowledgement(a.acknowledged, b.acknowledged, 0)
+  // Each report of a circle lists the same flows, measured at slightly different times.
+  const added = a.work?.is_circle ? [] : b.evidence
   return {
     ...(b.detail !== undefined && { detail: b.detail }),
     ...said,
-    evidence: [...new Set([...a.evidence, ...b.evidence])].slice(0, EVIDENCE_MAX),
+    evidence: [...new Set([...a.evidence, ...added])].slice(0, EVIDENCE_MAX),
     causes: allFaults(a.causes, b.causes),
     effects: allFaults(a.effects, b.effects),
     seenAt: union(a.seenAt, b.seenAt).slice(-TIMES_MAX),

@@ -4,7 +4,6 @@
  * see work that never ran, so a steady mean does not refute them.
  */
 import { isDegradation, type Problem } from '../../../core/wire/index.ts'
-import { namesShiftOf } from '../detectors/answer-wording.ts'
 import { queueOf } from '../detectors/stated-faults.ts'
 import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
 import type { Innocent } from './ruled-out.ts'
@@ -78,7 +77,7 @@ function involves(problem: Problem, subject: Named): boolean {
   return statementsOf(problem).some((one) => {
     // A mere note of a rule, such as one about old failed runs, reports no change.
     if (problem.severity === 'info' && !isDegradation(one)) return false
-    if (subject.kind === 'dependency' && namesShiftOf(subject.name, one.summary)) return true
+    if (isSame(one.related_work, subject)) return true
     const isPart = subject.kind === 'run' && one.work && queueOf(one.work) === queueOf(subject)
     return isPart || isAbout(one, subject)
   })

@@ -540,8 +540,15 @@ function relatedWorkAmong(findings: readonly Finding[]): Pick<Problem, 'related_
   }
 }
 
-function asConsequence({ code, subjects, summary, work }: Finding): Problem['consequences'][0] {
+function asConsequence(finding: Finding): Problem['consequences'][0] {
+  const { code, subjects, summary, work } = finding
   if (work === undefined) return { code, summary, subjects }
   const { kind, name, operation } = work
-  return { code, summary, subjects, work: { kind, name, ...(operation && { operation }) } }
+  return {
+    code,
+    summary,
+    subjects,
+    work: { kind, name, ...(operation && { operation }) },
+    ...relatedWorkAmong([finding]),
+  }
 }

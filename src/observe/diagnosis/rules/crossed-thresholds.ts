@@ -67,7 +67,11 @@ export const crossedThresholds = rule({
   cases: ({ alert }) => casesOf(alert),
   // A lost node takes several functions with it, and none of them may account for half of the
   // failures.
-  parts: ({ alert: { contributor } }) =>
+  parts: ({ alert: { contributor }, by }) =>
+    contributor?.queues?.map(({ queue, share }) => ({
+      effect: faults.deadLettersIn(by.cluster_id, queue),
+      share,
+    })) ??
     contributor?.shares?.map(({ function: fun, share }) => ({
       effect: faults.callsFailing(fun),
       share,
@@ -91,6 +95,7 @@ function severityOf({ metric, severity }: AlertFacts): Severity {
 
 function casesOf({ contributor, metric }: AlertFacts): Cases {
   if (metric === 'avg_latency_ms') return { ending: 'slow' }
+  if (contributor?.is_refused) return { count: contributor.failed, ending: 'refused' }
   return { count: contributor?.failed, ...(contributor?.is_own_error && { ending: 'error' }) }
 }
 
@@ -99,6 +104,10 @@ function effectsOf({ alert, by }: Crossed): Fault[] {
   const { contributor, metric } = alert
   const { node_id: node } = by
   if (metric === 'memory_usage_percent') return [faults.memoryShort(node)]
+  if (contributor?.queues !== undefined)
+    return contributor.queues
+      .filter(({ share }) => share >= 0.5)
+      .map(({ queue }) => faults.deadLettersIn(by.cluster_id, queue))
   if (contributor?.system === 'queue') return [faults.deadLetters(node)]
   if (contributor?.function === undefined) return []
   const needed = contributor.nodes ?? []

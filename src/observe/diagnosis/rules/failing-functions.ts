@@ -17,6 +17,7 @@ import {
   DELAYED_CASES,
   duration,
   type Examination,
+  endingOf,
   FAILING_ALL_SHARE,
   FAILING_ALL_TIMES,
   faults,
@@ -55,6 +56,11 @@ export const failingFunctions = rule({
   work: ({ failing }) => callsOf(failing.name),
   badCases: ({ failing: { name } }) => ({ kind: 'call', name, symptom: 'failed' }) as const,
   cases: ({ failing }) => ({ count: failing.failed }),
+  // Most of the calls that have run are among these failures, but a refused call has not run.
+  explainsCases: ({ failing: { because, error } }) =>
+    because === undefined && endingOf(error) === 'error'
+      ? ({ endings: ['error', 'slow', 'timeout', 'unavailable'] } as const)
+      : undefined,
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),

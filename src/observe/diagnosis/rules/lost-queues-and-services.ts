@@ -5,7 +5,14 @@
 
 import { memberAt } from '../../../core/base/index.ts'
 import type { Examination } from '../../../core/telemetry/index.ts'
-import { commands, faults, rule, shellCommand, subjects } from '../../../core/telemetry/index.ts'
+import {
+  commands,
+  faults,
+  rule,
+  shellCommand,
+  subjects,
+  UNSERVED_CASES,
+} from '../../../core/telemetry/index.ts'
 import { type Loss, lossesIn, type Taken } from './lost-nodes.ts'
 
 /**
@@ -72,6 +79,7 @@ export const functionTaken = rule({
     `Start ${namesOf(missing)} again, or register '${missing.thing.name}' on another node.`,
   command: ({ thing: { name } }) => commands.explainFunction(name),
   causes: ({ thing: { name } }) => [faults.callsFailing(name)],
+  explainsCases: UNSERVED_CASES,
 })
 
 /**

@@ -5,6 +5,7 @@ import { WAIT_FOR_NEW_CONNECTION } from '../../../core/wire/index.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
 import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
+import { noteProduct, type ServerKind } from './server-products.ts'
 
 const SERVERS_MAX = 1_000
 
@@ -88,6 +89,13 @@ export class DriverWatch {
 export function serverName(host: unknown, port: unknown, fallback: string): string {
   const isHost = typeof host === 'string' && /^[^/\\@?\s]+$/.test(host)
   return isHost && port ? `${hostForUrl(host)}:${port}` : fallback
+}
+
+/** Returns the name under which a driver's server is measured, and notes its product. */
+export function driverServer(host: unknown, port: unknown, kind: ServerKind): string {
+  const name = serverName(host, port, kind)
+  if (name !== kind) noteProduct(name, kind)
+  return name
 }
 
 /** The details of a wait for a pool that has opened a connection for it. */

@@ -5,7 +5,7 @@
 import { WAIT_FOR_CONNECTION } from '../../../core/wire/index.ts'
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
 import { redisAnswer } from './answers.ts'
-import { type DriverWatch, namedOnce, serverName } from './driver-watch.ts'
+import { type DriverWatch, driverServer, namedOnce } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
 
@@ -41,13 +41,13 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     // The master behind sentinels changes, so the first sentinel stands for it.
     const { host, path, port } = redis.options.sentinels?.[0] ?? redis.options
     return {
-      name: serverName(path ? undefined : host, port, 'redis'),
+      name: driverServer(path ? undefined : host, port, 'redis'),
       waitsFor: () => (redis.status === 'ready' ? undefined : WAIT_FOR_CONNECTION),
     }
   })
 
   watch.wrap<Redis>(prototype, 'connect', (redis, args, connect) => {
-    watch.noteServer(serverName(redis.options.host, redis.options.port, 'redis'))
+    watch.noteServer(driverServer(redis.options.host, redis.options.port, 'redis'))
     return connect.apply(redis, args)
   })
   watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {

@@ -6,7 +6,7 @@ import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import type { Wrapper } from '../wrap-method.ts'
 import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
-import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
+import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, mysqlFailure } from './failures.ts'
 
 interface Config {
@@ -38,7 +38,7 @@ interface Command {
 const OBSERVED = Symbol('observed')
 
 const nameOf = namedOnce(({ host, port, socketPath }: Config) =>
-  serverName(socketPath ? undefined : host, port, 'mysql'),
+  driverServer(socketPath ? undefined : host, port, 'mysql'),
 )
 
 export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void {

@@ -1,7 +1,7 @@
 /** Measures node-redis through its diagnostics channels. */
 import type { EndOperation } from '../dependency-meters.ts'
 import { redisAnswer } from './answers.ts'
-import { type DriverWatch, serverName } from './driver-watch.ts'
+import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
@@ -27,7 +27,7 @@ export function watchNodeRedis(watch: DriverWatch): void {
   function begin(request: Request): void {
     const { clientId, command = '', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
-      last = { host, port, name: serverName(host, port, 'redis') }
+      last = { host, port, name: driverServer(host, port, 'redis') }
     request[END] = commands.begin(
       clientId,
       { name: command, args: request.args },
@@ -37,7 +37,7 @@ export function watchNodeRedis(watch: DriverWatch): void {
   }
 
   watch.listen<Request>('tracing:node-redis:connect:start', ({ serverAddress, serverPort }) =>
-    watch.noteServer(serverName(serverAddress, serverPort, 'redis')),
+    watch.noteServer(driverServer(serverAddress, serverPort, 'redis')),
   )
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {
     if (isOfApplication(request.command ?? '')) begin(request)

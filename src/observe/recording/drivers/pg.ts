@@ -3,7 +3,7 @@ import { isOwnConnection, isThenable } from '../../../core/base/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { pgAnswer } from './answers.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
-import { type DriverWatch, namedOnce, OPENED, serverName } from './driver-watch.ts'
+import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
 
 interface Client {
@@ -23,7 +23,7 @@ interface QueryConfig {
   readonly callback?: unknown
 }
 
-const nameOf = namedOnce(({ host, port }: Client) => serverName(host, port, 'postgres'))
+const nameOf = namedOnce(({ host, port }: Client) => driverServer(host, port, 'postgres'))
 
 export function wrapPgClient(watch: DriverWatch, prototype: object): void {
   watch.wrap<Client>(prototype, 'connect', (client, args, connect) => {

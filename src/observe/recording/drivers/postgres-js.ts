@@ -5,7 +5,7 @@
 import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { postgresAnswer } from './answers.ts'
-import { type DriverWatch, serverName } from './driver-watch.ts'
+import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
 
 const MEASURED = Symbol('measured')
@@ -84,7 +84,7 @@ class Servers {
     const known = this.#databases.get(database)
     if (known?.host === host && known.port === port) return known.name
     if (this.#databases.size >= DATABASES_MAX) this.#databases.clear()
-    const name = serverName(host, port, UNKNOWN_SERVER)
+    const name = driverServer(host, port, UNKNOWN_SERVER)
     this.#databases.set(database, { host, port, name, isShared: known !== undefined })
     return name
   }

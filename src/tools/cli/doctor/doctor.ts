@@ -82,6 +82,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       printReport({
         walk,
         compared: { ...compared, others },
+        problems: known?.problems ?? [],
         over: flags.since === undefined ? [] : await pastProblems(named.client, flags.since),
         pending: isWhole ? 0 : known?.pending,
         format: flags.format ?? 'table',

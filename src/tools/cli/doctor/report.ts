@@ -5,7 +5,7 @@
 
 import type { ListedFinding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
-import { specificCommand } from '../../../core/wire/index.ts'
+import { headlineOf, specificCommand } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'
@@ -14,7 +14,7 @@ import { notice } from '../output/remark.ts'
 import { colored, colors, localTime } from '../output/table.ts'
 import { chainLines } from '../work/waits-text.ts'
 import { problemLines } from '../work/work-text.ts'
-import { firstConsequences } from './consequences.ts'
+import { consequenceLines, firstConsequences } from './consequences.ts'
 import type { FabricWalk } from './fabric-walk.ts'
 import { markLines } from './marks.ts'
 import type { NamedText } from './node-names.ts'
@@ -25,6 +25,8 @@ const NAMED_MAX = 5
 export interface Report {
   readonly walk: FabricWalk
   readonly compared: ComparedFindings
+  /** The ongoing problems, as the queried node lists them. */
+  readonly problems: readonly Problem[]
   /** The problems that ended within the time of `--since`. They do not change the verdict. */
   readonly over: readonly Problem[]
   /**
@@ -48,6 +50,7 @@ export function printReport({
   named,
   over,
   pending,
+  problems,
   walk,
 }: Report): void {
   const { nodes, unmonitored, unreachable } = walk
@@ -78,7 +81,11 @@ export function printReport({
   const textOf = (finding: ListedFinding): string =>
     isCompact
       ? bodyText(JSON.stringify({ finding: [finding] }), 'compact')
-      : findingText(finding, named)
+      : findingText(
+          finding,
+          named,
+          problems.find(({ id }) => id === finding.id),
+        )
   const separator = isCompact ? '\n' : '\n\n'
   const texts = findings.map(textOf)
   const first = known.length === 0 ? texts : texts.slice(0, known.length)
@@ -159,7 +166,7 @@ function healthyText(findings: readonly ListedFinding[]): string {
 }
 
 /** Formats a finding as several lines of text. */
-export function findingText(finding: ListedFinding, named: NamedText): string {
+export function findingText(finding: ListedFinding, named: NamedText, problem?: Problem): string {
   const { code, id, investigate_command: first, machine, node, severity, since, subject } = finding
   const command = specificCommand(finding)
   const at = node === '' ? '' : ` at ${node}`
@@ -167,14 +174,15 @@ export function findingText(finding: ListedFinding, named: NamedText): string {
   const { consequences = [], facts = [] } = Object.groupBy(finding.evidence, (line) =>
     line.startsWith(ALSO_AFFECTS) ? 'consequences' : 'facts',
   )
-  const { impact = '', summary } = finding
-  const further = consequences.filter((line) => !summary.includes(line))
+  const further = problem
+    ? consequenceLines(problem, ALSO_AFFECTS)
+    : firstConsequences(consequences)
   return [
-    `${colored(severity)}: ${colors.bold(named(`${impact} ${summary}`.trimStart()))}`,
+    `${colored(severity)}: ${colors.bold(named(headlineOf(finding)))}`,
     `  ${printable(`${code}${at}${about}`)}`,
     ...markLines(finding).map((line) => `  ${printable(named(line))}`),
     ...(finding.waits ? chainLines(finding.waits) : []).map((line) => `  ${printable(line)}`),
-    ...[...facts, ...firstConsequences(further)].map((line) => `  - ${printable(named(line))}`),
+    ...[...facts, ...further].map((line) => `  - ${printable(named(line))}`),
     `  what to do: ${printable(named(finding.remedy))}`,
     ...(id === undefined ? [] : [`  since ${localTime(since)}: problem ${printable(id)}`]),
     ...[first, command].flatMap((one) => (one ? `  $ ${printable(one)}` : [])),

@@ -1,6 +1,6 @@
 /** The text of `mpreg investigate`. */
 import { type Account, accountAmount, type Investigation } from '../../../core/wire/index.ts'
-import { firstConsequences } from '../doctor/consequences.ts'
+import { consequenceLines } from '../doctor/consequences.ts'
 import { printable } from '../output/lines.ts'
 import type { NextCommand } from '../output/next-commands.ts'
 import { colors, localTime } from '../output/table.ts'
@@ -83,9 +83,7 @@ function problemLines(problem: NonNullable<Investigation['problem']>, found: Inv
     ...(problem.impact === undefined ? [] : [problem.impact]),
     ...(problem.summary === found.summary ? [] : [problem.summary]),
     ...problem.evidence.map((line) => `- ${line}`),
-    ...firstConsequences(
-      problem.consequences.map(({ summary }) => `this also affects: ${summary}`),
-    ).map((line) => `- ${line}`),
+    ...consequenceLines(problem, 'this also affects').map((line) => `- ${line}`),
     `What to do: ${problem.remedy}`,
     ...(problem.machine === undefined
       ? []

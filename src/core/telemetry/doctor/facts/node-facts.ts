@@ -367,6 +367,10 @@ const contributor = record({
   failed: optional(number),
   /** Set if most of those calls have failed with an error of their own, and have lacked nothing. */
   is_own_error: optional(flag),
+  /** Set if this node has refused most of those calls, so that they never ran. */
+  is_refused: optional(flag),
+  /** The queues with the most dead letters, and their shares of all failures, from 0 to 1. */
+  queues: optional(listOf(record({ queue: text, share: number }))),
   /** The contributing system. `queue` stands for messages that were dead-lettered. */
   system: optional(text),
   /** Set if the function's latest failure came from this node's storage. */

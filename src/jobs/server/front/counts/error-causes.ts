@@ -4,7 +4,12 @@
  */
 import { copiedText } from '../../../../core/base/index.ts'
 import { errorKind, measuredError, NAME_CHARACTERS_MAX } from '../../../../core/telemetry/index.ts'
-import { errorLine, innermostCause, type StoredError } from '../../../../core/wire/index.ts'
+import {
+  errorLine,
+  FAILED_STEP,
+  innermostCause,
+  type StoredError,
+} from '../../../../core/wire/index.ts'
 
 /** Beyond this, the kinds that have not occurred for longest are shown by their own text. */
 const KINDS_MAX = 1_000
@@ -12,7 +17,6 @@ const CAUSES_MAX = 5
 /** Each failure fades the earlier ones, so that a past incident does not name the present one. */
 const FADE_FACTOR = 0.95
 const NO_CAUSE = ''
-const FAILED_STEP = /^step '[^']{1,200}' failed: /
 
 interface Cause {
   readonly text: string

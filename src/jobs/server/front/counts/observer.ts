@@ -55,7 +55,7 @@ export function createQueueMeter({
       events.answered(message_id, 'queue', queue, processingMs, clock.monotonic())
     },
     failed(queue, { message_id }, reason) {
-      outcomes.failed('failed for good')
+      work.meter('queue_outcome', queue).failed('failed for good')
       events.answered(message_id, 'queue', queue, 0, clock.monotonic(), reason)
     },
     routed: (queue, { messageId, topic }, { error_message: error, message_id, success: ok }) => {

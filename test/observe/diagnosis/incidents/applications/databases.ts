@@ -83,7 +83,7 @@ export const redisBlocked: Incident = {
   },
   provoked: medianRose('cart.add', 100),
   truth: {
-    headline: [/^requests to 127\.0\.0\.2:\d+/i],
+    headline: [/^requests to (?:\w+ at )?127\.0\.0\.2:\d+/i],
     shown: [/127\.0\.0\.2:\d+/],
     symptoms: [...REDIS_FUNCTIONS, LATENCY_ALERT],
   },

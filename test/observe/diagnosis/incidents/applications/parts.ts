@@ -2,7 +2,7 @@
 import { createServer, type ServerResponse } from 'node:http'
 import type { ProgramPlan, Role } from '../harness/scenario.ts'
 
-export const REQUESTS_TO_A_HOST = /requests to 127\.0\.0\.1:\d+/i
+export const REQUESTS_TO_A_HOST = /requests to (?:\w+ at )?127\.0\.0\.1:\d+/i
 
 /** Starts runs at a rate, and waits for each result, as the series `runs`. */
 export function starter(workflow: string, perSecond: number): ProgramPlan {

@@ -150,7 +150,7 @@ export const slowApi: Incident = {
   },
   provoked: medianRose('shipping.rate', 800),
   truth: {
-    headline: [/requests to 127\.0\.0\.1:\d+/i],
+    headline: [/requests to (?:\w+ at )?127\.0\.0\.1:\d+/i],
     shown: [/shipping\.rate/, /p95 ms .* latest 1\d{3}/],
     symptoms: GEO_FUNCTIONS,
   },
