@@ -32,6 +32,8 @@ export interface AccountWords {
   /** Replaces the advice for the symptom. */
   readonly remedy?: string | undefined
   readonly evidence: readonly string[]
+  /** The dependency whose changed answers `cause` reports. */
+  readonly answering?: string
 }
 
 const LISTED_SHARE_MIN = 0.05
@@ -89,6 +91,7 @@ function refusalWords(books: Books): AccountWords {
   return {
     cause: `Behind the refusals, ${shiftText(answer.line.name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} If all is well there, check what the clients ask for.`,
+    answering: answer.line.name,
     evidence: [],
   }
 }
@@ -124,6 +127,7 @@ function fatalAnswerWords({ error, series }: Degradation, books: Books) {
     answer && {
       cause: `Behind the failures, ${shiftText(answer.line.name, answer)}.`,
       remedy: remedyForError(error) ?? remedyForAnswer(answer.kind),
+      answering: answer.line.name,
     }
   )
 }
@@ -137,6 +141,7 @@ function slownessWords(books: Books, operation: string | undefined): AccountWord
     cause: `Most of the added time is ${more}, because ${shiftText(answer.line.name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} ${ACCEPT}`,
     evidence: termLines(terms),
+    answering: answer.line.name,
   }
 }
 
