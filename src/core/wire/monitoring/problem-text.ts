@@ -10,6 +10,7 @@ const TROUBLES: ReadonlyMap<string, string> = new Map([
   ['work_failing', 'failure'],
   // The number of dead letters is news, because they remain after the repair.
   ['queue_dead_letters', 'dead letters'],
+  ['runs_failed', 'dead letters'],
   ['function_timed_out', 'delay'],
   ['queue_unacknowledged', 'delay'],
   ['queue_unattended', 'delay'],
