@@ -1,4 +1,7 @@
-/** Measures the processor time of a query and of a Redis command, with and without measuring. */
+/**
+ * Measures the processor time of a query and of a Redis command, with and without measuring. With
+ * `--beside`, it compares two checkouts that both measure.
+ */
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
 import type { BenchOptions } from './options.ts'
 import { type Contender, measureFreshPairs } from './pairs.ts'
@@ -12,10 +15,16 @@ const DRIVERS = ['pg', 'postgres_js', 'ioredis', 'node_redis'] as const
 const REQUESTS_PER_SECOND = 10_000
 const WARM_UP_REQUESTS = 3_000
 
-export async function benchDrivers({ only = '', runs, seconds }: BenchOptions): Promise<void> {
+export async function benchDrivers({
+  beside,
+  only = '',
+  runs,
+  seconds,
+}: BenchOptions): Promise<void> {
   const redis = await startRedis('never')
   if (redis === undefined) throw new Error('This benchmark needs redis-server. Install it.')
   const postgres = await createPostgresServer()
+  const other = beside === undefined ? 'unmeasured' : 'beside'
   const report = new Report('drivers')
 
   async function start(input: DriverUserInput): Promise<Contender> {
@@ -35,10 +44,10 @@ export async function benchDrivers({ only = '', runs, seconds }: BenchOptions): 
       const outcome = await measureFreshPairs(
         runs,
         () => start({ driver, url, isMeasured: true }),
-        () => start({ driver, url, isMeasured: false }),
+        () => start({ driver, url, isMeasured: beside !== undefined, checkout: beside }),
       )
-      const names = [`${driver}_measured`, `${driver}_unmeasured`] as const
-      report.pair(`${driver}_measured_vs_not`, 'us', names, outcome, '<= 1.10')
+      const names = [`${driver}_measured`, `${driver}_${other}`] as const
+      report.pair(`${driver}_measured_vs_${other}`, 'us', names, outcome, '<= 1.10')
     }
   } finally {
     await Promise.all([postgres.dispose(), redis.stop()])

@@ -170,7 +170,7 @@ ${Object.entries(benches)
   --snapshot    holds a snapshot of the database during those minutes
   --monitoring-cost
                 adds MPREG without monitoring, for rpc, queue, postgres and workflows
-  --beside DIR  the other checkout, for versions, queue, postgres, fabric, routes and coordination
+  --beside DIR  the other checkout, for versions, queue, postgres, fabric, routes, drivers and coordination
   --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, streams, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {

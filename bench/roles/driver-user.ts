@@ -6,6 +6,7 @@ export interface DriverUserInput {
   readonly driver: keyof typeof DRIVERS
   readonly url: string
   readonly isMeasured: boolean
+  readonly checkout?: string | undefined
 }
 
 export type DriverUser = typeof operations
@@ -31,8 +32,8 @@ const DRIVERS = {
   },
 }
 
-const { driver, isMeasured, url } = roleInput<DriverUserInput>()
-const node = await createBenchNode({ detectDependencies: isMeasured })
+const { checkout, driver, isMeasured, url } = roleInput<DriverUserInput>()
+const node = await createBenchNode({ detectDependencies: isMeasured }, checkout)
 await node.start()
 const request = await DRIVERS[driver](url)
 node.register('work', async () => {
