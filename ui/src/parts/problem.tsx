@@ -6,7 +6,11 @@ import type { ComponentChildren } from 'preact'
 import { FAILED_RUN_TEXT } from '../../../src/core/wire/fixed-texts.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import { specificCommand } from '../../../src/core/wire/monitoring/problem-command.ts'
-import { firstSentence, headlineOf } from '../../../src/core/wire/monitoring/problem-text.ts'
+import {
+  distinctConsequences,
+  firstSentence,
+  headlineOf,
+} from '../../../src/core/wire/monitoring/problem-text.ts'
 import { link } from '../address.ts'
 import { mayReadChanges, nodeOf, now } from '../data/fabric.ts'
 import { clock, counted, duration, named, visible } from '../words.ts'
@@ -144,9 +148,14 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
   )
 }
 
-function Consequences({ problem: { consequences } }: { readonly problem: Problem }) {
-  if (consequences.length === 0) return null
-  const lines = consequences.map(({ subjects, summary }) => (
+/** Those that repeat the headline or each other come last. */
+function Consequences({ problem }: { readonly problem: Problem }) {
+  if (problem.consequences.length === 0) return null
+  const distinct = distinctConsequences(problem)
+  const repeated = problem.consequences.filter(
+    (one) => !distinct.some(({ summary }) => one.summary.startsWith(summary)),
+  )
+  const lines = [...distinct, ...repeated].map(({ subjects, summary }) => (
     <p class="hence" key={summary}>
       <Sentence text={summary} subjects={subjects} />
     </p>
