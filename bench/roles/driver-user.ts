@@ -33,7 +33,7 @@ const DRIVERS = {
 }
 
 const { checkout, driver, isMeasured, url } = roleInput<DriverUserInput>()
-const node = await createBenchNode({ detectDependencies: isMeasured }, checkout)
+const node = await createBenchNode({ detectDependencies: isMeasured }, { checkout })
 await node.start()
 const request = await DRIVERS[driver](url)
 node.register('work', async () => {
