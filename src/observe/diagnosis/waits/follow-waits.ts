@@ -11,6 +11,8 @@ import type { Holding, PlacedActivity, WaitGraph } from './wait-graph.ts'
 export interface Member extends Holding {
   /** The number of operations that it stands for. */
   readonly weight: number
+  /** The id of what it holds, and the stage before waits for. */
+  readonly held?: string | undefined
   readonly wait: OpenWait | undefined
 }
 
@@ -24,7 +26,7 @@ const STAGES_MAX = 12
 
 /**
  * @param start It must not be empty.
- * @param narrow Chooses one or more holders to follow, up to the first thing that work competes for.
+ * @param narrow Chooses one or more holders to follow, up to the first contended wait.
  */
 export function followWaits(
   graph: WaitGraph,
@@ -32,13 +34,15 @@ export function followWaits(
   narrow = (holders: readonly Member[]) => holders,
 ): FollowedWaits {
   const stages: (readonly Member[])[] = []
-  const passed = new Set<string | undefined>()
   for (let members = start; ; ) {
     const most = majorityOf(members)
     stages.push(most ?? members)
     if (most === undefined) return { stages, end: 'divided' }
     const { activity, wait } = most[0] as Member
     if (wait === undefined) return { stages, end: activity.has_ended ? 'leak' : 'holder' }
+    // Two pools of one server share a stage. If the holders of only one were followed, reaching the
+    // other is no circle.
+    const passed = new Set<string | undefined>(stages.flat().flatMap((one) => one.held ?? []))
     // One holder that goes on is enough to let the others through.
     if (most.every((one) => passed.has(one.wait?.on)))
       return most.length === members.length
@@ -48,8 +52,7 @@ export function followWaits(
     const held = new Set([...new Set(ids)].filter((id) => graph.holdersOf(id).length > 0))
     const isKnown = ids.filter((id) => held.has(id)).length >= most.length / 2
     if (!isKnown || stages.length === STAGES_MAX) return { stages, end: 'edge' }
-    for (const id of ids) passed.add(id)
-    members = holdersOf(graph, most, passed)
+    members = holdersOf(graph, most, new Set([...passed, ...ids]))
     if (!isContended(stages)) members = narrow(members)
   }
 }
@@ -88,7 +91,11 @@ function holdersOf(
 function weighted(graph: WaitGraph, waiters: readonly Member[]): Omit<Member, 'wait'>[] {
   return [...Map.groupBy(waiters, ({ wait }) => wait?.on)].flatMap(([id, alike]) => {
     const holders = id === undefined ? [] : graph.holdersOf(id)
-    return holders.map((holder) => ({ ...holder, weight: weightOf(alike) / holders.length }))
+    return holders.map((holder) => ({
+      ...holder,
+      held: id,
+      weight: weightOf(alike) / holders.length,
+    }))
   })
 }
 

@@ -47,7 +47,7 @@ export function* hiddenWaits(
       .map(({ activity }) => memberOf(graph, activity))
       .filter(({ wait }) => wait?.text === group.wait?.text),
   )
-  // Younger runs may still be on their way to the planned wait, for which the oldest took this long.
+  // Younger runs may still be on their way to the planned wait, which took the oldest this long.
   const leadMs = medianMsOf(start) - medianMsOf(planned.stages.at(-1) ?? [])
   for (const isExcused of [isPlanned, isHarmless]) {
     const own = new StuckBranches(graph, isExcused, 0).follow(start)

@@ -187,7 +187,7 @@ it('shows no argument, input, result or key of the work that it follows', async 
 it.each([
   ['one function', ['audit', 'audit'], 1],
   ['two functions', ['audit', 'export'], 2],
-])('lists a problem for each end if %s have leaked two locks', async (_, leakers, count) => {
+])('lists a problem for each end if two locks were leaked by %s', async (_, leakers, count) => {
   const { call, fabric, node } = await application()
   const victims = ['pay', 'ship']
   for (const name of new Set(leakers))
