@@ -6,20 +6,8 @@ import type { Problem } from '../../../../src/core/wire/index.ts'
 import type { Node } from '../../../../src/index.ts'
 import { createTestFabric } from '../../../../src/testing.ts'
 import { simUrl } from '../../../../src/tools/sim/index.ts'
-
-interface Stage {
-  /** The node of the link's function, and the node of whatever holds it up. */
-  readonly here: Node
-  readonly there: Node
-  readonly name: string
-  /** Calls the link before this one. */
-  inner(node: Node): Promise<unknown>
-  /** Repeats some work, one at a time. */
-  repeat(work: () => Promise<unknown>): void
-  isBroken(): boolean
-}
-
-type Link = (stage: Stage) => () => Promise<unknown>
+import type { Link } from './chain-link.ts'
+import type { RealLinks } from './real-links.ts'
 
 const never = () => new Promise<never>(() => {})
 const resultOf = async (handle: Promise<{ result(): Promise<unknown> }>) => (await handle).result()
@@ -111,28 +99,43 @@ export interface ChainOutcome {
   readonly problem: Problem | undefined
 }
 
-export async function runChain(seed: number): Promise<ChainOutcome> {
+const STEP_MS = 100
+
+/** @param real Without it, the chain has only the waits that can be simulated. */
+export async function runChain(seed: number, real?: RealLinks): Promise<ChainOutcome> {
   const nodes = 1 + (seed % 3)
   const fabric = await createTestFabric({
     ...{ nodes, seed, monitored: true },
+    // The simulator counts real I/O as a fault.
+    throwOnFault: real === undefined,
     settings: (index) => ({
       ...{ name: `app-${index}`, defaults: '0.6' },
       coordinationMembers: Array.from({ length: nodes }, (_, at) => simUrl(at)),
       persistenceConfig: { mode: 'memory' },
     }),
   })
+  async function advance(ms: number) {
+    for (let left = ms; left > 0; left -= STEP_MS) {
+      await real?.io.settle(fabric.env(0).clock.wall())
+      await fabric.advance(STEP_MS)
+    }
+  }
   try {
+    for (let at = 0; real !== undefined && at < nodes; at++)
+      await fabric.settle(real.io.measure(fabric.node(at), at))
     await fabric.until(() => fabric.converged(), 60_000)
     const random = fabric.random('chain')
     const pick = (from: object) => Object.keys(from)[random.int(Object.keys(from).length)] as string
     const anyNode = () => fabric.node(random.int(nodes))
-    const kinds = [pick(ENDS), ...Array.from({ length: random.int(4) }, () => pick(LINKS))]
+    const ends = { ...ENDS, ...real?.ends }
+    const links = { ...LINKS, ...real?.links }
+    const kinds = [pick(ends), ...Array.from({ length: random.int(4) }, () => pick(links))]
     const names = [...['alpha', 'beta', 'gamma'].slice(0, kinds.length - 1), 'victim']
     const repeated: (() => Promise<unknown>)[] = []
     let isBroken = false
     for (const [at, kind] of kinds.entries()) {
       const here = anyNode()
-      const work = ((ENDS[kind] ?? LINKS[kind]) as Link)({
+      const work = ((ends[kind] ?? links[kind]) as Link)({
         ...{ here, there: anyNode(), name: `${names[at]}-${kind}`, isBroken: () => isBroken },
         inner: (node) => node.call(names[at - 1] as string),
         repeat: (again) => repeated.push(oneAtATime(again)),
@@ -143,26 +146,33 @@ export async function runChain(seed: number): Promise<ChainOutcome> {
     bystander.register('bystander', () =>
       bystander.measure('other.test', () => isBroken && seed % 2 === 0 && never()),
     )
-    await fabric.advance(10_000)
+    await advance(10_000)
     const entry = fabric.node(0)
     const load = [...repeated, () => entry.call('victim'), () => entry.call('bystander')]
     fabric.env(0).timers.every(1_000, () => {
       for (const work of load) work().catch(() => {})
     })
-    await fabric.advance(50_000)
+    await advance(50_000)
     isBroken = true
     // Each timeout of a holder lets the victims through, so their problem may come and go.
     let problem: Problem | undefined
     for (let seconds = 0; seconds < 90; seconds += 5) {
-      await fabric.advance(5_000)
+      await advance(5_000)
       problem = fabric.problems(nodes - 1).find(isAboutVictim) ?? problem
     }
-    const isFalse = problem?.waits?.is_cause && !problem.waits.subject.includes('culprit')
-    const isNamed = problem?.summary.includes('culprit')
-    return { kinds, problem, verdict: isFalse ? 'false' : isNamed ? 'named' : 'missed' }
+    return {
+      kinds,
+      problem,
+      verdict: verdictOn(problem, kinds[0] === 'threads' ? 'thread pool' : 'culprit'),
+    }
   } finally {
     fabric.close()
   }
+}
+
+function verdictOn(problem: Problem | undefined, end: string): ChainOutcome['verdict'] {
+  if (problem?.waits?.is_cause && !problem.waits.subject.includes(end)) return 'false'
+  return problem?.summary.includes(end) ? 'named' : 'missed'
 }
 
 function oneAtATime(work: () => Promise<unknown>): () => Promise<unknown> {

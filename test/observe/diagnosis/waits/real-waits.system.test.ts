@@ -1,8 +1,6 @@
 /** Chains of waits through real drivers, PostgreSQL, HTTP and the thread pool. */
-import { execFileSync } from 'node:child_process'
 import { type EventEmitter, once } from 'node:events'
-import { closeSync, openSync } from 'node:fs'
-import { open, stat } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Client, Pool } from 'pg'
@@ -16,6 +14,7 @@ import {
   isPostgresNeeded,
   type PostgresServer,
 } from '../../../node/storage/postgres-server.ts'
+import { fillThreadPool } from './real-io.ts'
 
 const PATIENCE = { timeout: 90_000, interval: 1_000 }
 const READER = { changes: false, payloads: false, profiles: false }
@@ -191,12 +190,22 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
     await expect.poll(blocker, PATIENCE).toBe('backup')
   })
 
+  it('lists what it can while the tables of the node are locked, and names the holder', async (context) => {
+    await node.declareQueue('mails')
+    void start(context, 'report', 1, () => new Promise(ignore))
+    await session(context, 'restore', 'BEGIN', 'LOCK mpreg.message')
+    const named = (name: string) => expect.objectContaining({ name })
+    await expect
+      .poll(() => views()?.openWork({}), PATIENCE)
+      .toMatchObject({
+        is_partial: true,
+        open: expect.arrayContaining([named('report'), named('restore')]),
+      })
+  })
+
   it('ends at the thread pool while that is full', async (context) => {
-    // Opening a pipe takes a thread until the other end is opened.
     const pipe = `${server.folder}/pipe`
-    execFileSync('mkfifo', [pipe])
-    const threads = Number(process.env.UV_THREADPOOL_SIZE ?? 4)
-    const opening = Array.from({ length: threads }, () => open(pipe, 'r'))
+    const freeThreads = fillThreadPool(pipe)
     try {
       void start(context, 'avatar', 2, () => stat(pipe))
       await expect
@@ -205,9 +214,7 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
           { count: 2, waits_for: expect.stringMatching(/thread pool.*file operations/) },
         ])
     } finally {
-      const writer = openSync(pipe, 'r+')
-      for (const file of await Promise.all(opening)) await file.close()
-      closeSync(writer)
+      await freeThreads()
     }
   })
 })
