@@ -41,3 +41,21 @@ it.each(['0.4.0', '0.5.0'])(
   },
   300_000,
 )
+
+it.each(['0.4.0', '0.6.0'])(
+  'offers a cause only once to a node of release %s',
+  async (version) => {
+    const released: typeof present = await import(buildRelease(version).module('index.js'))
+    const older = await startNode(released, { enableDefaultQueue: true })
+    await older.declareQueue('saves', { maxRetries: 0 })
+    await using client = await present.connect({ url: older.url })
+    const { mock } = vi.spyOn(client, 'callWith')
+    const error = new Error('Failed query', { cause: new Error('no quota') })
+    client.consume('saves', () => Promise.reject(error), { onError() {} })
+    for (const payload of [1, 2, 3]) await client.send('saves', payload)
+    const rejected = () => mock.settledResults.filter(({ value }) => value?.rejected)
+    await vi.waitFor(() => expect(rejected()).toHaveLength(3), { timeout: 30_000 })
+    expect(mock.calls.filter(([{ kwargs }]) => kwargs?.cause)).toHaveLength(1)
+  },
+  300_000,
+)

@@ -343,12 +343,13 @@ interface TakenHints {
 /**
  * Adds two hints for the diagnosis to a message's rejection: the stack frame in which its handler
  * threw, and the innermost cause of the error. Earlier releases refuse these arguments, so each is
- * sent only after a node has said that it takes it.
+ * sent only while the node says that it takes it. The first cause is sent without that promise,
+ * because it may be the only one, and a refusal merely costs a second request.
  */
 class RejectionHints {
   readonly #calls: ConsumerCalls
   /** What the answer to the latest rejection has said. */
-  #taken: TakenHints = {}
+  #taken: TakenHints = { takes_cause: true }
 
   constructor(calls: ConsumerCalls) {
     this.#calls = calls
@@ -362,12 +363,11 @@ class RejectionHints {
     try {
       const hinted = { ...kwargs, ...(frame && { frame }), ...(cause && { cause }) }
       this.#taken = (await this.#calls.ask('queue_nack', hinted)) as TakenHints
-      return this.#taken
     } catch (error) {
       if (!UNKNOWN_HINT.test(describeThrown(error).message)) throw error
-      // The client has moved to a node of an earlier release since its latest rejection.
-      this.#taken = {}
-      return this.#calls.ask('queue_nack', kwargs)
+      // The node runs an earlier release.
+      this.#taken = (await this.#calls.ask('queue_nack', kwargs)) as TakenHints
     }
+    return this.#taken
   }
 }

@@ -160,6 +160,16 @@ describe('an error with a cause', () => {
     expect(await problemsAfter(15)).toMatchObject([{ summary }])
   })
 
+  it('is named if all messages fail before the first rejection is answered', async () => {
+    const { fabric, node, problemsAfter } = await application()
+    await fabric.settle(node.declareQueue('saves', { maxRetries: 0 }))
+    for (let count = 0; count < 20; count++) await fabric.settle(node.send('saves', count))
+    const worker = await fabric.client(0)
+    worker.consume('saves', () => Promise.reject(wrapped), { concurrency: 20, onError() {} })
+    const summary = expect.stringContaining(cause.message)
+    expect(await problemsAfter(15)).toMatchObject([{ summary }])
+  })
+
   it('is named for failed runs, which stay listed until they are retried', async () => {
     const { fabric, node, problemsAfter } = await application()
     let isBroken = true
