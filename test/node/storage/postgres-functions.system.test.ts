@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { Pool } from 'pg'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node } from '../../../src/index.ts'
 import { JOB_WAITER_HEADER, RUN_NESTED_HEADER } from '../../../src/jobs/wire/index.ts'
 import { FUNCTIONS } from '../../../src/node/storage/postgres/functions/all.ts'
@@ -15,7 +15,7 @@ type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([120, true, '9f7e002e143b'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([120, true, 'c8731a0f9536'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {
@@ -61,6 +61,33 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
     const { id } = await node.submit('checked', null)
     const update = pool.query(`UPDATE mpreg.job SET ${change} WHERE name = $1`, [id])
     await expect(update).rejects.toMatchObject({ constraint })
+  })
+
+  it('does not queue a blocked job that another node purges during its release', async () => {
+    for (const name of ['parts', 'books']) await node.declareQueue(name)
+    const other = await startQueueNode('Bob', { databaseUrl: server.url })
+    onTestFinished(() => other.stop())
+    const part = await node.submit('parts', null)
+    const { id } = await node.submit('books', null, { after: [part] })
+    // The release has read the blocked job, and its message then waits for this lock.
+    const session = await pool.connect()
+    onTestFinished(() => session.release(true))
+    await session.query('BEGIN')
+    await session.query('SELECT pg_advisory_xact_lock(7)')
+    await pool.query(`CREATE FUNCTION public.held() RETURNS trigger LANGUAGE plpgsql
+        SET lock_timeout = 0 AS 'BEGIN PERFORM pg_advisory_xact_lock(7); RETURN NEW; END';
+      CREATE TRIGGER held BEFORE INSERT ON mpreg.message FOR EACH ROW EXECUTE FUNCTION public.held()`)
+    const consumer = node.consume('parts', () => 1)
+    const isHeld = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 7 AND NOT granted"
+    await vi.waitUntil(async () => (await pool.query(isHeld)).rows.length, 60_000)
+    expect(await other.call('queue_purge', 'books')).toMatchObject({ purged: 1 })
+    await session.query('COMMIT')
+    // This waits for the release to commit.
+    await pool.query('DROP FUNCTION public.held CASCADE')
+    await consumer.stop()
+    const left = `SELECT state, m.id FROM mpreg.job LEFT JOIN mpreg.message m USING (queue, name)
+      WHERE name = $1`
+    expect((await pool.query(left, [id])).rows).toEqual([{ state: 'removed', id: null }])
   })
 
   it('finds the same facts in the message of an older node as a node now states', async () => {

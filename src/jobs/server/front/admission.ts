@@ -157,6 +157,7 @@ export class Admission {
       fingerprint: text === undefined ? undefined : { text, forMs },
       repeatKey,
       replaceKey: options.replace_key,
+      isRelease: send.isRelease,
       mustReplace: noRoom !== undefined,
       noRoom,
     }

@@ -109,6 +109,8 @@ export interface Admitted {
   readonly fingerprint: { readonly text: string; readonly forMs: number } | undefined
   readonly repeatKey: string | undefined
   readonly replaceKey: string | undefined
+  /** See {@link OutgoingMessage.isRelease}. */
+  readonly isRelease: boolean
   /**
    * If true, the queue is full, and the message is added only if it replaces one with the same key.
    */

@@ -86,6 +86,8 @@ export interface PostgresJobFacts {
   readonly rivals?: string | undefined
   /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
   readonly isNested?: true | undefined
+  /** The job was blocked. If it has ended meanwhile, this message must not start it again. */
+  readonly isRelease?: true | undefined
   /** The run is cancelled this long after it has entered its queue. */
   readonly timeoutMs?: number | undefined
 }

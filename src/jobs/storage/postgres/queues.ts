@@ -278,7 +278,8 @@ export class PostgresQueueTables {
    */
   mayOffer(queue: number, message: PostgresMessage): boolean {
     const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
-    const ties = key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals
+    const ties =
+      key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals ?? jobFacts?.isRelease
     return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
   }
 

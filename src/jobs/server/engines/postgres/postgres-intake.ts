@@ -265,6 +265,7 @@ export class PostgresIntake implements Intake {
 
   #rowOf({
     fingerprint,
+    isRelease,
     message,
     mustReplace = false,
     repeatKey,
@@ -280,7 +281,9 @@ export class PostgresIntake implements Intake {
       replaceKey: options.replace_key,
       mustReplace,
       body: storedText(message, state.storedDefaults),
-      jobFacts: isJob(message) ? jobFactsOf(message) : undefined,
+      jobFacts: isJob(message)
+        ? { ...jobFactsOf(message), isRelease: isRelease || undefined }
+        : undefined,
       delaySeconds: options.delay_seconds,
       deliveriesMax: state.deliveriesMax(message),
       pulledSeconds: options.visibility_timeout_seconds,

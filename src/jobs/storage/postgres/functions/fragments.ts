@@ -9,16 +9,13 @@ export function isClaimed(consumer: string, attempt: string, token: string): str
     AND (${token} IS NULL OR m.token = ${token}) AND m.deliveries_max > 0`
 }
 
-export const TIMEOUT_SECONDS =
-  "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
-
 /**
  * When the message `m`, which is in flight, was delivered. Its first deadline reveals that, and an
  * extension records it. The record counts only while it ends at the deadline, so no fetch has to
  * clear it.
  */
 export const DELIVERED_AT = `CASE WHEN upper(m.extended) = m.due THEN lower(m.extended)
-      ELSE m.due - ${TIMEOUT_SECONDS} * interval '1 s' END`
+      ELSE mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for) END`
 
 /** The deliveries that the message `m` may have under these options of its queue. */
 export function deliveriesMax(config: string, firstConfig: string): string {

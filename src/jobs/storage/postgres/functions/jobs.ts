@@ -80,6 +80,8 @@ BEGIN
         deadline = CASE WHEN j.state = 'suspended' THEN j.deadline ELSE excluded.deadline END,
         slot_stage = CASE WHEN j.state = 'suspended' OR j.slot_stage = 'cancelling' THEN j.slot_stage END
     WHERE j.state NOT IN ('cancelled', 'completed')
+      AND (j.ended IS NULL
+        OR (j.queue, j.name) NOT IN (SELECT queue, name FROM sent WHERE facts ? 'isRelease'))
     RETURNING queue, name, parent),
   held AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)
@@ -89,7 +91,7 @@ BEGIN
          array_agg(id) FILTER (WHERE facts ? 'rivals' OR fair_key <> '' AND (
            SELECT strpos(config, '"max_open_per_key"') > 0 FROM mpreg.queue WHERE number = sent.queue))
   INTO refused, candidates FROM sent;
-  -- These jobs were cancelled while a node released them, or another node was faster.
+  -- These jobs were cancelled or purged while a node released them, or another node was faster.
   IF refused IS NOT NULL THEN
     DELETE FROM mpreg.message WHERE id = ANY (refused);
   END IF;

@@ -4,7 +4,7 @@ import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
-import { DELIVERED_AT, TIMEOUT_SECONDS } from '../functions/fragments.ts'
+import { DELIVERED_AT } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
   PostgresClaim,
@@ -97,6 +97,7 @@ export const releaseMessage = statement<Claimed, LeftFlight>(`
     AND m.deliveries_max > 0
   RETURNING m.queue, m.replace_key AS "replaceKey"`)
 
+const TIMEOUT_SECONDS = "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
 const EXTENDED_DUE = `greatest(m.due, now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')`
 
 export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
