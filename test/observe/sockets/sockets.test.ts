@@ -322,6 +322,31 @@ describe('no wait and no failure is recorded for', () => {
     expect(JSON.stringify(rows())).not.toMatch(/failures|abandoned/)
   })
 
+  it('the long poll with which a driver monitors its server, as that of MongoDB does', async () => {
+    const { pause, rows, run, waitsAfter } = await measuringNode()
+    const { name, sockets, to } = await startPeer(answer)
+    let stage = ''
+    void run('export', async () => {
+      const monitor = await connected(to)
+      await ask(monitor)
+      monitor.write('poll')
+      const pooled = await connected(to)
+      await ask(pooled)
+      stage = 'asked'
+      await ask(pooled, 'slow')
+      stage = 'answered'
+      await pause(8_000)
+      for (const socket of [monitor, pooled]) socket.destroy()
+    })
+    await until(() => stage === 'asked')
+    expect(await waitsAfter(2_000)).toEqual([`export: an answer from ${name}`])
+    sockets[1]?.write('rows')
+    await until(() => stage === 'answered')
+    expect([await waitsAfter(5_000), await waitsAfter(5_000)]).toEqual([[], []])
+    expect(rows()).toMatchObject([{ total: { sum_ms: expect.closeTo(2_000, -2) } }])
+    expect(JSON.stringify(rows())).not.toContain('abandoned')
+  })
+
   it('a subscription that outlives the work that has opened it', async () => {
     const { rows, run, waitsAfter } = await measuringNode()
     const { to } = await startPeer(answer)
@@ -332,6 +357,44 @@ describe('no wait and no failure is recorded for', () => {
     })
     expect(await waitsAfter(20_000)).toEqual([])
     expect(rows()).toMatchObject([{ count: 2 }])
+  })
+})
+
+describe.each([true, false])('on the socket of a consumer (acknowledging: %s)', (acknowledges) => {
+  it.each([300, 1_000, 2_500])('only requests count, with work every %i ms', async (everyMs) => {
+    const { fabric, pause, rows, run } = await measuringNode()
+    const { sockets, to } = await startPeer((socket) => socket.resume())
+    const broker = await connected(to)
+    await until(() => sockets.length)
+    broker.on('data', (data) => broker.emit(String(data)))
+    broker.on('delivery', () => acknowledges && broker.write('ack'))
+    async function push(text: string) {
+      sockets[0]?.write(text)
+      await once(broker, text).then(nextTurn)
+    }
+    async function publishAmongDeliveries(gapMs: number) {
+      for (let ms = 0; ms < 15_000; ms += 100) {
+        if (ms % everyMs === 0) void run('publish', () => broker.write('event') && pause(980))
+        await fabric.advance(50)
+        if (ms % gapMs === 0) await push('delivery')
+        await fabric.advance(50)
+      }
+    }
+    const countOf = (name: string) =>
+      rows().reduce((sum, { caller, count }) => sum + (caller === `call:${name}` ? count : 0), 0)
+    await publishAmongDeliveries(100)
+    const whileLearning = countOf('publish')
+    await publishAmongDeliveries(700)
+    expect(countOf('publish')).toBe(whileLearning)
+
+    for (let time = 0; time < 5; time++) {
+      const found = run('find', () => ask(broker, 'find', 'reply'))
+      await fabric.advance(200)
+      await push('reply')
+      await found
+      await push('delivery')
+    }
+    expect(countOf('find')).toBeGreaterThanOrEqual(4)
   })
 })
 

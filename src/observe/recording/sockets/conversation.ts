@@ -13,6 +13,7 @@ import {
 import type { DriverWatch } from '../drivers/driver-watch.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
 import type { Expectation, Expectations } from './expectations.ts'
+import { Resumptions } from './resumptions.ts'
 import { type Awaiting, SocketWait } from './socket-wait.ts'
 
 const CLOSED_BY_PEER = 'Error ECONNRESET'
@@ -25,16 +26,23 @@ const ABANDONED_MS_MIN = 100
 const REST_MS_MIN = 100
 /** Further work that writes before the peer answers is not measured. */
 const WAITS_MAX = 1_000
+/** It takes this many plain exchanges to make up for one event that is out of turn. */
+const DOUBT_PER_EVENT = 3
+const DOUBT_MAX = 30
 
 export interface ConversationDeps {
   readonly watch: DriverWatch
   readonly expectations: Expectations
+  /** The first connection that some work has opened to each peer, until it closes. */
+  readonly firstOpened: WeakMap<WorkScope, Map<string, Conversation>>
 }
 
 export class Conversation {
   readonly peer: string
   readonly #watch: DriverWatch
   readonly #expectations: Expectations
+  readonly #resumptions: Resumptions
+  readonly #firstOpened: ConversationDeps['firstOpened']
   readonly #reader: { readonly isRead: boolean }
   /** Until the connection is open, all of these wait for that. */
   readonly #waits = new Map<WorkScope, SocketWait>()
@@ -46,6 +54,12 @@ export class Conversation {
   /** Who has sent the latest bytes. */
   #lastSender: 'application' | 'peer' | undefined
   #lastWriter: WorkScope | undefined
+  /** Whether the latest write was made in the context of its work, and not merely ascribed to it. */
+  #isWriterCertain = false
+  /** While this is above zero, the two sides do not take turns, so bytes prove no answer. */
+  #doubt = 0
+  /** Whether the opener's second request is taken for a driver's long poll. */
+  #isMonitor = false
   #stopChecking: Cancel | undefined
 
   constructor(peer: string, reader: { readonly isRead: boolean }, deps: ConversationDeps) {
@@ -53,6 +67,8 @@ export class Conversation {
     this.#reader = reader
     this.#watch = deps.watch
     this.#expectations = deps.expectations
+    this.#firstOpened = deps.firstOpened
+    this.#resumptions = new Resumptions(deps.expectations)
   }
 
   get isOpen(): boolean {
@@ -64,7 +80,7 @@ export class Conversation {
     const scope = this.#writer() ?? this.#waits.keys().next().value
     if (this.isOpen) for (const wait of this.#takeAll()) wait.drop()
     this.#phase = phase
-    this.#opener ??= scope
+    if (scope !== undefined && this.#opener === undefined) this.#noteOpener(scope)
     if (scope !== undefined) this.#begin(scope)
   }
 
@@ -90,9 +106,13 @@ export class Conversation {
     // The next write, by any work, shows that the previous answer was complete.
     const previous = this.#lastWriter && this.#waits.get(this.#lastWriter)
     if (previous?.awaiting === 'rest') this.#needless(previous)
+    // A write that is not answered before the next one may be the acknowledgement of a delivery.
+    if (this.#lastSender === 'application' && scope !== this.#lastWriter) this.#noteOutOfTurn()
     this.#lastSender = 'application'
     this.#lastWriter = scope
-    if (scope === undefined) return
+    if (scope === undefined || this.#isPolling(scope)) return
+    this.#isWriterCertain = scope === currentScope()
+    if (this.#isWriterCertain) this.#resumptions.stepped(scope)
     const earlier = this.isOpen ? this.#waits.get(scope) : undefined
     if (earlier !== undefined && this.#isRefutedByWrite(earlier)) this.#needless(earlier)
     this.#begin(scope, 'answer', 1)
@@ -101,12 +121,17 @@ export class Conversation {
   /** It is unknown whose answer the bytes are, so they end every wait. */
   received(): void {
     this.opened()
-    this.#lastSender = 'peer'
+    const asker = this.#lastSender === 'application' ? this.#lastWriter : undefined
+    if (asker !== undefined && this.#isPolling(asker)) this.#turns.set(asker, 2)
     const waits = this.#takeAll()
+    this.#weighTurn(waits)
+    this.#lastSender = 'peer'
+    const isInTurn = this.#doubt === 0
+    this.#resumptions.received(isInTurn ? [] : waits)
     const isExplained = waits.some((wait) => this.#expected(wait) === 'answer')
     for (const wait of waits) {
       // The bytes may answer a later write, such as a heartbeat, or a known request of other work.
-      const isEvidence = !isExplained && this.#isLatest(wait)
+      const isEvidence = isInTurn && !isExplained && this.#isLatest(wait)
       if (wait.scope.site === undefined) wait.abandon(OPEN_MS_MIN)
       else if (isEvidence || this.#expected(wait) === 'answer') this.#answer(wait)
       else wait.drop()
@@ -146,15 +171,54 @@ export class Conversation {
   close(): void {
     for (const wait of this.#takeAll()) wait.drop()
     this.#stopChecking?.()
+    const firsts = this.#opener && this.#firstOpened.get(this.#opener)
+    if (firsts?.get(this.peer) === this) firsts.delete(this.peer)
+  }
+
+  /**
+   * A driver like that of MongoDB asks each server for its state, and then opens another connection
+   * for the queries. The first ones stay for long polls, in the context of the work that connected.
+   */
+  #noteOpener(scope: WorkScope): void {
+    this.#opener = scope
+    const firsts = this.#firstOpened.get(scope) ?? new Map<string, Conversation>()
+    const first = firsts.get(this.peer)
+    if (first === undefined) this.#firstOpened.set(scope, firsts.set(this.peer, this))
+    else if (!first.#isMonitor && first.#turns.get(scope) === 1)
+      for (const monitor of firsts.values()) {
+        monitor.#isMonitor = true
+        if (!monitor.#isPolling(scope)) continue
+        monitor.#waits.get(scope)?.drop()
+        monitor.#waits.delete(scope)
+      }
+  }
+
+  #isPolling(scope: WorkScope): boolean {
+    return this.#isMonitor && scope === this.#opener && this.#turns.get(scope) === 1
   }
 
   /** A client may send the next command from the socket's events, outside its caller's context. */
   #writer(isReaction = false): WorkScope | undefined {
     const scope = currentScope()
     if (scope !== undefined && !(isReaction && scope === this.#opener)) return scope
+    return this.#justAnswered() ?? scope
+  }
+
+  #justAnswered(): WorkScope | undefined {
     const last = this.#answered
-    const isFollowUp = last?.scope.site && last.scope.now() - last.atMs <= FOLLOW_UP_MS
-    return isFollowUp ? last.scope : scope
+    return last?.scope.site && last.scope.now() - last.atMs <= FOLLOW_UP_MS ? last.scope : undefined
+  }
+
+  /** Bytes are out of turn if nothing was asked, or if several callers may be meant. */
+  #weighTurn(waits: readonly SocketWait[]): void {
+    const isUnasked = waits.length === 0 && this.#lastSender === 'peer' && !this.#justAnswered()
+    if (isUnasked || waits.length > 1) this.#noteOutOfTurn()
+    else if (this.#doubt > 0 && waits[0]?.awaiting === 'answer' && this.#isWriterCertain)
+      this.#doubt--
+  }
+
+  #noteOutOfTurn(): void {
+    this.#doubt = Math.min(DOUBT_MAX, this.#doubt + DOUBT_PER_EVENT)
   }
 
   #isLatest({ awaiting, scope }: SocketWait): boolean {
@@ -166,7 +230,7 @@ export class Conversation {
     if (awaiting === 'rest' && wait.ms < REST_MS_MIN) wait.drop()
     else {
       if (this.#expected(wait) === 'unknown') wait.confirm()
-      this.#expectations.learn(occasion, 'answer')
+      if (this.#doubt === 0) this.#expectations.learn(occasion, 'answer')
       wait.end()
     }
     this.#noteAnswered(wait)
@@ -213,6 +277,7 @@ export class Conversation {
 
   readonly #needless = (wait: SocketWait): void => {
     this.#waits.delete(wait.scope)
+    if (wait.awaiting === 'answer') this.#noteOutOfTurn()
     this.#expectations.learn(wait.occasion, 'silence')
     wait.drop()
   }

@@ -5,8 +5,13 @@
 
 export type Expectation = 'answer' | 'silence' | 'unknown'
 
-/** An answer outweighs a silence, because many conversations end with a write. */
-const ANSWER_SCORE = 2
+const SCORE_AFTER = {
+  /** An answer outweighs a silence, because many conversations end with a write. */
+  answer: (score: number) => score + 2,
+  silence: (score: number) => score - 1,
+  /** Bytes came, but the work was not waiting for them. Earlier answers may have been the same. */
+  delivery: (score: number) => Math.min(score, score / 2) - 2,
+}
 const SCORE_MAX = 100
 const SCORE_MIN = -10
 /** At either limit, the entry that was added first is forgotten, and has to be learned again. */
@@ -42,11 +47,10 @@ export class Expectations {
     return [...(this.#peers.get(peer)?.values() ?? [])].some(({ overall }) => overall > 0)
   }
 
-  learn({ peer, topic, turn }: Occasion, seen: 'answer' | 'silence'): void {
+  learn({ peer, topic, turn }: Occasion, seen: keyof typeof SCORE_AFTER): void {
     const topics = this.#peers.get(peer) ?? new Map<string, Scores>()
     const scores = topics.get(topic) ?? { overall: 0, byTurn: [] }
-    const next = (score = 0) =>
-      Math.max(SCORE_MIN, Math.min(SCORE_MAX, score + (seen === 'answer' ? ANSWER_SCORE : -1)))
+    const next = (score = 0) => Math.max(SCORE_MIN, Math.min(SCORE_MAX, SCORE_AFTER[seen](score)))
     const index = Math.min(turn, TURNS_MAX)
     scores.overall = next(scores.overall)
     scores.byTurn[index] = next(scores.byTurn[index])
