@@ -79,6 +79,11 @@ export interface RefusalParticulars {
   readonly name?: string | undefined
   /** A more exact code than the reason. */
   readonly code?: string | undefined
+  /** The version that `node` offers. It is set together with `former_version`. */
+  readonly version?: string | undefined
+  /** A version that would have served the call, and that `former_node` no longer offers. */
+  readonly former_version?: string | undefined
+  readonly former_node?: string | undefined
 }
 
 export interface Refusal {

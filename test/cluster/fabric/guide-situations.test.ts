@@ -62,6 +62,25 @@ describe('the doctor', () => {
     expect(headlines(fabric)).toEqual([])
   })
 
+  it.each([
+    [1, '<2', ' A deploy has replaced 1.2.0 by 2.0.0 on ws://n1:7000.'],
+    [2, '<2', ' Version 1.2.0 has gone from ws://n1:7000, and ws://n2:7000 offers 2.0.0 instead.'],
+    [1, '>=3', ''],
+  ])('names a deploy to node %i only if it has broken calls for %s', async (to, wanted, cause) => {
+    using fabric = await createTestFabric({ nodes: 3, seed: 1 })
+    fabric.node(1).register('price', () => 1, { version: '1.2.0' })
+    await fabric.advance(5_000)
+    await fabric.stop(1)
+    if (to === 1) await fabric.start(1)
+    fabric.node(to).register('price', () => 2, { version: '2.0.0' })
+    await fabric.advance(10_000)
+    const call = () => fabric.node(0).callWith({ versionConstraint: wanted }, 'price')
+    await fabric.settle(Promise.allSettled([call(), call(), call()]))
+    expect(headlines(fabric)).toEqual([
+      `Node ws://n0:7000 is asked for 'price' in a version that no node has.${cause}`,
+    ])
+  })
+
   it('reports three restarts in 22 seconds', async () => {
     const { fabric } = await chain(() => ({}))
     await restartThrice(fabric, 3)

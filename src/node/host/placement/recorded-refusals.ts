@@ -66,13 +66,25 @@ export function recordNotFound(
   )
   if (nearest !== undefined) {
     const code = mismatches(nearest, selector)[0]?.code ?? 'node'
+    const former = code === 'version' ? removed?.lastEndpointOf(fun) : undefined
+    const wouldFit =
+      former !== undefined &&
+      former.how !== 'policy' &&
+      mismatches({ ...nearest, version: former.version }, selector).length === 0
     refusals.record(
       'call',
       fun,
       code,
       `${nearest.version} on ${nearest.node_id}: ${nearest.reasons.join(' and ')}`,
       wantedBy(selector),
-      { node: nearest.node_id },
+      {
+        node: nearest.node_id,
+        ...(wouldFit && {
+          version: nearest.version,
+          former_version: former.version,
+          former_node: former.node_id,
+        }),
+      },
     )
     return
   }

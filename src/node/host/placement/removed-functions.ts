@@ -43,6 +43,11 @@ export class RemovedFunctions {
     return this.#catalog.functionsNamed(name).length > 0 ? undefined : this.#removed.get(name)
   }
 
+  /** Like {@link lastOf}, but also if other endpoints of that name remain. */
+  lastEndpointOf(name: string): RemovedFunction | undefined {
+    return this.#removed.get(name)
+  }
+
   #note({ delta, source }: CatalogChange): void {
     const removed = this.#removed
     for (const { cluster_id, identity, node_id } of delta.function_removals) {

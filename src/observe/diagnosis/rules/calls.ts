@@ -128,9 +128,14 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     since: ({ refusal }) => timesOf(refusal)[0],
     summary: ({ asked, by, refusal }) =>
       `Node ${by.node_id} ${asked} ${fault.what(refusal.subject)}.`,
-    subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.function(refusal.subject)],
+    detail: (refused) => replacementOf(refused)?.detail,
+    subjects: (refused) => [
+      subjects.node(refused.by.node_id),
+      subjects.function(refused.refusal.subject),
+      ...(replacementOf(refused)?.otherNodes ?? []).map((id) => subjects.node(id)),
+    ],
     evidence: (refused) => [refusalLine(refused), ...callersLine(refused)],
-    remedy: ({ refusal }) => fault.remedy(refusal.subject),
+    remedy: (refused) => replacementOf(refused)?.remedy ?? fault.remedy(refused.refusal.subject),
     command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
     causes: ({ isSlip, refusal }) => (isSlip ? [] : [faults.callsFailing(refusal.subject)]),
     // Until a function is known to be gone, its calls wait for the node that had it.
@@ -143,6 +148,20 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     seenAt: ({ refusal }) => timesOf(refusal),
   }),
 )
+
+/** Describes what has become of the version that the callers ask for, if a node has had it. */
+function replacementOf({ by, refusal }: Refused) {
+  const { former_node: from, former_version: former, node, version } = particularsOf(refusal)
+  if (!from || !former || !node || !version) return undefined
+  const isInPlace = from === node
+  return {
+    otherNodes: [...new Set([from, node])].filter((id) => id !== by.node_id),
+    detail: isInPlace
+      ? `A deploy has replaced ${former} by ${version} on ${node}.`
+      : `Version ${former} has gone from ${from}, and ${node} offers ${version} instead.`,
+    remedy: `${isInPlace ? 'Roll that deploy back, or offer' : 'Offer'} '${refusal.subject}' ${former} beside ${version} until its callers accept ${version}.`,
+  }
+}
 
 /**
  * Returns the refused calls that would still be refused now. The function may have been registered

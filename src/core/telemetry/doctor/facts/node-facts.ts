@@ -286,7 +286,14 @@ const refusal = record<Refusal>({
   latest_at: optional(listOf(time)),
   detail: text,
   particulars: optional(
-    record({ node: optional(text), name: optional(text), code: optional(text) }),
+    record({
+      node: optional(text),
+      name: optional(text),
+      code: optional(text),
+      version: optional(text),
+      former_version: optional(text),
+      former_node: optional(text),
+    }),
   ),
   callers: optional(listOf(text)),
   wanted: optional(
