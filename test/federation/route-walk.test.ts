@@ -98,6 +98,50 @@ describe('the walk of a route', () => {
   })
 })
 
+describe.each([true, false])('in a ring of clusters (guessing: %s), the walk', (guesses) => {
+  /** From a, the short way to d passes b and c, and the long way passes g, f and e. */
+  async function ring(of: Readonly<Record<string, SettingsInput>> = {}) {
+    const names = [...'abcdefg']
+    const { callFrom, fabric } = await createFederation({
+      nodes: Object.fromEntries(names.map((name) => [name, 1])),
+      bridges: names.map((name, at) => [name, names.at(at - 1) as string]),
+      monitored: true,
+      settings: { fabricRouteFallbackNeighbor: guesses },
+      settingsOf: (name) => of[name] ?? {},
+    })
+    onTestFinished(() => fabric.close())
+    /** Returns the outcome and its place, after checking it against a real call. */
+    async function walked() {
+      await fabric.advance(22_000)
+      const { walk } = await fabric.settle(fabric.node(0).explain.ask('route', 'd'))
+      expect((await callFrom(0, 'd')) === 'd', walk?.summary).toBe(walk?.outcome === 'arrives')
+      const place = walk?.at ? [walk.at] : (walk?.hops ?? [])
+      return `${walk?.outcome} ${place.map((hop) => hop.cluster_id).join('')}`
+    }
+    return { fabric, walked }
+  }
+
+  it('goes around one stopped cluster, and names one of two', async () => {
+    const { fabric, walked } = await ring()
+    expect(await walked()).toBe('arrives abcd')
+    await fabric.stop(2)
+    expect(await walked()).toBe('arrives agfed')
+    await fabric.stop(4)
+    expect(await walked()).toMatch(/^stopped [ce]$/)
+  })
+
+  it.each<[string, number, Record<string, SettingsInput>, RegExp]>([
+    ['the destination has stopped', 3, {}, /^stopped d$/],
+    ['the other way is too long', 2, { a: { fabricRoutingMaxHops: 3 } }, /^out_of_hops a$/],
+    ['the other way relays nothing', 2, { f: { fabricRoutingEnabled: false } }, /^routing_off f$/],
+  ])('does not go in circles if %s', async (_, stopped, settings, expected) => {
+    const { fabric, walked } = await ring(settings)
+    expect(await walked()).toBe('arrives abcd')
+    await fabric.stop(stopped)
+    expect(await walked()).toMatch(expected)
+  })
+})
+
 describe('the doctor', () => {
   it('reports an unknown cause only for several failures in a row', async () => {
     const { fabric } = await row({ b: { monitoringEnabled: false } }, NO_GUESSES)
@@ -139,6 +183,18 @@ describe('the doctor', () => {
     await fabric.start(2)
     await fabric.advance(90_000)
     expect(fabric.problems(0)).toEqual([])
+  })
+
+  it('lists routes that expire for the same reason under the one that calls need', async () => {
+    const { fabric } = await row({}, { ...NO_GUESSES, fabricRouteTtlSeconds: 3 })
+    keepCalling(fabric, 'at.d')
+    await fabric.advance(45_000)
+    for (let sample = 0; sample < 4; sample++) {
+      await fabric.advance(3_000)
+      const [first, ...others] = fabric.problems(0).map(({ summary }) => summary)
+      expect(first).toMatch(/^Calls do not reach cluster d: the route expires/)
+      expect(others.join()).not.toContain('expires')
+    }
   })
 
   it.each<[string, string, SettingsInput, string]>([

@@ -25,6 +25,7 @@ async function setUp() {
         federationConfig: {
           federationMode: 'explicit_bridging',
           explicitBridges: [{ remoteClusterId: 'lyon' }],
+          allowedForeignClusterIds: ['lyon', 'nice'],
         },
       },
       { env, network },
@@ -132,4 +133,26 @@ describe('a publication', () => {
       `news.two at ${second.url}`,
     ])
   })
+})
+
+it.each([
+  ['lyon', 'is in the destination'],
+  ['nice', 'how the route goes on'],
+])('follows the route to %s as far as a Python node, without asking it', async (to, advice) => {
+  const { env, first, python } = await setUp()
+  const gossip = python.recorded('route-advertisement', first.url)
+  const route = { destination: { cluster_id: 'nice' }, path: { hops: ['lyon', 'nice'] } }
+  Object.assign((gossip.payload as Json).payload as Json, route)
+  python.sayTo(first.url, gossip)
+  await env.advance(100)
+  const asking = first.explain.ask('route', to)
+  await env.advance(100)
+  const { verdict, walk } = await asking
+  expect(verdict).toBe('routed')
+  expect(walk).toMatchObject({
+    outcome: 'unseen',
+    summary: `The route could be followed only as far as node ${python.url} of cluster lyon, which is a Python node.`,
+    remedy: expect.stringContaining(advice),
+  })
+  expect(python.heard.filter(({ text }) => text.includes('"hop"'))).toEqual([])
 })

@@ -73,8 +73,8 @@ export const faults = {
   cacheMissing: about('missing'),
   cacheEvicting: about('evicting'),
   linkBroken: between('link'),
-  /** Routes to other clusters end at the node. */
-  hopBroken: (nodeId: string, reason: string) => about('hop')(`${nodeId} ${reason}`),
+  /** Routes to other clusters end at this node, or because of this setting. */
+  hopBroken: (place: string, reason: string) => about('hop')(`${place} ${reason}`),
   /** Unrelated work has become slower on exactly these nodes. */
   nodesSlow: (nodeIds: readonly string[]) => about('slow-nodes')(nodeIds.toSorted().join(' ')),
 

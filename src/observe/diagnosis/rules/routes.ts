@@ -238,14 +238,19 @@ const routeBroken = rule({
   remedy: ({ cluster_id, end }) => routeBreakWords(end, cluster_id).remedy,
   command: ({ cluster_id }) => commands.explainRoute(cluster_id),
   causes: ({ calls, end }) => [
-    ...(calls.length > 0 ? [faults.hopBroken(end.node_id, end.reason)] : []),
+    ...(calls.length > 0 ? [faultOf(end)] : []),
     // No other rule reports a node that has left in good order.
     ...(end.reason === 'stopped' ? [faults.clusterImpassable(end.cluster_id)] : []),
     ...calls.flatMap(({ name }) => [faults.callsFailing(name), faults.callsUnrouted(name)]),
   ],
   // All clusters behind one broken hop form one problem, which a called cluster heads.
-  effects: (one) => [...effectsOfBreak(one), faults.hopBroken(one.end.node_id, one.end.reason)],
+  effects: (one) => [...effectsOfBreak(one), faultOf(one.end)],
 })
+
+/** Routes that expire because of the same two values are one mistake, on however many nodes. */
+function faultOf({ detail, node_id: node, reason }: BrokenRoute['end']): Fault {
+  return faults.hopBroken(reason === 'expired' ? (detail ?? node) : node, reason)
+}
 
 /** Returns the broken routes on which this node's calls keep failing, or which it lacks itself. */
 function brokenRoutes(exam: Examination, by: NodeFacts): readonly BrokenRouteFacts[] {

@@ -72,7 +72,7 @@ export function routeBreakWords(
     case 'expired':
       return {
         cause: `the route expires between announcements, because on ${node} ${detail}`,
-        remedy: `Set fabric_route_ttl_seconds on ${id} to at least three times the fabric_route_announce_interval_seconds of cluster ${target}.`,
+        remedy: `Set fabric_route_ttl_seconds on ${id} to at least three times the fabric_route_announce_interval_seconds of cluster ${target}. Do the same on other nodes with that value.`,
       }
     case 'not_exported':
       return {
@@ -117,7 +117,10 @@ export function routeBreakWords(
     case 'unseen':
       return {
         cause: `the route could be followed only as far as ${node}, ${detail}`,
-        remedy: `Run mpreg monitor route-trace against ${id} to see how the route goes on.`,
+        remedy:
+          cluster === target
+            ? `Node ${id} is in the destination. If calls fail, check that it allows the caller's cluster and has a route back.`
+            : `Run mpreg monitor route-trace against ${id} to see how the route goes on.`,
       }
     // A later release may also report a reason that this one does not know.
     default:
