@@ -12,13 +12,21 @@ export async function withWalk(running: RunningFabric, own: Explanation): Promis
     return { ...own, walk: { outcome: 'arrives', hops, summary } }
   }
   // The name may be mistyped, and then nothing is broken.
-  if (verdict === 'unknown' && (isCauseUnknown(end) || end.reason === 'not_allowed')) return own
+  const wasRouted = running.fabric.routing.lostRoutes.lastHop(target, undefined) !== undefined
+  if (verdict === 'unknown' && !wasRouted && (isCauseUnknown(end) || end.reason === 'not_allowed'))
+    return own
   const { cause, remedy } = routeBreakWords(end, target)
   const summary = `${cause.charAt(0).toUpperCase()}${cause.slice(1)}.`
   const at = { node_id: end.node_id, cluster_id: end.cluster_id }
   const walk = { outcome: end.reason, hops, at, summary, remedy }
   // One late answer does not prove that calls fail.
-  if (arrives || end.reason === 'unseen' || end.reason === 'silent') return { ...own, walk }
+  if (arrives || end.reason === 'unseen' || end.reason === 'silent') {
+    const lost = {
+      reason: 'its route was lost, and none of its nodes is known',
+      next: ['mpreg doctor'],
+    }
+    return { ...own, ...(verdict === 'unknown' && wasRouted && lost), walk }
+  }
   const isKnownHere = verdict === 'no_way'
   return {
     ...own,
