@@ -42,7 +42,7 @@ it.each(['0.4.0', '0.5.0'])(
   300_000,
 )
 
-it.each(['0.4.0', '0.5.0'])(
+it.each(['0.4.0', '0.6.0'])(
   'offers a cause only once to a node of release %s',
   async (version) => {
     const released: typeof present = await import(buildRelease(version).module('index.js'))

@@ -6,7 +6,7 @@ import { buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 100_000, interval: 500 }
 
-it.each(['0.1.0', '0.5.0'])(
+it.each(['0.1.0', '0.6.0'])(
   'follows a route as far as a node of release %s',
   async (version) => {
     const released: typeof present = await import(buildRelease(version).module('index.js'))
