@@ -54,7 +54,7 @@ export class Conversation {
   /** Who has sent the latest bytes. */
   #lastSender: 'application' | 'peer' | undefined
   #lastWriter: WorkScope | undefined
-  /** Whether the latest write was made in the context of its work, and not merely ascribed to it. */
+  /** Whether the latest write was made in the context of its work, and is no follow-up. */
   #isWriterCertain = false
   /** While this is above zero, the two sides do not take turns, so bytes prove no answer. */
   #doubt = 0
