@@ -126,6 +126,8 @@ export async function visit(
     headers: { ...(body && { 'content-type': 'application/json' }), ...headers },
   }).end(body && JSON.stringify(body))
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  // A reset after the headers is emitted on the request too. Reading the body reports it.
+  sent.on('error', () => {})
   const answer = await text(response)
   if ((response.statusCode ?? 0) >= 400)
     throw new Error(`status ${response.statusCode}: ${answer.slice(0, 400)}`)
