@@ -269,9 +269,10 @@ export const queueRules = [
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
+      // These lines have neither the reporter nor an age, so that those of all replicas merge.
       ...(queue.blocked?.consumers ?? []).map(
         (one) =>
-          `${nodes[0]}: ${consumerName(one)}, connected to ${one.node}, holds ${counted(one.in_flight, unitOf(queue.name))}, the first for ${duration(one.seconds)}`,
+          `${one.node}: its consumer ${consumerName(one)} holds ${counted(one.in_flight, unitOf(queue.name))}`,
       ),
     ],
     remedy: ({ queue: { blocked, name } }) => {

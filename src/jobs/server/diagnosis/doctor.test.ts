@@ -188,6 +188,16 @@ describe('the doctor on queues', () => {
     ).toEqual(finds)
   })
 
+  it('has the same line about a hanging consumer on each replica of a shared queue', () => {
+    const lines = ['a', 'b', 'c'].flatMap((node_id, at) => {
+      const consumers = hanging.blocked.consumers.map((one) => ({ ...one, seconds: 70 + at }))
+      const blocked = { ...hanging.blocked, consumers }
+      const queues = [{ ...orders, ...hanging, blocked, shared_id: 'orders' }]
+      return queueDoctor.examine(examination([{ node_id, queues }])).flatMap((one) => one.evidence)
+    })
+    expect([...new Set(lines)].filter((line) => line.includes('mailer'))).toHaveLength(1)
+  })
+
   it.each([{ finds: ['warning slot_held publish'] }])('judges a line for a slot', ({ finds }) => {
     const holder = { holder: 'site-1', holders: 1, reason: "signal 'approval'" }
     const line = { workflow: 'publish', key: 'acme', count: 30, since: 0, other_keys: 0, ...holder }
@@ -197,7 +207,9 @@ describe('the doctor on queues', () => {
     expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
       finds,
     )
-    expect(found[0]?.unexplained).toBe("Run site-1 has the slot, and waits for signal 'approval'.")
+    // A consequence shows only its summary.
+    expect(found[0]?.summary).toContain('Run site-1 has the slot.')
+    expect(found[0]?.unexplained).toBe("It waits for signal 'approval'.")
   })
 
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {

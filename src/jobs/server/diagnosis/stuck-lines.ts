@@ -167,11 +167,14 @@ export const slotHeld = rule({
   subject: ({ workflow }) => workflow,
   subjects: ({ by, workflow }) => [subjects.queue(by.cluster_id, workflowQueue(workflow))],
   since: ({ since }) => since,
-  summary: ({ by, count, key, other_keys, since, workflow }) =>
-    `${count} runs of workflow '${workflow}' wait for a slot of key '${key}', the oldest for ${duration(Math.max(0, by.wall_clock - since))}, and their line does not move${other_keys > 0 ? `, as with ${counted(other_keys, 'other key')}` : ''}.`,
+  summary: ({ by, count, holder, holders, key, other_keys, since, workflow }) =>
+    [
+      `${count} runs of workflow '${workflow}' wait for a slot of key '${key}', the oldest for ${duration(Math.max(0, by.wall_clock - since))}, and their line does not move${other_keys > 0 ? `, as with ${counted(other_keys, 'other key')}` : ''}.`,
+      // A consequence is listed without its chain, so the summary itself names the holder.
+      `Run ${holder} has ${holders === 1 ? 'the slot' : 'one of the slots'}.`,
+    ].join(' '),
   // The end of the chain replaces this sentence and the remedy.
-  unexplained: ({ holder, holders, reason }) =>
-    `Run ${holder} has ${holders === 1 ? 'the slot' : 'one of the slots'}, and waits for ${reason}.`,
+  unexplained: ({ reason }) => `It waits for ${reason}.`,
   remedy: (line) =>
     `Give that run what it waits for, or end it with ${commandFor('cancel', line)}. If such waits are normal, give them a timeoutMs, or raise maxOpenPerKey.`,
   command: (line) => commandFor('show', line),
