@@ -47,6 +47,7 @@ export {
 } from './diagnostics.ts'
 export { aged } from './doctor/ages.ts'
 export {
+  CACHE_MISSES_SECONDS,
   type Cases,
   DELAYED_CASES,
   endingOf,

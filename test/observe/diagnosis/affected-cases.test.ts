@@ -1,5 +1,6 @@
 /** A cause must fit the very operations that were harmed. A shared name or node is not enough. */
 import { expect, it } from 'vitest'
+import { cacheDoctor } from '../../../src/cache/server/monitoring/doctor.ts'
 import { type Examination, type Finding, faults } from '../../../src/core/telemetry/index.ts'
 import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
@@ -81,6 +82,40 @@ it('lets a surge explain an alert about the calls that are refused for overload'
   const bench = afterHealthyMinute()
   bench.run(6, [quote({ ...timed(500, 9), losses: { refused: 300 } })])
   expect(bench.roots(...alerts)).toMatchObject([{ finding: { code: 'work_surged' } }])
+})
+
+it.each([
+  ['TypeError: the cart is undefined', false],
+  ['StorageError: mpreg.db is damaged', true],
+  ['the database system is shutting down', true],
+])('lets a failing storage explain handlers that throw %s: %s', (error, explains) => {
+  const storage = { ...lost, code: 'storage_full', causes: [faults.storageFailing(NODE.nodeId)] }
+  const labels = { operation: 'handle', node: 'api-1' }
+  const before = [row('message', 'mails', timed(80, 9), labels)]
+  const now = row('message', 'mails', failed(error), labels)
+  expect(isOneProblem(now, [storage], before)).toBe(explains)
+})
+
+it.each([
+  [2_700, 1],
+  [8_000, 3],
+])("makes of a namespace with 2,700 of each node's %i misses %i problems", (misses, count) => {
+  const nodes = ['api-1', 'api-2']
+  const rows = (loads: number) =>
+    nodes.flatMap((node) => [
+      row('cache', 'ranks', { count: 100 }, { node, operation: 'read' }),
+      row('cache', 'ranks', { count: loads }, { node, operation: 'load' }),
+    ])
+  const cache = { hits: 300, misses, hits_before: 9_900, misses_before: 100, versions: [] }
+  const fallen = nodes.flatMap((node) =>
+    cacheDoctor.examine({
+      ...examined({ cache, node_id: NAMES.nodeIdOf(node) }),
+      trustsClock: () => true,
+    }),
+  )
+  const bench = afterHealthyMinute(rows(1))
+  bench.run(8, rows(90))
+  expect(bench.roots(...fallen)).toHaveLength(count)
 })
 
 it('names the kind of a server that a driver has used', () => {

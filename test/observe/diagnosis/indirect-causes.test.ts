@@ -4,9 +4,11 @@ import { simUrl } from '../../../src/tools/sim/index.ts'
 import { application } from './sim-application.ts'
 import { locked } from './waits/generated-chain.ts'
 
+const RIGHTS = { changes: true, payloads: true, profiles: true }
+
 describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
   it.each(['loops', 'hangs', 'retries'])('is explained if it %s', async (fault) => {
-    const { load, node, pause, problemsAfter } = await application()
+    const { fabric, load, node, pause, problemsAfter } = await application()
     let isBroken = false
     const page = () =>
       node.measure('stock.test', async () => {
@@ -42,9 +44,35 @@ describe.each(['call', 'message', 'step'])('a %s that never ends', (kind) => {
         const cause = `${kind === 'call' ? 'more' : 'repeat'} requests to stock.test`
         expect(summaries).toEqual([expect.stringContaining(cause)])
         expect(problems[0]?.remedy).toContain('loop')
+        const asked = node.debugManagement()?.investigations.investigate({}, RIGHTS)
+        expect((await fabric.settle(Promise.resolve(asked)))?.summary).toContain(cause)
       }
     }
   })
+})
+
+it.each([
+  ['is paused', 'The queue is paused.'],
+  ['gets no more messages', "Sends to queue 'imports' have stopped"],
+])('does not blame one long job for a queue that %s', async (state, cause) => {
+  const { load, node, pause, problemsAfter } = await application()
+  await node.declareQueue('imports')
+  node.consume<number>(
+    'imports',
+    async ({ payload: pages }) => {
+      for (let left = pages; left > 0; left--) await node.measure('stock.test', () => pause(150))
+    },
+    { concurrency: 3 },
+  )
+  const stopSending = load(1_000, () => node.send('imports', 2))
+  await problemsAfter(90)
+  void node.send('imports', 700)
+  await problemsAfter(1)
+  if (state === 'is paused') void node.anywhere.queues.pause('imports')
+  else stopSending()
+  const summaries = (await problemsAfter(80)).map(({ summary }) => summary).join()
+  expect(summaries).toContain(cause)
+  expect(summaries).not.toContain('repeat')
 })
 
 it.each(['signal', 'startOrSignal'])(

@@ -149,6 +149,8 @@ export const cacheDoctor = doctorOf(
         'Find out what changed: other keys, a shorter time to live, many entries invalidated at once, or a cache that is too small.',
       command: ({ node }) => commands.cacheStats(node),
       many: 'caches have a lower hit ratio than before',
+      // Only the misses beyond the earlier share need an explanation.
+      cases: (cache) => ({ count: (cache.hits + cache.misses) * shareBefore(cache) - cache.hits }),
       // The detectors' finding also names the namespace, and why its entries are missing.
       effects: ({ node }) => [faults.cacheMissing(node)],
     }),

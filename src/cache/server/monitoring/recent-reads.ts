@@ -3,6 +3,7 @@
  * counters are recorded every ten seconds.
  */
 import { type Cancel, copiedText, type Env, type LogScope } from '../../../core/base/index.ts'
+import { CACHE_MISSES_SECONDS } from '../../../core/telemetry/index.ts'
 import type { CacheLevel } from '../../wire/index.ts'
 import type { Copies } from '../copies/copies.ts'
 import type { LevelCounts } from '../levels.ts'
@@ -26,7 +27,7 @@ const SAMPLE_INTERVAL_MS = 10_000
  * The number of samples in the last five minutes (`RECENT_SAMPLES`), and in that period plus the
  * half hour before it (`SAMPLES_KEPT`).
  */
-const RECENT_SAMPLES = 30
+const RECENT_SAMPLES = (1000 * CACHE_MISSES_SECONDS) / SAMPLE_INTERVAL_MS
 const SAMPLES_KEPT = 210
 /** The number of sampled reads that are kept to find the most frequently read keys. */
 const READS_KEPT = 512

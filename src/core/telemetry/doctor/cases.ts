@@ -30,6 +30,8 @@ export interface ExplainedCases {
   readonly endings: readonly Ending[]
   /** The most that it can have harmed at its node. */
   readonly count?: number | undefined
+  /** The most that it can have harmed at any one node. */
+  readonly countAtAnyNode?: number | undefined
   /** The beginnings of the only values of `wait` that it can prolong. */
   readonly waits?: readonly string[] | undefined
 }
@@ -42,6 +44,9 @@ export const UNSERVED_CASES: ExplainedCases = {
   endings: ['slow', 'timeout', 'refused', 'unavailable'],
 }
 
+/** The misses of a cache are counted over this time, by its rule and by the detectors. */
+export const CACHE_MISSES_SECONDS = 300
+
 /** The other side may also end a wait, by closing the connection. */
 const UNANSWERED_CODE =
   /\b(?:E(?:SOCKET)?TIMEDOUT|ECONN(?:RESET|ABORTED)|EPIPE|ABORT_ERR|UND_ERR_(?:SOCKET|ABORTED|CLOSED)|(?:PROTOCOL_)?CONNECTION_(?:LOST|CLOSED)|(?:Abort|Socket|SocketClosedUnexpectedly|ConnectionLost|NotConnected)Error|HTTP 50[24])\b|TimeoutError|_TIMEOUT\b/
@@ -50,7 +55,7 @@ const UNANSWERED_PHRASE =
 const UNAVAILABLE_CODE =
   /\b(?:E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH|ADDRNOTAVAIL|AI_AGAIN|NOTFOUND|BUSY|[MN]FILE|NOSPC|NOMEM|NOBUFS)|SQLITE_FULL|429|503|529)\b|(?:Rpc|Storage|NotStored|NodeLost|NodeStopped|NoMajority|NotLeader|NoQueueNode|CommandNotFound|QueueNotFound|Unknown|Full|TooManyPending|RateLimit)Error/
 const UNAVAILABLE_PHRASE =
-  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
+  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|database system is|terminating connection|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
 
 export function endingOf(error: string): Ending {
   if (error.includes(CONSUMER_SILENT) || error.includes(CONSUMER_DISCONNECTED)) return 'timeout'

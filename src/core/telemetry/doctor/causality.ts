@@ -132,6 +132,7 @@ function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean
   const { count = 0, ending, wait } = effect.cases
   if (ending !== undefined && !explainsCases.endings.includes(ending)) return false
   if (wait !== undefined && explainsCases.waits?.every((one) => !wait.startsWith(one))) return false
+  if ((explainsCases.countAtAnyNode ?? count) < SHARE_MIN * count) return false
   // The counts of two nodes are of different operations.
   return node !== effect.node || (explainsCases.count ?? count) >= SHARE_MIN * count
 }

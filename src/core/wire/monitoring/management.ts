@@ -223,6 +223,8 @@ const problemWork = record({
   harm: optional(amount),
   /** Set if the work feeds itself, through the circle that the summary names. */
   is_circle: optional(flag),
+  /** Set if the work does not end, because it keeps repeating what the summary names. */
+  is_loop: optional(flag),
 })
 export type ProblemWork = ReadOnly<typeof problemWork>
 

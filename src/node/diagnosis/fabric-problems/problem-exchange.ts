@@ -164,6 +164,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
             delay_ms: optional(number),
             harm: optional(number),
             is_circle: optional(flag),
+            is_loop: optional(flag),
           }),
         ),
         relatedWork: optional(record({ kind: text, name: text })),
@@ -222,7 +223,12 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
           }),
         ),
         explainsCases: optional(
-          record({ endings: listOf(text), count: optional(number), waits: optional(listOf(text)) }),
+          record({
+            endings: listOf(text),
+            count: optional(number),
+            countAtAnyNode: optional(number),
+            waits: optional(listOf(text)),
+          }),
         ),
         acted: optional(listOf(record({ from: time, until: time }))),
         seenAt: optional(listOf(time)),

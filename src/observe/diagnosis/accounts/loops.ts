@@ -2,7 +2,7 @@
  * Finds work that never ends although it waits for nothing, because it keeps repeating a child. A
  * poll for an orphaned lock does that, and so does a reader whose cursor no longer advances.
  */
-import { OPEN_WORK } from '../../../core/wire/index.ts'
+import { OPEN_WORK, WAIT_FOR_RESUME } from '../../../core/wire/index.ts'
 import { isRunning } from './children.ts'
 import type { Line } from './entries.ts'
 import { rateOf } from './load.ts'
@@ -31,6 +31,7 @@ export function loopIn(books: Books, operation: string | undefined): Loop | unde
   // A loop that ends is in the account of time.
   if (!hasChildren(operation) || ended.now >= ended.before / 2 || eachMs.now > 2 * eachMs.before)
     return undefined
+  if (getsNoMessages(books)) return undefined
   // A pile that grows evenly ends at twice its mean. Steps are not counted while they run.
   const running = 2 * openIn(now, isRunning) || ended.before * now.seconds
   const begun = unitsOf(now.own(operation)) + running
@@ -45,4 +46,11 @@ export function loopIn(books: Books, operation: string | undefined): Loop | unde
     },
   )
   return loops.sort((a, b) => b.perSecond - a.perSecond)[0]
+}
+
+/** A long job holds nothing up if its queue is paused, or is empty and gets no more sends. */
+function getsNoMessages(books: Books): boolean {
+  if (openIn(books.now, (reason) => reason === WAIT_FOR_RESUME) > 0) return true
+  const sends = rateOf(books, 'send')
+  return sends.now < sends.before / 2 && openIn(books.now, (reason) => !isRunning(reason)) === 0
 }

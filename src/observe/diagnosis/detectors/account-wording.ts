@@ -34,6 +34,8 @@ export interface AccountWords {
   readonly evidence: readonly string[]
   /** The dependency whose changed answers `cause` reports. */
   readonly answering?: string
+  /** What `cause` adds to the member `work` of the problem. */
+  readonly work?: { readonly is_loop: true }
 }
 
 const LISTED_SHARE_MIN = 0.05
@@ -101,6 +103,7 @@ function loopWords({ line, perSecond, usualCount }: Loop): AccountWords {
     cause: `The running ones do not end, but repeat ${childText(line)}: ${rounded(perSecond)} a second, although each used to need ${rounded(usualCount)}.`,
     remedy:
       'Find the loop around that work, and what keeps it from ending, such as a lock that is never released or a cursor that does not advance. Give the loop a deadline.',
+    work: { is_loop: true },
     evidence: [],
   }
 }

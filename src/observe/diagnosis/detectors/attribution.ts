@@ -111,6 +111,8 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     }),
     levels: levelsOf(shown, others ?? [], inSlice, past),
     affected: bad,
+    affectedPerSecond:
+      bad / (WORK_INTERVAL_SECONDS * Math.min(SHOWN_INTERVALS, scoped.length || 1)),
     operations: total,
     overallShare: shareOf(count(measured.slice(-SHOWN_INTERVALS).flatMap((one) => one.rows))),
     error: error?.example,

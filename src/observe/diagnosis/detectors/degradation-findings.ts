@@ -173,7 +173,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     remedy: remedyOf(degradation, related, account),
     command:
       code === 'topic_unheard' ? commands.explainTopic(series.name) : commands.workShow(work),
-    work,
+    work: { ...work, ...account.work },
     ...(account.answering && { relatedWork: { kind: 'dependency', name: account.answering } }),
     ...(wantsProfile && { wantsProfile }),
     ...badCasesOf(degradation),

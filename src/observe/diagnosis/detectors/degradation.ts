@@ -75,6 +75,8 @@ export interface Degradation {
   /** The affected operations in the latest intervals, and all operations of the scope. */
   readonly affected: number
   readonly operations: number
+  /** The rate of `affected`. It is absent for changes of traffic and for levels. */
+  readonly affectedPerSecond?: number
   /** The affected share of the latest operations, including those outside the scope. */
   readonly overallShare?: number
   /** Whether most of the subject's work fails or is stuck. */

@@ -27,11 +27,13 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
   const { kind, operation } = one.series
   if (effect === 'surged' || effect === 'larger' || effect === 'other') return []
   const stored = partInStorage(one, effect)
+  // An operation that has ended with an error of its own has had all that it needed.
+  const mayLack = casesOf(one).ending !== 'error'
   const ofNode = {
-    ...(STORED.has(kind) && { storage: faults.storageFailing }),
+    ...(mayLack && STORED.has(kind) && { storage: faults.storageFailing }),
     ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
     stalls: faults.loopStalled,
-    ...shortagesFor(one, effect),
+    ...(mayLack && shortagesFor(effect)),
     ...(effect === 'losing' && { peers: faults.waitingForPeers }),
   }
   const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
@@ -58,9 +60,7 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
 }
 
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
-function shortagesFor(one: Degradation, effect: Effect): Record<string, (nodeId: string) => Fault> {
-  // An operation that has ended with an error of its own has had all that it needed.
-  if (casesOf(one).ending === 'error') return {}
+function shortagesFor(effect: Effect): Record<string, (nodeId: string) => Fault> {
   // Slow operations have ended too, so their node was there, and has refused them nothing.
   if (effect === 'slow')
     return {

@@ -107,6 +107,11 @@ describe('requests that a route refuses', () => {
     expect(afterHealthyMinute([served(100), asked({})]).run(7, now)).toHaveLength(count)
   })
 
+  it('are not put down to a failing server that only the served requests ask', () => {
+    const now = [served(50), refused(50), asked({ ...timed(50, 2), failures: 50, tolerated: 50 })]
+    expect(afterHealthyMinute([served(100), asked({})]).run(7, now)).toHaveLength(2)
+  })
+
   it('are no problem if they come on top of the usual ones, as those of a scanner do', () => {
     expect(afterHealthyMinute([served(100)]).run(7, [served(100), refused(100)])).toEqual([])
   })

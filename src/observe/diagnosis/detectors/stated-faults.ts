@@ -3,7 +3,14 @@
  * of rules that are about the same thing. Whether it explains other work is for the account of that
  * work to say. See shares.ts.
  */
-import { DELAYED_CASES, type Fault, type Finding, faults } from '../../../core/telemetry/index.ts'
+import {
+  CACHE_MISSES_SECONDS,
+  DELAYED_CASES,
+  type Fault,
+  type Finding,
+  faults,
+  UNSERVED_CASES,
+} from '../../../core/telemetry/index.ts'
 import {
   jobWaitReason,
   type ProblemWork,
@@ -23,6 +30,7 @@ import {
   hasTimedOut,
   isRouteRefusal,
   loopOf,
+  weightsOf,
 } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 import { DELAYS_PER_OPERATION, type Places } from './node-shares.ts'
@@ -84,6 +92,18 @@ export function statedFaults(
     delayMs: neededDelayMs(degradation),
     cases: casesOf(degradation),
     ...(kind === 'storage' && explains),
+    ...(degradation.symptom === 'loads' && { explainsCases: missesOf(degradation) }),
+  }
+}
+
+/** A namespace explains the hit rate of a node's whole cache only if it has enough misses. */
+function missesOf(degradation: Degradation): NonNullable<Finding['explainsCases']> {
+  const { affectedPerSecond = 0 } = degradation
+  const weights = weightsOf(degradation, 'node').map(([, weight]) => weight)
+  const largest = weights.length === 0 ? 1 : Math.max(...weights)
+  return {
+    endings: [...UNSERVED_CASES.endings, 'error'],
+    countAtAnyNode: largest * affectedPerSecond * CACHE_MISSES_SECONDS,
   }
 }
 

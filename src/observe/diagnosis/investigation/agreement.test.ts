@@ -1,12 +1,14 @@
 import { expect, it } from 'vitest'
-import type { Problem } from '../../../core/wire/index.ts'
+import { type Problem, REFUSED_REQUEST } from '../../../core/wire/index.ts'
 import { inAgreement } from './agreement.ts'
 import type { Facts } from './wording.ts'
+
+const NOTHING = { chain: [], run: null, ruled_out: [] }
 
 it('does not answer a question about an ended problem with a present one', () => {
   const work = { kind: 'call', name: 'quote' }
   const present = { severity: 'warning', work, consequences: [], until: null } as unknown as Problem
-  const facts = { verdict: 'unknown', subject: work, run: null, ruled_out: [] } as unknown as Facts
+  const facts = { verdict: 'unknown', subject: work, ...NOTHING } as unknown as Facts
   const ended = { ...present, until: 100 }
   expect(inAgreement({ ...facts, problem: ended }, [present]).problem).toBe(ended)
   expect(inAgreement({ ...facts, problem: null }, [present]).problem).toBe(present)
@@ -18,7 +20,7 @@ it.each([
 ])('goes by the work of a problem, and not by its words: %j', (fields, verdict) => {
   const present = { severity: 'warning', subjects: [], consequences: [], ...fields }
   const subject = { kind: 'database', name: 'PostgreSQL' }
-  const facts = { verdict: 'unchanged', subject, problem: null, run: null, ruled_out: [] }
+  const facts = { verdict: 'unchanged', subject, problem: null, ...NOTHING }
   expect(inAgreement(facts as unknown as Facts, [present as unknown as Problem]).verdict).toBe(
     verdict,
   )
@@ -27,6 +29,20 @@ it.each([
 it('does not call work unexplained that the doctor lists below a lost node', () => {
   const work = { kind: 'call', name: 'quote' }
   const problem = { code: 'peer_vanished', subjects: [], consequences: [{ work }] }
-  const facts = { verdict: 'unexplained', subject: work, problem, run: null, ruled_out: [] }
+  const facts = { verdict: 'unexplained', subject: work, problem, ...NOTHING }
   expect(inAgreement(facts as unknown as Facts, []).verdict).toBe('finding')
+})
+
+const route = { kind: 'route', name: 'GET /cart' }
+const server = { kind: 'dependency', name: 'db.test' }
+const refusals = { code: 'work_lost', work: route, consequences: [] }
+
+it.each([
+  ['a changed answer', 'finding', { ...refusals, related_work: server }],
+  ['a failing server', 'finding', { code: 'work_failing', work: server, consequences: [refusals] }],
+  ['no known cause', 'unexplained', refusals],
+])('gives refusals with %s the verdict %s', (_cause, verdict, problem) => {
+  const chain = [{ work: { ...route, operation: REFUSED_REQUEST }, measure: 'rate' }]
+  const facts = { verdict: 'unexplained', subject: route, problem, ...NOTHING, chain }
+  expect(inAgreement(facts as unknown as Facts, []).verdict).toBe(verdict)
 })

@@ -3,7 +3,7 @@
  * means of two periods. The detectors also see single nodes, callers and intervals, and the rules
  * see work that never ran, so a steady mean does not refute them.
  */
-import { isDegradation, type Problem } from '../../../core/wire/index.ts'
+import { isDegradation, type Problem, REFUSED_REQUEST } from '../../../core/wire/index.ts'
 import { queueOf } from '../detectors/stated-faults.ts'
 import { UNKNOWN_CAUSE } from '../detectors/wording.ts'
 import type { Innocent } from './ruled-out.ts'
@@ -88,13 +88,23 @@ function isSame(work: Named | undefined, { kind, name }: Named): boolean {
 }
 
 /** Whether the problem names a cause of this work's trouble that no account of work contains. */
-function knowsMore(problem: Problem, { subject, verdict }: Facts): boolean {
-  // The accounts follow a circle only part of the way round.
-  if (problem.work?.is_circle) return true
+function knowsMore(problem: Problem, { chain, subject, verdict }: Facts): boolean {
+  // The accounts follow a circle only part of the way round, and see only the loops that end.
+  if (problem.work?.is_circle || problem.work?.is_loop) return true
+  // An investigation divides refusals by their senders, and not by the children of the route.
+  const refused = chain.find(({ work }) => work.operation === REFUSED_REQUEST)
+  if (refused !== undefined && explainsRefusals(problem, refused.work)) return true
   return (
     verdict === 'unexplained' &&
     subject !== null &&
     !isDegradation(problem) &&
     !isAbout(problem, subject)
   )
+}
+
+function explainsRefusals(problem: Problem, route: Named): boolean {
+  const isRefusal = ({ code, work }: Statement) => code === 'work_lost' && isSame(work, route)
+  return isRefusal(problem)
+    ? problem.related_work?.kind === 'dependency'
+    : problem.consequences.some(isRefusal)
 }
