@@ -13,7 +13,7 @@ import { reportSessions } from '../../../../src/observe/recording/database-waits
 const session = (pid: number, program: string, blockers: number[]): LockingSession => ({
   ...{ pid, program, blockers, isOfDatabase: true, state: 'active', command: null },
   ...{ transactionMs: 30_000, waitedMs: 20_000, table: 'orders', lockType: 'relation' },
-  ...{ user: 'app', isOfNode: false, heldTable: null, excludesWriters: false },
+  ...{ user: 'app', isOfNode: false, heldTable: null, excludesWriters: false, waitEvent: null },
 })
 
 const finding = (code: string, work: NonNullable<Finding['work']>): Finding => ({
