@@ -398,6 +398,27 @@ describe.each([true, false])('on the socket of a consumer (acknowledging: %s)', 
   })
 })
 
+it('sees a shared connection hang, although its callers ask again after a timeout', async () => {
+  const { fabric, pause, run, waitsAfter } = await measuringNode()
+  const { name, sockets, to } = await startPeer(answer)
+  const shared = await connected(to)
+  for (let time = 0; time < 50; time++) await run('find', () => ask(shared).then(() => ask(shared)))
+  for (let time = 0; time < 8; time++)
+    void run('find', async () => {
+      shared.write('slow')
+      await pause(2_000)
+      shared.write('slow')
+      await pause(2_000)
+      throw new Error('timeout')
+    })
+  await fabric.advance(1)
+  sockets[0]?.write('the last answer')
+  await once(shared, 'data').then(nextTurn)
+  await fabric.advance(5_000)
+  void run('find', () => ask(shared, 'slow'))
+  expect(await waitsAfter(2_000)).toEqual([`find: an answer from ${name}`])
+})
+
 it('measures the lookups that work makes by itself, without their names', async () => {
   const { rows, run, waitsAfter } = await measuringNode()
   await using server = createSocket('udp4')

@@ -112,7 +112,7 @@ export class Conversation {
     this.#lastWriter = scope
     if (scope === undefined || this.#isPolling(scope)) return
     this.#isWriterCertain = scope === currentScope()
-    if (this.#isWriterCertain) this.#resumptions.stepped(scope)
+    if (this.#isWriterCertain) this.#resumptions.wrote(scope)
     const earlier = this.isOpen ? this.#waits.get(scope) : undefined
     if (earlier !== undefined && this.#isRefutedByWrite(earlier)) this.#needless(earlier)
     this.#begin(scope, 'answer', 1)

@@ -16,6 +16,7 @@ interface Followed {
   readonly occasion: Occasion
   readonly sinceMs: number
   readonly stepCount: number
+  hasWritten: boolean
 }
 
 export class Resumptions {
@@ -35,7 +36,7 @@ export class Resumptions {
       if (this.#followed.size >= FOLLOWED_MAX) break
       if (scope.site === undefined || this.#followed.has(scope)) continue
       const stepCount = scope.nested?.steps.length ?? 0
-      this.#followed.set(scope, { occasion, sinceMs: scope.now(), stepCount })
+      this.#followed.set(scope, { occasion, sinceMs: scope.now(), stepCount, hasWritten: false })
     }
     if (this.#followed.size === 0) return
     this.#turn ??= setImmediate(() => {
@@ -44,20 +45,29 @@ export class Resumptions {
     })
   }
 
-  /** The work takes a step now, such as a further write. */
-  stepped(scope: WorkScope): void {
+  /**
+   * A write between two turns counts only once the peer sends again. Otherwise the retries after a
+   * timeout would teach that no work waits for a peer that hangs.
+   */
+  wrote(scope: WorkScope): void {
     const followed = this.#followed.get(scope)
     if (followed === undefined) return
+    if (this.#turn === undefined) followed.hasWritten = true
+    else this.#stepped(scope, followed.occasion)
+  }
+
+  #stepped(scope: WorkScope, occasion: Occasion): void {
     this.#followed.delete(scope)
-    this.#expectations.learn(followed.occasion, this.#turn === undefined ? 'delivery' : 'answer')
+    this.#expectations.learn(occasion, this.#turn === undefined ? 'delivery' : 'answer')
   }
 
   #review(): void {
-    for (const [scope, { occasion, sinceMs, stepCount }] of this.#followed) {
+    for (const [scope, { hasWritten, occasion, sinceMs, stepCount }] of this.#followed) {
       // The steps of this peer are guesses themselves.
       const latest = scope.nested?.steps.findLastIndex(({ name }) => name !== occasion.peer) ?? -1
       const isIdle = this.#turn === undefined && scope.now() - sinceMs > FOLLOWED_MS_MAX
-      if (scope.site === undefined || latest >= stepCount || isIdle) this.stepped(scope)
+      if (scope.site === undefined || hasWritten || latest >= stepCount || isIdle)
+        this.#stepped(scope, occasion)
     }
   }
 }
