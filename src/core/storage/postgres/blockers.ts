@@ -78,10 +78,12 @@ export class Blockers {
 function intruderIn(queues: LockQueues): LockingSession | undefined {
   const { sessions } = queues
   const ahead = new Set(
-    sessions.flatMap(({ isOfNode, pid }) => (isOfNode ? queues.aheadOf(pid) : [])),
+    sessions
+      .filter(({ isOfNode }) => isOfNode)
+      .flatMap(({ blockers, pid }) => [...blockers, ...queues.aheadOf(pid).map((one) => one.pid)]),
   )
   return sessions.find(
-    (one) => !one.isOfNode && one.heldTable !== null && (one.excludesWriters || ahead.has(one)),
+    (one) => !one.isOfNode && one.heldTable !== null && (one.excludesWriters || ahead.has(one.pid)),
   )
 }
 
