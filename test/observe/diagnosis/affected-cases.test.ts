@@ -1,7 +1,12 @@
 /** A cause must fit the very operations that were harmed. A shared name or node is not enough. */
 import { expect, it } from 'vitest'
 import { cacheDoctor } from '../../../src/cache/server/monitoring/doctor.ts'
-import { type Examination, type Finding, faults } from '../../../src/core/telemetry/index.ts'
+import {
+  type Examination,
+  type Finding,
+  faults,
+  readSuspicion,
+} from '../../../src/core/telemetry/index.ts'
 import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
 import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
@@ -115,7 +120,7 @@ it.each([
   )
   const bench = afterHealthyMinute(rows(1))
   bench.run(8, rows(90))
-  expect(bench.roots(...fallen)).toHaveLength(count)
+  expect(bench.roots(...fallen.map(readSuspicion))).toHaveLength(count)
 })
 
 it('names the kind of a server that a driver has used', () => {

@@ -86,6 +86,9 @@ it.each(['signal', 'startOrSignal'])(
       else await node.workflows.startOrSignal('offer', id, { id, signal: 'resized', value: true })
     })
     node.workflow('offer', async (run) => {
+      // Other signals go on, so the rows about the former senders are displaced.
+      await run.step('note', () => node.workflows.get('offer', run.id).signal('seen', true))
+      await run.waitFor('seen')
       await run.step('ask', () => node.send('thumbnails', run.id))
       await run.waitFor('resized')
     })

@@ -91,6 +91,8 @@ export class SeriesWatch {
   /** The end of the first interval with work, in Unix seconds, if this watch saw it. */
   #firstAt = Number.NEGATIVE_INFINITY
   #open = new Map<Symptom, Episode>()
+  /** They are kept here, because the rows that have shown them are soon forgotten. */
+  #signalSenders: Degradation['signalSenders']
   #past: readonly Episode[]
   #frozen = NO_SYMPTOMS
   /** Standing differences that have been accepted, by {@link differenceOf}. */
@@ -253,9 +255,9 @@ export class SeriesWatch {
   /** Until some work has ended, it is not known what that work usually waits for. */
   #stuck(one: Degradation, related: SeriesOfSubject): Degradation[] {
     const known = this.#open.get(one.symptom)
-    // The rows that have shown these are soon too old to be kept.
-    const { flood, signalSenders } = known ?? {}
-    const stuck = explainOpenWork({ ...one, flood, signalSenders }, related, this.#sliced.recent)
+    const earlier = { flood: known?.flood, signalSenders: known && this.#signalSenders }
+    const stuck = explainOpenWork({ ...one, ...earlier }, related, this.#sliced.recent)
+    this.#signalSenders = stuck.signalSenders
     if (known !== undefined || (usedToEnd(one, related) && !isNextStage(stuck))) return [stuck]
     for (const detector of this.#sliced.whole.detectors) detector.accept()
     return []

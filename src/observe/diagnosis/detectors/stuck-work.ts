@@ -9,15 +9,10 @@ const LOCK_LEVELS: ReadonlySet<string | undefined> = new Set(['lock_waits', 'con
 export function stuckWorkOf(degradation: Degradation, surge?: Degradation): StuckWork | undefined {
   const { flood, reading, series, symptom } = degradation
   const { kind, name, operation } = series
-  const effect = effectOf(degradation)
   if (kind === 'database')
     return LOCK_LEVELS.has(operation) ? { kind, name, reason: operation } : undefined
-  const isTimeout = symptom === 'abandoned' || (effect === 'failing' && hasTimedOut(degradation))
   // A flood waits for consumers that are doing nothing wrong.
-  if ((flood ?? surge) !== undefined || !(effect === 'slow' || effect === 'waiting' || isTimeout))
-    return undefined
-  // A look would catch the work in one turn of its loop, or in the pause between two.
-  if (loopOf(degradation) !== undefined) return undefined
+  if ((flood ?? surge) !== undefined || !isHeldUp(degradation)) return undefined
   const reason = reading?.labels.reason
   switch (kind) {
     case 'dependency':
@@ -39,4 +34,12 @@ export function stuckWorkOf(degradation: Degradation, surge?: Degradation): Stuc
     default:
       return undefined
   }
+}
+
+function isHeldUp(degradation: Degradation): boolean {
+  // A look would catch a loop in one of its turns, or in the pause between two.
+  if (loopOf(degradation) !== undefined) return false
+  const effect = effectOf(degradation)
+  if (effect === 'failing') return hasTimedOut(degradation)
+  return effect === 'slow' || effect === 'waiting' || degradation.symptom === 'abandoned'
 }

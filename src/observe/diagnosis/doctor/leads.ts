@@ -17,6 +17,8 @@ const CODES: ReadonlySet<string> = new Set([
 const KINDS: ReadonlySet<string | undefined> = new Set(['call', 'message', 'route', 'step'])
 /** Slow statements can take this long to use up a pool, and only then does other work suffer. */
 const TOGETHER_SECONDS = 60
+/** Few access tokens are valid for more than a day. */
+const TOKEN_SECONDS_MAX = 86_400
 
 export function leadsAmong(findings: Iterable<Finding>): Finding[] {
   return [...findings].filter((one) => LEADS.has(one.work?.operation) || failsInBackground(one))
@@ -33,7 +35,9 @@ export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | 
   if (effects.some(({ fault }) => fault === 'token-refused'))
     return leads.find(
       (one) =>
-        failsInBackground(one) && one.subject !== finding.subject && (one.since ?? 0) <= since,
+        failsInBackground(one) &&
+        one.subject !== finding.subject &&
+        mayHaveExpired(since - (one.since ?? 0)),
     )
   const mayQuery = KINDS.has(work?.kind) || effects.some(({ fault }) => fault === 'statements')
   if (!CODES.has(code) || !mayQuery || profile !== undefined) return undefined
@@ -43,6 +47,10 @@ export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | 
   return leads.find(
     (one) => !failsInBackground(one) && Math.abs((one.since ?? 0) - since) <= TOGETHER_SECONDS,
   )
+}
+
+function mayHaveExpired(secondsWithoutRenewal: number): boolean {
+  return secondsWithoutRenewal >= 0 && secondsWithoutRenewal <= TOKEN_SECONDS_MAX
 }
 
 /** The detail of a lead is the end of its own chain of waits. */

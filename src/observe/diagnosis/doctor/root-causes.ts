@@ -103,7 +103,10 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
             ...finding,
             severity,
             summary,
-            ...(lead && { relatedWork: lead.work, remedy: remedyWithLead(finding, lead) }),
+            ...(lead && {
+              relatedWork: finding.relatedWork ?? lead.work,
+              remedy: remedyWithLead(finding, lead),
+            }),
           },
           sorted,
         ),
