@@ -15,6 +15,7 @@ import {
   nameOf,
   now,
   openFaults,
+  problemsOfWork,
   systems,
   troubledQueues,
   unwellNodes,
@@ -69,6 +70,12 @@ export const ENTRIES: readonly Entry[] = [
   { path: '/call-map', title: 'Call map' },
   { path: '/changes', title: 'Changes' },
 ]
+
+/** These pages list the problems of one kind of work, so their entries count them. */
+const WORK_OF_PAGES: ReadonlyMap<string, string> = new Map([
+  ['/routes', 'route'],
+  ['/dependencies', 'dependency'],
+])
 
 /** The pages in the bottom tab bar on a phone. The other pages are behind "More". */
 const TABS: readonly string[] = ['/', '/problems', '/nodes', '/queues']
@@ -255,8 +262,11 @@ function troublesOf(path: string): readonly [number, Mark] {
   const codes = new Set(
     systems.value?.flatMap((system) => (`/${system.path}` === path ? system.codes : [])),
   )
-  const troubles =
-    path === '/problems' ? openFaults.value : openFaults.value.filter(({ code }) => codes.has(code))
+  const kind = WORK_OF_PAGES.get(path)
+  const ofWork = kind === undefined ? [] : problemsOfWork(kind)
+  const troubles = openFaults.value.filter(
+    (one) => path === '/problems' || codes.has(one.code) || ofWork.includes(one),
+  )
   if (troubles.length > 0 || path === '/problems')
     return [
       troubles.length,

@@ -110,6 +110,17 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
     expect(await page.locator('.hence:visible').count()).toBe(16)
   })
 
+  it('shows a problem on the page and in the menu entry of the routes that it affects', async () => {
+    const model = await at.model({ nodes: 5 }, ({ fabric }) => {
+      const [problem] = fabric.problems as [Problem]
+      const consequences = [{ ...problem, work: { kind: 'route', name: 'GET /products' } }]
+      fabric.problems[0] = { ...problem, summary: 'The bank is down.', consequences } as Problem
+    })
+    const page = await at.window.open(model, 'routes')
+    await page.locator('main').getByText('The bank is down.').waitFor()
+    await page.getByRole('link', { name: /^Routes.*1/ }).waitFor()
+  })
+
   it('nests the branches of a run, and names the signals that it waits for', async () => {
     const page = await open('queues/shop/workflow.chat/jobs/chat-1')
     await page.getByText("This run waits for signal 'message' or signal 'close'").waitFor()

@@ -176,10 +176,12 @@ export function problemsOf(kind: Subject['kind'], id: string): readonly Problem[
   )
 }
 
-/** Returns the problems that are about work of a kind, or about the work with this name. */
+/** Returns the problems that are about, or that affect, work of a kind or with this name. */
 export function problemsOfWork(kind: string, name?: string): readonly Problem[] {
-  return problems.value.filter(
-    ({ work }) => work?.kind === kind && work.name === (name ?? work.name),
+  return problems.value.filter((problem) =>
+    [problem, ...problem.consequences].some(
+      ({ work }) => work?.kind === kind && work.name === (name ?? work.name),
+    ),
   )
 }
 
