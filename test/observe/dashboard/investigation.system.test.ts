@@ -116,6 +116,12 @@ describe('after a bad deploy and a restart', () => {
     expect(await run('investigate', 'price.quote')).toMatch(/calls of 'price.quote'/i)
   })
 
+  it('the command line gives no all-clear for a mistyped name', async () => {
+    expect(await run('work', 'open', 'price.quote')).toContain('No such work is unfinished.')
+    const typo = await mpreg(['work', 'open', 'price.qoute'], { MPREG_MONITORING_URL: web.url })
+    expect(typo.stderr).toContain("Did you mean 'price.quote'?")
+  })
+
   it('the command line and the console compare the versions, and say what happened', async () => {
     const byVersion = /1\.1\.0 +│ [\d.]+ +│ 25 /
     expect(await run('work', 'show', 'price.quote', '--by', 'version')).toMatch(byVersion)

@@ -10,7 +10,6 @@ import {
 } from '../options/monitoring-options.ts'
 import { type FormatFlags, formatOption } from '../output/body-output.ts'
 import { span } from './local-time.ts'
-import { openWorkText } from './waits-text.ts'
 import { WorkQuestions } from './work-questions.ts'
 import { changesText, graphText, resourcesText, summariesText } from './work-text.ts'
 
@@ -53,7 +52,7 @@ export function declareWorkCommands(work: Command): void {
     .addOption(kindOption())
     .option('--node <name>', 'only work on this node')
     .action((name: string | undefined, { kind, node, ...flags }: WorkFlags) =>
-      print(flags, (ask) => ask.text('/work/open', { kind, name, node }, openWorkText)),
+      print(flags, (ask) => ask.open({ kind, name, node })),
     )
   asking(work, 'graph', 'Show who calls, sends to and publishes on what.', '5m')
     .addOption(allOption())

@@ -26,8 +26,11 @@ export function investigationText(found: Investigation, completed: NextCommand):
             : `Before: ${period(periods.before)}. Now: ${period(periods.now)}.`,
         ]),
   ]
+  const ended = problem?.until
+    ? [`This problem ended at ${localTime(problem.until)}. While it lasted:`]
+    : []
   return [
-    [colors.bold(printable(found.summary)), ...times].join('\n'),
+    [...ended, colors.bold(printable(found.summary)), ...times].join('\n'),
     section('Waits', waitLines(found)),
     ...found.chain.map((account, at) => accountText(account, at, found)),
     section('Its own time', [

@@ -10,6 +10,7 @@ import { CommandFailure } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { timeOf } from './local-time.ts'
 import { seriesText } from './series-text.ts'
+import { openWorkText } from './waits-text.ts'
 import { momentText } from './work-text.ts'
 
 type WorkPath = Extract<ManagementPath, `/work${string}`>
@@ -31,6 +32,9 @@ const SPLITS: Partial<Record<WorkKind, string>> = {
   admission: 'reason',
   database: 'program',
 }
+
+type OpenQuestion = Pick<SubjectQuestion, 'kind'> &
+  Readonly<Record<'name' | 'node', string | undefined>>
 
 export class WorkQuestions {
   readonly #client: MonitorClient
@@ -67,22 +71,7 @@ export class WorkQuestions {
 
   async subject(question: SubjectQuestion): Promise<string> {
     const { last = SUBJECT_SECONDS, name } = question
-    const { work } = (await this.#ask('/work', { kind: question.kind, last }, true)).body
-    const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
-    const kind = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
-    if (kind === undefined) {
-      const nearest = nearestName(
-        name,
-        work.map((one) => one.name),
-      )
-      const advice =
-        nearest === undefined
-          ? 'mpreg work list shows what was measured.'
-          : `Did you mean '${nearest}'?`
-      throw new CommandFailure(
-        `Error: No work named '${name}' was measured in the last ${last} s. ${advice}`,
-      )
-    }
+    const kind = await this.#kindOf(question)
     const by = question.by ?? SPLITS[kind] ?? 'node'
     const edges =
       this.#format === 'table' ? (await this.#ask('/work/graph', { last })).body.edges : []
@@ -91,10 +80,40 @@ export class WorkQuestions {
     )
   }
 
+  /** An empty table would pass for good news, so a name that nothing has is an error. */
+  async open(query: OpenQuestion): Promise<string> {
+    const { kind, name } = query
+    let isEmpty = false
+    const text = await this.text('/work/open', query, (answer) => {
+      isEmpty = answer.open.length === 0
+      return openWorkText(answer)
+    })
+    if (isEmpty && name !== undefined) await this.#kindOf({ kind, name })
+    return text
+  }
+
   /** @param words What follows "what happened", such as `at 03:12`. */
   moment(words: readonly string[], around?: number): Promise<string> {
     const at = timeOf(words.join(' ').replace(/^at /, '').replace(' at ', ' ') || 'now')
     return this.text('/work/moment', { at: Math.floor(at), around }, momentText)
+  }
+
+  /** Rejects with `CommandFailure` if no work of this name has been measured. */
+  async #kindOf({ kind, last = SUBJECT_SECONDS, name }: SubjectQuestion) {
+    const { work } = (await this.#ask('/work', { kind, last }, true)).body
+    const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
+    const found = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
+    if (found !== undefined) return found
+    const names = work.map((one) => one.name)
+    // The name of a route begins with its method, which is easily left out.
+    const nearest = names.find((one) => one.endsWith(` ${name}`)) ?? nearestName(name, names)
+    const advice =
+      nearest === undefined
+        ? 'mpreg work list shows what was measured.'
+        : `Did you mean '${nearest}'?`
+    throw new CommandFailure(
+      `Error: No work named '${name}' was measured in the last ${last} s. ${advice}`,
+    )
   }
 
   async #ask<P extends WorkPath>(path: P, query: Query, withRoutes = this.#format === 'table') {
