@@ -121,3 +121,16 @@ it('follows many short waits for a lock to the slow service that its holder asks
   expect(problems).toMatchObject([{ subject: 'fraud.test' }])
   expect(JSON.stringify(problems[0]?.waits?.links)).toMatch(/'bid'.*auction.*'screen'/)
 })
+
+it('does not take the retries of a step that throws for an overload', async () => {
+  const { load, node, problemsAfter } = await application()
+  let isBroken = false
+  const print = () => isBroken && Promise.reject(new Error('out of cards'))
+  node.workflow('permit', (run) => run.step('print', print), { onError() {} })
+  load(1_000, () => node.workflows.start('permit', null))
+  await problemsAfter(90)
+  isBroken = true
+  const [problem] = await problemsAfter(70)
+  expect(problem?.summary).toMatch(/out of cards.*have risen/)
+  expect(problem?.remedy).toBe('Fix the cause of this error.')
+})

@@ -11,6 +11,7 @@ import {
   comesOfSurge,
   type Degradation,
   effectOf,
+  hasTimedOut,
   isRouteRefusal,
   type Symptom,
 } from './degradation.ts'
@@ -250,8 +251,11 @@ function remedyOf(
 ): string {
   const { change } = degradation
   const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
-  // Failures that come of an answer are no sign of an overload.
-  const mayBeOverload = coinciding && !(ofAccount && degradation.symptom === 'failures')
+  // Failures that come of an answer are no sign of an overload, and neither are the retries of a
+  // step that throws, which have their back-off.
+  const isThrown = degradation.series.kind === 'step' && !hasTimedOut(degradation)
+  const mayBeOverload =
+    coinciding && !((ofAccount || isThrown) && degradation.symptom === 'failures')
   return [
     isUndone && !undoes && UNDO,
     mayBeOverload && RETRIES,

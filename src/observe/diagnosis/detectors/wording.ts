@@ -125,8 +125,9 @@ export function coincidenceOf(degradation: Degradation): string {
 }
 
 /** States the factor of a surge, which hints at the number of attempts or of items in a loop. */
-export function growthOf({ levels: { now, usual = 0 } }: Degradation): string[] {
-  return usual === 0 ? [] : [`the traffic is ${rounded(now / usual)} times as high as before`]
+export function growthOf({ levels: { now, usual = 0 }, series }: Degradation): string[] {
+  const what = series.kind === 'step' ? 'the rate of attempts' : 'the traffic'
+  return usual === 0 ? [] : [`${what} is ${rounded(now / usual)} times as high as before`]
 }
 
 export function evidenceOf(degradation: Degradation): string[] {
