@@ -54,6 +54,8 @@ interface EndDetails {
 
 interface BeginDetails {
   readonly waitsFor?: RequestWait | undefined
+  /** A guess is shown while it is open, but is no step of its caller. */
+  readonly isGuess?: boolean
   readonly pool?: object
   readonly connection?: DriverConnection
   /** How long ago the operation began, if that was noticed only later. */
@@ -180,7 +182,7 @@ export class DependencyMeters {
       connection: begun?.connection,
     })
     const endStep =
-      operation !== 'hold' && scope?.site !== undefined
+      operation !== 'hold' && !begun?.isGuess && scope?.site !== undefined
         ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
         : undefined
     let hasEnded = false

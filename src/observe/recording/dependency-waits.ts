@@ -9,6 +9,7 @@ import {
   WAIT_FOR_CONNECTION,
   WAIT_FOR_GREETING,
   WAIT_FOR_LOOKUP,
+  WAIT_FOR_REST,
   WAIT_FOR_SOCKET,
 } from '../../core/wire/index.ts'
 import type { OpenRequest } from './open-requests.ts'
@@ -20,6 +21,7 @@ const AWAITED: ReadonlyMap<string | undefined, string> = new Map([
   [WAIT_FOR_LOOKUP, 'the name lookup of'],
   [WAIT_FOR_CONNECTION, 'a new connection to'],
   [WAIT_FOR_GREETING, 'the greeting of'],
+  [WAIT_FOR_REST, `${WAIT_FOR_REST} from`],
 ])
 
 /** @param databaseServers The names of the nodes' own database, whose sessions they can see. */

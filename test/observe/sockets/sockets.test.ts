@@ -180,12 +180,12 @@ describe('an outgoing socket', () => {
     await connected(to).catch(ignore)
     const codes = rows().map((row) => [
       row.caller,
-      /E[A-Z]{4,}|Timeout/.exec(JSON.stringify(row))?.[0],
+      /E[A-Z]{4,}|Timeout|without an answer/.exec(JSON.stringify(row))?.[0],
     ])
     expect(codes).toEqual([
       ['call:lookup', 'ENOTFOUND'],
       ['call:reset', 'ECONNRESET'],
-      ['call:closed', 'ECONNRESET'],
+      ['call:closed', 'without an answer'],
       ['call:timeout', 'Timeout'],
       ['call:refused', 'ECONNREFUSED'],
       [undefined, 'ECONNREFUSED'],

@@ -67,6 +67,7 @@ export const WAIT_FOR_BUSY_POOL = 'a pool whose connections are all in long quer
 export const WAIT_FOR_CONNECTION = 'their client to connect'
 export const WAIT_FOR_LOOKUP = 'a name lookup'
 export const WAIT_FOR_GREETING = 'the greeting of the server'
+export const WAIT_FOR_REST = 'what is probably the rest of an answer'
 
 export function isWaitForPool(reason = ''): boolean {
   return [WAIT_FOR_POOL, WAIT_FOR_DEADLOCKED_POOL, WAIT_FOR_BUSY_POOL].includes(reason)

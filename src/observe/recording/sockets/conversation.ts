@@ -12,18 +12,17 @@ import {
 } from '../../../core/wire/index.ts'
 import type { DriverWatch } from '../drivers/driver-watch.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
+import { AnswerTail, REST_MS_MIN } from './answer-tail.ts'
 import type { Expectation, Expectations } from './expectations.ts'
 import { Resumptions } from './resumptions.ts'
 import { type Awaiting, SocketWait } from './socket-wait.ts'
 
-const CLOSED_BY_PEER = 'Error ECONNRESET'
+const CLOSED_BY_PEER = 'The server closed the connection without an answer'
 const CHECK_INTERVAL_MS = 250
 /** A write outside any work continues the work that was answered at most this long ago. */
 const FOLLOW_UP_MS = 100
 /** If a connection is closed sooner after a write, no answer was wanted. */
 const ABANDONED_MS_MIN = 100
-/** Bytes that follow sooner on others are a part of the same answer. */
-const REST_MS_MIN = 100
 /** Further work that writes before the peer answers is not measured. */
 const WAITS_MAX = 1_000
 /** It takes this many plain exchanges to make up for one event that is out of turn. */
@@ -33,6 +32,8 @@ const DOUBT_MAX = 30
 export interface ConversationDeps {
   readonly watch: DriverWatch
   readonly expectations: Expectations
+  /** Expects an `answer` where a caller keeps its own socket only until that answer is complete. */
+  readonly closings: Expectations
   /** The first connection that some work has opened to each peer, until it closes. */
   readonly firstOpened: WeakMap<WorkScope, Map<string, Conversation>>
 }
@@ -41,6 +42,7 @@ export class Conversation {
   readonly peer: string
   readonly #watch: DriverWatch
   readonly #expectations: Expectations
+  readonly #closings: Expectations
   readonly #resumptions: Resumptions
   readonly #firstOpened: ConversationDeps['firstOpened']
   readonly #reader: { readonly isRead: boolean }
@@ -50,7 +52,7 @@ export class Conversation {
   #phase: 'lookup' | 'connecting' | 'open' = 'open'
   /** The events of a socket run in the context of this work, whichever work uses it by then. */
   #opener: WorkScope | undefined
-  #answered: { readonly scope: WorkScope; readonly atMs: number } | undefined
+  #answered: AnswerTail | undefined
   /** Who has sent the latest bytes. */
   #lastSender: 'application' | 'peer' | undefined
   #lastWriter: WorkScope | undefined
@@ -67,6 +69,7 @@ export class Conversation {
     this.#reader = reader
     this.#watch = deps.watch
     this.#expectations = deps.expectations
+    this.#closings = deps.closings
     this.#firstOpened = deps.firstOpened
     this.#resumptions = new Resumptions(deps.expectations)
   }
@@ -101,6 +104,7 @@ export class Conversation {
   /** @param isReaction Whether a listener of the socket's own data writes. */
   wrote(isReaction: boolean): void {
     const scope = this.#writer(isReaction)
+    this.#endTail(isReaction ? undefined : scope)
     if (this.#lastSender === undefined && this.isOpen)
       for (const greeting of this.#takeAll()) this.#needless(greeting)
     // The next write, by any work, shows that the previous answer was complete.
@@ -124,6 +128,7 @@ export class Conversation {
     const asker = this.#lastSender === 'application' ? this.#lastWriter : undefined
     if (asker !== undefined && this.#isPolling(asker)) this.#turns.set(asker, 2)
     const waits = this.#takeAll()
+    this.#answered?.received()
     this.#weighTurn(waits)
     this.#lastSender = 'peer'
     const isInTurn = this.#doubt === 0
@@ -162,6 +167,7 @@ export class Conversation {
   }
 
   endedByApplication(): void {
+    if (this.#answered?.scope === this.#opener) this.#answered?.closed(this.#closings)
     for (const wait of this.#takeAll()) {
       if (!this.isOpen || this.#expected(wait) === 'answer') wait.abandon(ABANDONED_MS_MIN)
       else wait.drop()
@@ -169,6 +175,7 @@ export class Conversation {
   }
 
   close(): void {
+    this.#answered?.dropGuess()
     for (const wait of this.#takeAll()) wait.drop()
     this.#stopChecking?.()
     const firsts = this.#opener && this.#firstOpened.get(this.#opener)
@@ -239,8 +246,22 @@ export class Conversation {
       this.#begin(scope, 'rest', unansweredWrites - 1)
   }
 
-  #noteAnswered({ scope }: SocketWait): void {
-    this.#answered = { scope, atMs: scope.now() }
+  #noteAnswered(wait: SocketWait): void {
+    this.#answered?.stop()
+    this.#answered = new AnswerTail(wait)
+    // A greeting has no topic for each caller, and further writes have a wait of their own.
+    if (this.#doubt > 0 || wait.awaiting === 'greeting' || wait.unansweredWrites > 1)
+      this.#answered.stop()
+  }
+
+  /** @param writer It is undefined for a listener's write, which may acknowledge a delivery. */
+  #endTail(writer: WorkScope | undefined): void {
+    const tail = this.#answered
+    if (tail === undefined || this.#lastSender !== 'peer') return
+    if (writer === tail.scope) tail.resumed()
+    // The parts of the answer have only seemed to be out of turn.
+    if (tail.isCharged) this.#doubt = 0
+    tail.stop()
   }
 
   /** Work that goes on writing has not been waiting. */
@@ -290,6 +311,9 @@ export class Conversation {
         wait.abandon(OPEN_MS_MIN)
       } else if (wait.ms >= OPEN_MS_MIN && this.#isPlausible(wait)) wait.confirm()
     }
+    const ownsSocket = this.#answered?.scope === this.#opener && this.#reader.isRead
+    if (ownsSocket && this.#answered?.checkOverdue(this.#closings)) return
+    this.#answered?.dropGuess()
     if (this.#waits.size > 0) return
     this.#stopChecking?.()
     this.#stopChecking = undefined

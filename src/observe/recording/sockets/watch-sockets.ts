@@ -18,7 +18,13 @@ type Fields = Readonly<Record<string, unknown>>
 
 export function watchSockets(watch: DriverWatch): void {
   const observed = new Map<unknown, ObservedSocket>()
-  const deps = { watch, observed, expectations: new Expectations(), firstOpened: new WeakMap() }
+  const deps = {
+    watch,
+    observed,
+    expectations: new Expectations(),
+    closings: new Expectations(),
+    firstOpened: new WeakMap(),
+  }
 
   watch.wrap<Socket>(Socket.prototype, 'connect', (socket, args, connect) => {
     observed.get(socket)?.stop()
