@@ -6,6 +6,7 @@
 import type { Command } from 'commander'
 import { isObject, memberAt } from '../../core/base/index.ts'
 import {
+  commands as suggested,
   duration,
   type Evidence,
   type ExplainedCandidate,
@@ -102,7 +103,11 @@ export function declareExplainCommands(
   addExplainCommand(explain, asked, 'name')
     .description('Show an explanation of a system of the node.')
     .action(async (name: string, flags: ExplainFlags, acting: Command) => {
-      await checkKind(asked, flags)
+      await checkKind(asked, name, flags).catch((error: unknown) => {
+        // Without its name the command is not found, so the usage of `explain` itself is printed.
+        acting.name('')
+        throw error
+      })
       await show(acting, asked, flags, { name })
     })
 }
@@ -111,12 +116,14 @@ export function declareExplainCommands(
  * Checks that one of the node's systems can explain `kind`.
  * @throws {UsageError} If none of them can.
  */
-async function checkKind(kind: string, flags: ExplainFlags): Promise<void> {
+async function checkKind(kind: string, name: string, flags: ExplainFlags): Promise<void> {
   const ownKinds = ['function', ...kinds.map(([name]) => name)]
   const unknown = (known: readonly string[]): UsageError => {
     const nearest = nearestName(kind, known)
     const guess =
-      nearest === undefined ? `Choose from ${known.join(', ')}.` : `Did you mean '${nearest}'?`
+      nearest === undefined
+        ? `Choose from ${known.join(', ')}. For a workflow, an HTTP route or other work, run: ${suggested.investigate(name)}`
+        : `Did you mean '${nearest}'?`
     return new UsageError(`The node cannot explain '${kind}'. ${guess}`)
   }
   try {

@@ -162,6 +162,8 @@ describe('a custom system', { shuffle: false }, () => {
       2,
       expect.stringContaining("Did you mean 'counter'?"),
     ])
+    const { stderr } = await mpreg(['explain', 'workflow', 'permit', '--url', a.url])
+    expect(stderr).toMatch(/^Usage: mpreg explain \[options\].*mpreg investigate permit\n$/s)
   })
 
   it('restores its counts after its node restarts', async () => {

@@ -91,3 +91,10 @@ export class TooManySubscriptionsError extends MpregError {
     )
   }
 }
+
+/** Returns the advice for a queue that does not exist, given the most similar name. */
+export function missingQueueHint(nearest: string | undefined): string {
+  return nearest === undefined
+    ? 'create it with declareQueue() or mpreg queue declare'
+    : `did you mean '${nearest}'?`
+}

@@ -75,7 +75,8 @@ class Sender {
   ): Promise<QueueSendResult> {
     const startedMs = this.#host.env.clock.monotonic()
     const json = rawOf(payload)
-    return this.#anywhere.send(queueName, json, init).then(
+    const isVisible = (queue: string) => this.#host.visibility?.shows(queue, call.caller) === true
+    return this.#anywhere.send(queueName, json, init, isVisible).then(
       (result) => this.#report(call, queueName, this.#since(startedMs), result, json),
       (error: unknown) => {
         this.#meters?.sendFailed(queueName, originOf(call), error)

@@ -41,13 +41,18 @@ export class FabricQueues {
   }
 
   /** Resolves when the queue's node has the message, or with the reason why it does not. */
-  async send(name: string, payload: unknown, init?: RemoteSendInit): Promise<QueueSendResult> {
+  async send(
+    name: string,
+    payload: unknown,
+    init?: RemoteSendInit,
+    isVisible?: (queue: string) => boolean,
+  ): Promise<QueueSendResult> {
     const { way } = this
     const { federation } = way
     // The queue may have been created a moment ago on a linked node.
     if (this.#registry.get(name) === undefined && federation.directory.announced(name).length === 0)
       await Promise.all([way.synced(name), this.#registry.lookFor(name)])
-    return federation.send(name, payload, init)
+    return federation.send(name, payload, init, isVisible)
   }
 
   /** Sends a message to the queues with this name in several clusters. */

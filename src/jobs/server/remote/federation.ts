@@ -10,6 +10,7 @@
 
 import type { CatalogChange } from '../../../cluster/fabric/index.ts'
 import { copiedText, type LogScope, matchesTopicGlob } from '../../../core/base/index.ts'
+import { nearestName } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
   type FabricMessage,
@@ -38,6 +39,7 @@ import {
   isMessageId,
   sendOptions,
 } from '../front/config.ts'
+import { missingQueueHint } from '../front/errors.ts'
 import { remoteKeyProblem } from '../front/key-options.ts'
 import type { SentMessage } from '../front/message-operations.ts'
 import type { Queue } from '../front/queue.ts'
@@ -168,8 +170,14 @@ export class QueueFederation {
   /**
    * Sends a message to a queue on any node. Resolves when that node has the message, or with the
    * reason why it does not. Rejects with `QueueOptionError` or `EncodingError`.
+   * @param isVisible Whether the sender may learn of a queue, as a suggestion for a mistyped name.
    */
-  async send(name: string, payload: unknown, init: RemoteSendInit = {}): Promise<QueueSendResult> {
+  async send(
+    name: string,
+    payload: unknown,
+    init: RemoteSendInit = {},
+    isVisible?: (queue: string) => boolean,
+  ): Promise<QueueSendResult> {
     const { claim, clusterId, env, queues } = this.#deps
     const { messageId, options = {}, targetCluster = clusterId, topic = name } = init
     const guarantee = checkGuarantee(name, init.guarantee ?? 'at_least_once')
@@ -189,7 +197,8 @@ export class QueueFederation {
     }
     const entry = this.directory.find(name, init.targetCluster)
     const problem =
-      this.#problemOf(name, init.targetCluster, entry) ?? remoteKeyProblem(name, options, entry)
+      this.#problemOf(name, init.targetCluster, entry, isVisible) ??
+      remoteKeyProblem(name, options, entry)
     if (problem !== undefined) return sendResult(env.clock, id, problem)
     this.#lastActivity = env.clock.wall()
     return this.#sends.send(this.#requestFor(name, payload, id, guarantee, init, entry))
@@ -224,6 +233,7 @@ export class QueueFederation {
     name: string,
     targetCluster: string | undefined,
     entry: QueueEntry | undefined,
+    isVisible: (queue: string) => boolean = () => false,
   ): QueueRefusal | string | undefined {
     const { clusterId, fabric, knowsCluster, queues } = this.#deps
     const cluster = targetCluster ?? entry?.cluster_id
@@ -242,8 +252,11 @@ export class QueueFederation {
     }
     // This is not `queue_not_found`, because the queue's node may have been down since this
     // started.
-    if (cluster === undefined)
-      return `Queue ${name} not found in fabric catalog; create it with declareQueue() or mpreg queue declare`
+    if (cluster === undefined) {
+      const names = this.#deps.catalog.list('queues').map(({ queue_name }) => queue_name)
+      const nearest = nearestName(name, names, (other) => other !== name && isVisible(other))
+      return `Queue ${name} not found in fabric catalog; ${missingQueueHint(nearest)}`
+    }
     if (cluster === clusterId)
       return entry === undefined ? queueRefusal('queue_not_found', name) : undefined
     if (fabric.allowsCluster(cluster)) return undefined

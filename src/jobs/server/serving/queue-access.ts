@@ -16,7 +16,7 @@ import {
 } from '../../../core/wire/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
-import { QueueSenderError } from '../front/errors.ts'
+import { missingQueueHint, QueueSenderError } from '../front/errors.ts'
 import { roomWithin } from '../front/frame-room.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -409,11 +409,7 @@ export class QueueAccess {
         `Queue ${queueName} does not exist, because no worker has declared workflow '${workflow}'${guess} If a worker defines it, look in its log for an option that was refused`,
       )
     }
-    const hint =
-      nearest === undefined
-        ? 'create it with declareQueue() or mpreg queue declare'
-        : `did you mean '${nearest}'?`
-    return new QueueNotFoundError(`Queue ${queueName} does not exist; ${hint}`)
+    return new QueueNotFoundError(`Queue ${queueName} does not exist; ${missingQueueHint(nearest)}`)
   }
 }
 

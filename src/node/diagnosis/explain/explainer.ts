@@ -251,8 +251,15 @@ function unknownCluster(
     since: null,
     candidates: [],
     next: [nearest === undefined ? commands.clusterMap(self) : commands.explainRoute(nearest)],
+    ...(HTTP_ROUTE.test(cluster) && {
+      reason: 'this command explains routes to clusters. For an HTTP route, use mpreg investigate',
+      next: [commands.investigate(cluster)],
+    }),
   }
 }
+
+/** The name of an HTTP route, such as `POST /gate`. */
+const HTTP_ROUTE = /^[A-Z]+ \//
 
 const GUESS_TEXT = 'is a guess: no route is known, and this neighbour may have one'
 
