@@ -41,6 +41,8 @@ export interface DialExplanation {
   readonly detail: string
   /** The code of the error in `detail`, if it has one. */
   readonly failure?: DialFailure
+  /** Set if either node refused the last dial, whatever the current `reason` is. */
+  readonly refused?: boolean
   /** When the current reason began to apply, in Unix seconds. */
   readonly since: number
   /**
@@ -139,6 +141,7 @@ export function createVerdicts(clock: Clock) {
             reason,
             detail: detail || state?.lastError || state?.attemptError || '',
             ...(detail === '' && failure && { failure }),
+            ...(detail === '' && state?.refusedBy !== undefined && { refused: true }),
             since: unix(sinceMs),
             consecutive_failures: failuresOf(state),
             last_attempt_at: unixOrNull(state?.lastAttemptMs),

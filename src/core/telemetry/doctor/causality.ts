@@ -49,7 +49,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
         // If two findings would explain each other, only one becomes the cause.
         rootOf(one, causeOf) !== key &&
         hasActedOn(cause, finding) &&
-        coversCases(cause, finding) &&
+        (isChildGone(effect, cause, finding) || coversCases(cause, finding)) &&
         !isSuperseded(effect, cause, finding) &&
         !isOfOtherStep(effect, cause, finding) &&
         fits(cause)
@@ -101,7 +101,8 @@ function causeOfMost(
           key,
           finding,
           (one) =>
-            isLargeEnough(one, part.delayMs ?? finding.delayMs) && isTimely(one, finding, part),
+            isLargeEnough(one, part.delayMs ?? finding.delayMs) &&
+            (isChildGone(part.effect, one, finding) || isTimely(one, finding, part)),
         )
         return cause === undefined ? [] : { ...part, cause }
       })
@@ -125,6 +126,17 @@ function isOfOtherStep({ fault }: Fault, cause: Finding, effect: Finding): boole
   if (fault !== 'handler-failing' && fault !== 'consumers') return false
   const [one, other] = [cause.cases?.step, effect.cases?.step]
   return one !== undefined && other !== undefined && one !== other
+}
+
+/**
+ * Every call of a function that is gone fails, so that explains the work that fails with such
+ * calls. The work may end with any error of its own, and the rule knows only its latest refusals.
+ */
+function isChildGone(fault: Fault, { code }: Finding, { parts = [] }: Finding): boolean {
+  return (
+    code === 'function_gone' &&
+    parts.some(({ effect, of }) => effect === fault && of === 'children')
+  )
 }
 
 function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {

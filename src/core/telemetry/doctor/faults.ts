@@ -42,6 +42,8 @@ export const faults = {
   /** Anything that needs the node fails. */
   nodeUnavailable: about('peer'),
   nodeCutOff: about('cut'),
+  /** The node seems to be gone, because its links are refused. */
+  nodeKeptOut: about('kept-out'),
   /** The node accepts connections, but does not answer. */
   nodeFrozen: about('frozen'),
   nodeRestarting: about('restarting'),

@@ -21,6 +21,7 @@ import {
 import type { MembershipEventType } from '../../../core/wire/index.ts'
 import type { PeerExplanation, RunningFabric } from '../../host/index.ts'
 import { unfitCandidate } from '../../host/index.ts'
+import { linkRefusalOf } from '../facts/link-refusal.ts'
 
 /** The maximum number of events shown for one peer. The newest are kept. */
 const EVENTS_SHOWN_MAX = 12
@@ -30,7 +31,8 @@ export function explainPeer(running: RunningFabric, nodeId: string): Explanation
   const known = fabric.explainPeer(nodeId)
   const isSelf = nodeId === self
   const isInCatalog = fabric.catalog.node(nodeId) !== undefined
-  const { verdict, reason, since } = peerVerdict(known, isSelf, isInCatalog)
+  const { verdict, reason, since } =
+    refusedVerdict(running, known) ?? peerVerdict(known, isSelf, isInCatalog)
   const isUnknown = verdict === 'unknown'
   const respelled = isUnknown
     ? knownIds(running).find((id) => id !== nodeId && isSameNodeUrl(id, nodeId))
@@ -152,6 +154,14 @@ function unknownPeer(running: RunningFabric, given: string): Pick<Explanation, '
     reason: `no node of this id is known here${guess} Known nodes: ${ids.slice(0, NODES_NAMED_MAX).join(', ')}${more}`,
     next: [nearest === undefined ? commands.listPeers(self) : commands.explainPeer(nearest)],
   }
+}
+
+/** A refusal shows that the peer has run since its goodbye or its crash. */
+function refusedVerdict({ host }: RunningFabric, known: PeerExplanation) {
+  const refusal = linkRefusalOf(host, known)
+  if (refusal === undefined) return undefined
+  const since = known.reconnects?.last_lost_at ?? null
+  return { verdict: 'not_linked', reason: `it runs, but the link is refused: ${refusal}`, since }
 }
 
 function peerVerdict(

@@ -29,6 +29,7 @@ import type { Fabric, LostNodes, NodeHost, RunningFabric } from '../../host/inde
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
 import { withFunctions } from './blocking-calls.ts'
 import { hangingAmong } from './hanging-functions.ts'
+import { linkRefusalOf } from './link-refusal.ts'
 
 /** The facts that a node reports to the doctor, including those of its systems. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}
@@ -242,6 +243,8 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
   const beatAgeMs = catalog.beatAgeMs(id)
   const clusterId = link?.cluster_id ?? catalog.node(id)?.cluster_id ?? status?.cluster_id
   const hasLeft = link === undefined && known.members.get(id)?.state === 'left'
+  const reconnects = known.histories.get(id)
+  const refusal = linkRefusalOf(running.host, { node_id: id, link, dialing: dial, reconnects })
   return {
     node_id: id,
     cluster_id: clusterId ?? dial?.cluster_id ?? null,
@@ -249,7 +252,7 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
     listed: known.listed.has(id),
     hidden_reason: known.hidden.get(id)?.reason ?? null,
     linked: link !== undefined,
-    link: linkFacts(link, known.histories.get(id), roundTripMs),
+    link: linkFacts(link, reconnects, roundTripMs),
     // The offset is corrected for the half round trip that the status message spent in transit.
     clock_offset_seconds: offset === undefined ? null : offset + (roundTripMs ?? 0) / 2_000,
     departed: isDeparted(known.hidden.get(id)) || hasLeft,
@@ -258,6 +261,7 @@ function factsOfPeer(id: string, known: KnownPeers, running: RunningFabric): Pee
     dial: dialFacts(dial),
     ...(address !== undefined && { address }),
     ...(replaced && { replaced }),
+    ...(refusal !== undefined && { refusal }),
   }
 }
 

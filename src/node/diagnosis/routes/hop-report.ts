@@ -7,6 +7,7 @@ import {
   routeBreak,
 } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import { linkRefusalOf } from '../facts/link-refusal.ts'
 
 const { flag, listOf, number, optional, record, text } = factsOf
 
@@ -123,15 +124,17 @@ function lossOf(
   last: Hop,
   neighbors: readonly Hop[],
 ): RouteBreak | undefined {
-  const { membership, peers } = running.fabric
+  const { fabric, host } = running
   const peer = ownHop(running)
   // Any node of another cluster can stand in for the one that announced the route.
   const key = last.cluster_id === peer.cluster_id ? 'node_id' : 'cluster_id'
   if (neighbors.some((one) => one[key] === last[key])) return undefined
-  const state = membership.stateOf(last.node_id)
-  const history = peers.events.reconnects().find((one) => one.node_url === last.node_id)
+  const known = fabric.explainPeer(last.node_id)
+  const detail = linkRefusalOf(host, known)
+  if (detail !== undefined) return { ...last, peer, reason: 'link_refused', detail }
+  const state = fabric.membership.stateOf(last.node_id)
   if (state === 'failed') return { ...last, peer, reason: 'down' }
-  const hasLeft = state === 'left' || history?.last_why === 'goodbye'
+  const hasLeft = state === 'left' || known.reconnects?.last_why === 'goodbye'
   return { ...last, peer, reason: hasLeft ? 'stopped' : 'unlinked' }
 }
 

@@ -137,7 +137,11 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     evidence: (refused) => [refusalLine(refused), ...callersLine(refused)],
     remedy: (refused) => replacementOf(refused)?.remedy ?? fault.remedy(refused.refusal.subject),
     command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
-    causes: ({ isSlip, refusal }) => (isSlip ? [] : [faults.callsFailing(refusal.subject)]),
+    causes: ({ isSlip, refusal: { subject: name } }) => [
+      ...(isSlip ? [] : [faults.callsFailing(name)]),
+      // No node measures a function that is gone, so no detector explains its callers' failures.
+      ...(reason === 'gone' ? [faults.failing({ kind: 'call', name })] : []),
+    ],
     // Until a function is known to be gone, its calls wait for the node that had it.
     explainsCases: ({ refusal: { count } }) =>
       reason === 'gone' ? DELAYED_CASES : { endings: ['refused' as const], count },

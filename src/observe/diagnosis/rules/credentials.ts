@@ -17,6 +17,7 @@ import {
   rule,
   subjects,
 } from '../../../core/telemetry/index.ts'
+import { causesOfRefusal } from './reachability.ts'
 
 /** Reports a rejected credential from the viewpoint of the rejected node. */
 export const credentialRefused = rule({
@@ -39,7 +40,9 @@ export const credentialRefused = rule({
   ],
   remedy: ({ by, peer }) => remedyFor(by.node_id, peer),
   command: ({ peer }) => commands.explainPeer(peer),
-  effects: ({ peer }) => [faults.nodeUnavailable(peer)],
+  causes: ({ by, peer }) => causesOfRefusal(by, peer),
+  effects: ({ by, peer }) =>
+    causesOfRefusal(by, peer).length > 0 ? [] : [faults.nodeUnavailable(peer)],
 })
 
 function remedyFor(node: string, peer: string): string {
@@ -73,7 +76,7 @@ export const nodeRefused = rule({
   command: ({ node }) => commands.explainPeer(node),
   since: ({ refusal }) => refusal.first_at,
   // The node is running, but nothing that it offers is reachable.
-  causes: ({ node }) => [faults.nodeUnavailable(node)],
+  causes: ({ by, node }) => [faults.nodeUnavailable(node), ...causesOfRefusal(by, node)],
 })
 
 /**
@@ -139,4 +142,5 @@ export const peerRefused = rule({
   subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.node(refusal.subject)],
   remedy: ({ remedy }) => remedy,
   command: ({ refusal }) => commands.explainPeer(refusal.subject),
+  causes: ({ by, refusal }) => causesOfRefusal(by, refusal.subject),
 })

@@ -78,7 +78,10 @@ export const functionTaken = rule({
   remedy: (missing) =>
     `Start ${namesOf(missing)} again, or register '${missing.thing.name}' on another node.`,
   command: ({ thing: { name } }) => commands.explainFunction(name),
-  causes: ({ thing: { name } }) => [faults.callsFailing(name)],
+  causes: ({ thing: { name } }) => [
+    faults.callsFailing(name),
+    faults.failing({ kind: 'call', name }),
+  ],
   explainsCases: UNSERVED_CASES,
 })
 

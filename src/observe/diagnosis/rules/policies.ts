@@ -15,6 +15,7 @@ import {
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 import { isCredentialRefused } from './credentials.ts'
 import { refusesLinks } from './lost-nodes.ts'
+import { causesOfRefusal } from './reachability.ts'
 
 const ROUTE_POLICY_REASONS: ReadonlySet<string> = new Set([
   'policy',
@@ -53,6 +54,8 @@ const refusedClusters = rule({
   remedy: ({ by, refusal }) =>
     `If the two clusters belong together, set federation_config on ${by.node_id}: explicit_bridging, with a bridge to ${refusal.subject} or with it in allowed_foreign_cluster_ids. Otherwise remove its address from the peers of ${refusal.subject}.`,
   command: ({ refusal }) => commands.explainRoute(refusal.subject),
+  // The detail begins with the id of the node that was refused last.
+  causes: ({ by, refusal }) => causesOfRefusal(by, refusal.detail.split(': ', 1)[0] ?? ''),
 })
 
 /** Reports a configured peer that cannot be linked because a policy on either side forbids it. */
@@ -86,6 +89,7 @@ const unwantedSeeds = rule({
   remedy: ({ by, dial }) =>
     `Let the two clusters accept each other (federation_config on both sides), or remove ${dial.url} from the peers of ${by.node_id}.`,
   command: ({ peer }) => commands.explainPeer(peer),
+  causes: ({ by, peer }) => causesOfRefusal(by, peer),
 })
 
 /** A node keeps nothing about a peer whose cluster it has refused, apart from that refusal. */
@@ -119,6 +123,7 @@ const refusingPeers = rule({
       ? `Read the reason in the log of ${node}.`
       : `If ${node} belongs to cluster ${by.cluster_id}, correct its cluster_id. Otherwise allow ${by.cluster_id} in its federation_config.`,
   command: ({ node }) => commands.explainPeer(node),
+  causes: ({ by, node }) => causesOfRefusal(by, node),
 })
 
 const refusedRequests = rule({

@@ -44,6 +44,21 @@ export function causesOfLoss(exam: Examination, nodeId: string): Fault[] {
 }
 
 /**
+ * Returns the faults of a former peer that seems to be gone because its link is refused. A peer
+ * that other nodes still reach is not missed.
+ */
+export function causesOfRefusal({ peers }: NodeFacts, nodeId: string): Fault[] {
+  const peer = peers.find(({ node_id }) => node_id === nodeId)
+  if (peer?.refusal === undefined || peer.liveness === 'alive') return []
+  const calls = (peer.lost?.functions ?? []).filter(({ refused }) => refused > 0)
+  return [
+    faults.nodeKeptOut(nodeId),
+    faults.nodeUnavailable(nodeId),
+    ...calls.map(({ name }) => faults.failing({ kind: 'call', name })),
+  ]
+}
+
+/**
  * Returns the faults that could explain why a node reaches no node of a cluster.
  */
 export function effectsOfNoWay(

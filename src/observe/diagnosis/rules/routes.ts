@@ -240,7 +240,9 @@ const routeBroken = rule({
   causes: ({ calls, end }) => [
     ...(calls.length > 0 ? [faultOf(end)] : []),
     // No other rule reports a node that has left in good order.
-    ...(end.reason === 'stopped' ? [faults.clusterImpassable(end.cluster_id)] : []),
+    ...(end.reason === 'stopped' || end.reason === 'link_refused'
+      ? [faults.clusterImpassable(end.cluster_id)]
+      : []),
     ...calls.flatMap(({ name }) => [faults.callsFailing(name), faults.callsUnrouted(name)]),
   ],
   // All clusters behind one broken hop form one problem, which a called cluster heads.
@@ -272,6 +274,7 @@ function effectsOfBreak({ by, cluster_id: cluster, end, exam }: BrokenRoute): Fa
   switch (end.reason) {
     case 'down':
     case 'unlinked':
+    case 'link_refused':
     case 'silent':
       return [
         faults.nodeUnavailable(node),

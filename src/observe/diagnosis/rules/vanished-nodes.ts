@@ -34,6 +34,7 @@ export const peerVanished = rule({
   causes: ({ exam, node }) => [faults.nodeUnavailable(node), ...causesOfLoss(exam, node)],
   effects: ({ cluster, node }) => [
     ...(cluster === undefined ? [] : [faults.clusterLost(cluster)]),
+    faults.nodeKeptOut(node),
     faults.nodeCutOff(node),
     faults.nodeFrozen(node),
     faults.nodeRestarting(node),

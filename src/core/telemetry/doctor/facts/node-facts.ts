@@ -186,6 +186,8 @@ const peer = record({
   clock_offset_seconds: orNull(time),
   /** Whether the peer left gracefully. */
   departed: flag,
+  /** Why either node has refused a new link since the last one ended. */
+  refusal: optional(text),
   /** The peer's state according to failure detection, or null if it has none. */
   liveness: orNull(word<PeerLiveness>()),
   /** When the peer entered that state, or null if unknown. */

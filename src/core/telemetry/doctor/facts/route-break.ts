@@ -8,6 +8,7 @@ export const routeBreak = record({
     | 'stopped'
     | 'down'
     | 'unlinked'
+    | 'link_refused'
     | 'silent'
     | 'expired'
     | 'not_exported'
@@ -33,7 +34,9 @@ export type RouteBreak = FactsOf<typeof routeBreak>
 
 /** Returns whether a node on the way has gone, so that nothing behind it is heard any more. */
 export function isHopLost({ reason }: RouteBreak): boolean {
-  return reason === 'stopped' || reason === 'down' || reason === 'unlinked'
+  return (
+    reason === 'stopped' || reason === 'down' || reason === 'unlinked' || reason === 'link_refused'
+  )
 }
 
 /** Returns whether the walk has ended without finding a cause. */
@@ -63,6 +66,11 @@ export function routeBreakWords(
       return {
         cause: `${next} is no longer linked to it`,
         remedy: `Check that ${id} runs, and that it and ${peer?.node_id} can dial each other.`,
+      }
+    case 'link_refused':
+      return {
+        cause: `${next} runs, but their link is refused: ${detail.replace(/\.$/, '')}`,
+        remedy: `Correct the setting behind this refusal on ${id} or ${peer?.node_id}, such as federation_config, cluster_id, a credential or a certificate.`,
       }
     case 'silent':
       return {
