@@ -6,13 +6,13 @@
 import type { Command } from 'commander'
 import { isObject, memberAt } from '../../core/base/index.ts'
 import {
-  commands as suggested,
   duration,
   type Evidence,
   type ExplainedCandidate,
   type Explanation,
   isPastable,
   nearestName,
+  commands as suggested,
 } from '../../core/telemetry/index.ts'
 import { definitions } from '../../node/host/systems/definitions.ts'
 import { answerFailure, queryOf } from './monitoring/answers.ts'
