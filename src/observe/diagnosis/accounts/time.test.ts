@@ -61,6 +61,13 @@ describe('the account of time', () => {
     )
   })
 
+  it('does not shorten a slow child by the many others that run beside it', () => {
+    const others = [1, 2, 3, 4].map(() => ({ count: 5, ms: 200 }))
+    const sheet = (each: number) => sheetOf(1, [{ count: 1, ms: each }, ...others], true)
+    const account = accountOfTime({ before: sheet(1), now: sheet(20_000) }, undefined)
+    expect(account?.terms[0]).toMatchObject({ line: { name: 'host-0' }, share: expect.closeTo(1) })
+  })
+
   it('counts a child that has not ended for the work that has given up on it', () => {
     const hanging = { count: 0, level: 500, oldest_ms: 60_000 }
     const now = Sheet.of(

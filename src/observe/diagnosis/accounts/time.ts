@@ -90,8 +90,15 @@ export function accountOfTime(
   const inOpen = sumOf(spent.map(({ open }) => scaled(open, openScale)))
   const scale = { before: overlap, now: fitted(waited.now - inOpen.now, allEnded.now) }
 
+  // The parts that have not changed leave some time unclaimed. The longest child gets it first,
+  // because the common scale may have made that child shorter than one of its own requests.
+  const claimed = sumOf(spent.map(({ ended }) => scaled(ended, scale)))
+  const unclaimed = scale.now * allEnded.now - claimed.now
+  const slowest = spent.find((one) => longestIn(books.now, [one], units(books.now)) === longest.now)
+  const raised = (ms: number) => per(Math.min(longest.now, scale.now * ms + unclaimed), ms)
   const parts = spent.map(({ isWait, line, ...raw }) => {
-    const [ended, open] = [scaled(raw.ended, scale), scaled(raw.open, openScale)]
+    const now = Math.max(scale.now, line === slowest?.line ? raised(raw.ended.now) : 0)
+    const [ended, open] = [scaled(raw.ended, { ...scale, now }), scaled(raw.open, openScale)]
     const term = isWait ? waitTerm(line) : childTerm(books, line, each, open.now > ended.now)
     return { ...term, ms: plus(ended, open) }
   })
