@@ -21,7 +21,7 @@ import {
 import type { MembershipEventType } from '../../../core/wire/index.ts'
 import type { PeerExplanation, RunningFabric } from '../../host/index.ts'
 import { unfitCandidate } from '../../host/index.ts'
-import { linkRefusalOf } from '../facts/link-refusal.ts'
+import { linkRefusalOf } from '../routes/link-refusal.ts'
 
 /** The maximum number of events shown for one peer. The newest are kept. */
 const EVENTS_SHOWN_MAX = 12

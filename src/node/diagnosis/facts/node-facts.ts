@@ -26,10 +26,10 @@ import type { WorkSpan } from '../../../core/wire/index.ts'
 import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
 import type { QueueNodeFacts } from '../../../jobs/server/index.ts'
 import type { Fabric, LostNodes, NodeHost, RunningFabric } from '../../host/index.ts'
+import { linkRefusalOf } from '../routes/link-refusal.ts'
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
 import { withFunctions } from './blocking-calls.ts'
 import { hangingAmong } from './hanging-functions.ts'
-import { linkRefusalOf } from './link-refusal.ts'
 
 /** The facts that a node reports to the doctor, including those of its systems. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}

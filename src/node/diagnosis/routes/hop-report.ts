@@ -7,7 +7,7 @@ import {
   routeBreak,
 } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { linkRefusalOf } from '../facts/link-refusal.ts'
+import { linkRefusalOf } from './link-refusal.ts'
 
 const { flag, listOf, number, optional, record, text } = factsOf
 
