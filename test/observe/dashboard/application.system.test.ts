@@ -170,7 +170,10 @@ describe.skipIf(skipBrowser)('the dashboard of an application', () => {
 
   it('shows the kinds of answer of a dependency', async () => {
     const page = await open('dependencies')
-    await page.getByRole('row', { name: /^127\.0\.0\.1:\d+ .*% HTTP 404/ }).waitFor()
+    await page
+      .getByRole('row', { name: /^127\.0\.0\.1:\d+ .*% HTTP 404/ })
+      .first()
+      .waitFor()
     await expectReadable(page)
   })
 
