@@ -333,6 +333,8 @@ export class Rehearsal {
   }
 
   #noteUnknown(level: 'given' | 'used'): void {
+    // Branches may clean up after the function has thrown. What they get is no cause of its error.
+    if (level === 'given' && this.execution?.root.hasEnded) return
     if (this.unknown !== 'used') this.unknown = level
     if (level === 'used') this.reads?.forget()
   }

@@ -19,6 +19,7 @@ it('the check finds the edits that harm an open run, and none of the safe ones',
 it.each([
   ['while other steps are open', 200_425_429],
   ['in a branch of a race, while another branch cleans up', 300_002_816],
+  ['while a sibling starts a job to clean up', 3_759_410],
 ])('the check fails code that refuses a stored result %s', async (_, seed) => {
   expect(await checkEdits(seed, 1)).toEqual({ harmful: 1, safe: 0 })
 })
