@@ -13,7 +13,11 @@ import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
 const omitted = ['**/*.long.test.ts', ...(process.env.MPREG_TEST_SHORT ? LATER_TESTS : [])]
 const system = 'test/**/*.system.test.ts'
 /** These files measure or change their process, so each gets a process of its own. */
-const alone = ['node/app/process-probe', 'node/storage/full-disk-journal'].map(testFiles)
+const alone = [
+  'jobs/workflows/untraced-versions',
+  'node/app/process-probe',
+  'node/storage/full-disk-journal',
+].map(testFiles)
 
 /**
  * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that

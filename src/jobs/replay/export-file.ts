@@ -57,6 +57,7 @@ const RECORD: Rules = {
   signal: optional(whole),
   note: optional(text),
   inside: optional(text),
+  assumed_inside: optional(text),
   relay: optional(text),
   unasked: optional(texts),
   asks: optional(texts),

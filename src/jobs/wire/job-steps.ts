@@ -161,6 +161,8 @@ export interface StepRecord {
   readonly asks?: readonly string[] | undefined
   /** The name of the step whose work has begun this step, or has asked for this change. */
   readonly inside?: string | undefined
+  /** What a worker without an async context has inferred in place of `inside`. */
+  readonly assumed_inside?: string | undefined
   /** The branches of races around the step, the outermost first. Only operators read it. */
   readonly branches?: readonly string[] | undefined
   /** The names of the signals, in the record that begins a wait. Only operators read it. */

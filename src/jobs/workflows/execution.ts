@@ -139,6 +139,7 @@ export class Execution implements StepHost {
       return this.#refused(step.branch)
     }
     step.after = step.latest?.record.after ?? this.#seen
+    step.assumedInside = this.#untraced?.outers.begin(step.outcome)
     this.fit.reach(step)
     step.branch.members.add(step)
     this.#agenda.add(step)
@@ -442,7 +443,8 @@ export class Execution implements StepHost {
     this.#agenda.acting.add(step)
     const noteEnd = this.#untraced?.noteAct(step)
     try {
-      const change = await act().finally(() => {
+      const outers = step.kind === 'step' ? this.#untraced?.outers : undefined
+      const change = await (outers?.attempt(step, act) ?? act()).finally(() => {
         this.#agenda.acting.delete(step)
         noteEnd?.()
       })
@@ -458,6 +460,8 @@ export class Execution implements StepHost {
     const { after, inside, kind, name, unasked } = step
     const is_inserted = step.isInserted || undefined
     if (change) change = { ...change, ...storedWorkOf(step), ...step.marks }
+    if (change && step.assumedInside !== undefined)
+      change = { ...change, assumed_inside: step.assumedInside }
     const branches = step.branch.path
     const placed =
       change &&

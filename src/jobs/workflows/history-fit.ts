@@ -72,12 +72,13 @@ export class HistoryFit implements Changes {
   /** Takes note of the records that other executions have stored. */
   catchUp(begun: { has(name: string): boolean }): void {
     for (const placed of this.#history.records.slice(this.#readLength)) {
-      const { followed_by, inside, name, note, reopened_for } = placed.record
+      const { assumed_inside, followed_by, name, note, reopened_for } = placed.record
+      const { inside = assumed_inside } = placed.record
       // Once a reopened wait has its signal, the function may pass by the waits that had followed
       // it.
       if (reopened_for !== undefined) this.unreached.drop(name)
       else if (inside !== undefined && note === undefined && !begun.has(name))
-        this.#inner.add(placed)
+        this.#inner.add({ ...placed, record: { ...placed.record, inside } })
       // A replay does not ask for the steps inside a step that has ended.
       if ((note ?? followed_by ?? inside ?? reopened_for) === undefined && !begun.has(name))
         this.unreached.add(placed)
@@ -195,7 +196,13 @@ export class HistoryFit implements Changes {
    * that is asked before their outer step begins, because handing the run back later would repeat
    * it.
    */
-  #mayHideLostStep({ after, inside, latest, name }: OpenStep): boolean {
+  #mayHideLostStep({
+    after,
+    assumedInside,
+    inside = assumedInside,
+    latest,
+    name,
+  }: OpenStep): boolean {
     const { interruptedAt } = this.#history
     if (inside !== undefined || (latest?.place ?? after) > interruptedAt) return false
     return !latest || this.#inner.hasUnreachedIn(name)
@@ -309,7 +316,13 @@ class UnreachedSteps {
     this.#passed.delete(name)
   }
 
-  reach({ after, inside, is_inserted: isInserted, name }: StepRecord): void {
+  reach({
+    after,
+    assumed_inside,
+    inside = assumed_inside,
+    is_inserted: isInserted,
+    name,
+  }: StepRecord): void {
     this.drop(name)
     if (isInserted !== true && inside === undefined)
       this.#passedPlace = Math.max(this.#passedPlace, after)

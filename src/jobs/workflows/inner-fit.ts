@@ -5,6 +5,7 @@
  * while its outer step is tried again. Only the records of *other code* matter: those that were
  * stored with a call of `patched` that this code lacks, or without one that it has.
  */
+import { UNKNOWN_OUTER } from './assumed-outers.ts'
 import type { History, PlacedRecord } from './history.ts'
 import type { Misfit } from './misfit.ts'
 import type { OpenStep, RunDeps } from './open-step.ts'
@@ -60,9 +61,10 @@ export class InnerFit {
   /** Finds a new inner step in an attempt that has passed by a stored one of other code. */
   passedStep(open: readonly OpenStep[]): Misfit | undefined {
     for (const { change, record } of this.#otherSteps()) {
+      if (record.inside === UNKNOWN_OUTER) continue
       const isForeign = this.#changes.isForeign(change)
       const key = `${this.#runId} ${record.name}`
-      const isPassed = ({ inside, latest, name }: OpenStep) =>
+      const isPassed = ({ assumedInside, inside = assumedInside, latest, name }: OpenStep) =>
         name === record.inside
           ? isForeign && this.#missed.has(key)
           : !latest && inside === record.inside
@@ -121,7 +123,7 @@ export class InnerFit {
 
   #isTriedAgain({ record }: PlacedRecord): boolean {
     const history = this.#history
-    if (history.cancelRequest !== undefined) return false
+    if (history.cancelRequest !== undefined || record.inside === UNKNOWN_OUTER) return false
     return (history.latest(record.inside ?? '')?.record.state ?? 'waiting') === 'waiting'
   }
 

@@ -113,8 +113,9 @@ export abstract class OpenStep implements Member {
   readonly kind: StepKind
   /** It changes if a later attempt of the outer step asks for this step while it is open. */
   outer: Outer | undefined
-  /** The `after` of its records. The execution sets it. */
+  /** The `after` and `assumed_inside` of its records. The execution sets them. */
   after = 0
+  assumedInside: string | undefined
   /** The `is_inserted` and `unasked` of its records. history-fit.ts sets them. */
   isInserted = false
   unasked: readonly string[] | undefined

@@ -5,10 +5,12 @@
  * attempt the outcomes of the earlier one's steps. The times here count the events of one
  * execution.
  */
+import { AssumedOuters } from './assumed-outers.ts'
 import type { OpenStep, StepHost } from './open-step.ts'
 
 export class UntracedSteps {
   readonly #host: StepHost
+  readonly outers = new AssumedOuters()
   #time = 0
   readonly #begun = new Map<string, { readonly step: OpenStep; readonly at: number }>()
   /** When the first attempt of each step began, by its name. */
@@ -82,6 +84,7 @@ export class UntracedSteps {
 
   /** Returns the promise of a race or a shield, which is abandoned together with the steps. */
   guard(group: Promise<unknown>): Promise<unknown> {
+    this.outers.begin(group)
     if (this.#acts.size === 0) return group
     const guarded = Promise.race([group, this.#abandoned.promise])
     guarded.catch(() => {})

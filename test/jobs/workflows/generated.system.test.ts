@@ -14,5 +14,7 @@ describe('generated programs', () => {
     const open = await withBrowserWorkers(simulated)
     // These seeds have each feature once.
     for (let seed = 0; seed <= FEATURES.length; seed++) await checkSeed(open, seed)
+    // A deploy removes `patched` while a step with an inner step waits for its retry.
+    await checkSeed(open, 37_666)
   })
 })
