@@ -1,4 +1,6 @@
 /** Says who waits for a dependency or for one of its pools, and who has the pool's connections. */
+import { hostname } from 'node:os'
+import { isLoopbackHost } from '../../core/base/index.ts'
 import {
   type OpenWait,
   type RunningCode,
@@ -85,6 +87,7 @@ function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): Ope
     return { kind: 'stream', name, ms, text: `the end of a stream from ${name}`, is_fault: false }
   return {
     ...{ kind: 'dependency', name, ms },
+    ...(isLoopbackHost(name.replace(/:\d+$/, '')) && { place: hostname() }),
     text: `${AWAITED.get(reason) ?? 'an answer from'} ${name}`,
     remedy:
       reason === WAIT_FOR_LOOKUP

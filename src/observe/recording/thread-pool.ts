@@ -3,6 +3,7 @@
  * task and sees whether it gets a thread. https://docs.libuv.org/en/v1.x/threadpool.html
  */
 import { randomFill } from 'node:crypto'
+import { hostname } from 'node:os'
 import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
 
 /** Turns are counted, and not the time, because a blocked event loop would delay the task too. */
@@ -33,6 +34,7 @@ export class ThreadPoolProbe implements WaitSource {
     report.presumedWait = {
       kind: 'thread_pool',
       name: 'thread pool',
+      place: `${hostname()}, process ${process.pid}`,
       ms: nowMs - sinceMs + TURNS * TURN_MS,
       is_fault: nowMs - sinceMs >= FAULT_MS_MIN,
       text: `the thread pool of Node.js, which is full of ${requestsText()}`,

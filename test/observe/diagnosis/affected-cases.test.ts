@@ -132,6 +132,22 @@ it('names the kind of a server that a driver has used', () => {
   expect([...findings.keys()]).toMatchObject([{ subject: '10.0.0.7:7000', summary }])
 })
 
+it.each([
+  ['dependency', 'Redis at 10.0.0.7:7000'],
+  ['call', "'ping 10.0.0.7:7000 twice'"],
+] as const)('names the kind of a server only for the server itself (%s)', (kind, words) => {
+  const server = driverServer('10.0.0.7', 7000, 'redis')
+  const name = kind === 'call' ? `ping ${server} twice` : server
+  const rows = (ms: number) => [
+    quote({ ...timed(80, ms + 1), own: { sum_ms: 80, buckets: [] } }),
+    row(kind, name, timed(80, ms), { caller: 'call:quote' }),
+  ]
+  const bench = afterHealthyMinute(rows(9))
+  bench.run(6, rows(900))
+  const findings = findingsAbout(bench.found, { ...NAMES, productAt }).keys()
+  expect(findings.find(({ subject }) => subject === 'quote')?.summary).toContain(words)
+})
+
 const paused = limitPaused.examine(
   examined({ paused_limits: [{ name: 'llm', since: 60, until: 200, queues: ['workflow.chat'] }] }),
 )

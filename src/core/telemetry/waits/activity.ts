@@ -14,6 +14,8 @@ const wait = record({
   kind: text,
   /** The name under which the awaited thing is measured, such as its host. */
   name: text,
+  /** The machine or process, if the name means something else in each, as `localhost` does. */
+  place: optional(text),
   /** Words that fit after "waits for". Waits with the same words are followed together. */
   text,
   ms: number,

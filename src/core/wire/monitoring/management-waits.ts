@@ -5,6 +5,7 @@ import {
   flag,
   list,
   nullable,
+  optional,
   type ReadOnly,
   record,
   text,
@@ -37,6 +38,8 @@ export const waitChain = record({
   end: text,
   /** The name of what is at the end, such as a host, a function or an application. */
   subject: text,
+  /** The machine or process, if the subject is local to one, as `localhost` or a thread pool is. */
+  place: optional(text),
   /** The name of most of the work in the last link. */
   work: text,
   /** Whether the end has lasted so long that it counts as the cause. */

@@ -175,7 +175,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         waits: optional(
           record<WaitChain>({
             ...{ at: time, end: text, subject: text, work: text, summary: text, remedy: text },
-            ...{ is_cause: flag, is_contended: flag, is_partial: flag },
+            ...{ is_cause: flag, is_contended: flag, is_partial: flag, place: optional(text) },
             links: listOf(
               record({ who: text, waits_for: orNull(text), ms: number, summary: text }),
             ),
@@ -299,6 +299,7 @@ function heardChain(chain: WaitChain, ahead: number): WaitChain {
   return {
     ...{ at: at - ahead, end: cut(end), subject: cut(subject), is_cause, is_contended, is_partial },
     ...{ work: cut(chain.work), summary: cut(summary), remedy: cut(remedy) },
+    ...(chain.place !== undefined && { place: cut(chain.place) }),
     links: links.slice(0, LINES_MAX).map((link) => ({
       who: cut(link.who),
       waits_for: link.waits_for && cut(link.waits_for),

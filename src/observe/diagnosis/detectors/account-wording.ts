@@ -38,6 +38,9 @@ export interface AccountWords {
   readonly work?: { readonly is_loop: true }
 }
 
+/** Returns a child under the name by which the cause mentions it. */
+type Shown = (line: Line) => Line
+
 const LISTED_SHARE_MIN = 0.05
 const TERMS_LISTED = 3
 const REPEATED = `Find the loop or the list that now repeats that work. ${ACCEPT}`
@@ -46,17 +49,18 @@ const NO_WORDS: AccountWords = { evidence: [] }
 export function accountWords(
   degradation: Degradation,
   { hasLosses }: { readonly hasLosses: boolean },
+  shown: Shown,
 ): AccountWords {
   const { books, isStanding, symptom } = degradation
   if (books === undefined || isStanding || symptom === 'own_time') return NO_WORDS
   const { kind, operation } = endedWorkOf(degradation)
   const effect = effectOf(degradation)
   if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged')
-    return holderWords(books, kind)
-  if (isRouteRefusal(degradation)) return refusalWords(books)
+    return holderWords(books, kind, shown)
+  if (isRouteRefusal(degradation)) return refusalWords(books, shown)
   const loop = loopOf(degradation)
-  if (loop !== undefined) return loopWords(loop)
-  if (effect === 'slow') return slownessWords(books, operation)
+  if (loop !== undefined) return loopWords({ ...loop, line: shown(loop.line) })
+  if (effect === 'slow') return slownessWords(books, operation, shown)
   if (effect === 'stopped') return stopWords(degradation, books, hasLosses)
   // Runs that wait for a signal are not running, so the time of those that are says nothing.
   if (isSignalWait(degradation.reading?.labels.reason ?? '')) return NO_WORDS
@@ -71,11 +75,11 @@ export function accountWords(
         ? `${percent(share)} of the added failures come with failed ${childText(line)}`
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
-  return { evidence, ...(isFailing && fatalAnswerWords(degradation, books)) }
+  return { evidence, ...(isFailing && fatalAnswerWords(degradation, books, shown)) }
 }
 
-function holderWords(books: Books, kind: WorkKind): AccountWords {
-  const { cause } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [])
+function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {
+  const { cause } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [], shown)
   const { holder } = accountOfLoad(books, stagesOf(kind, 'acquire'))
   if (cause !== undefined || holder === undefined) return { cause, evidence: [] }
   const isLock = kind === 'lock'
@@ -87,11 +91,11 @@ function holderWords(books: Books, kind: WorkKind): AccountWords {
   }
 }
 
-function refusalWords(books: Books): AccountWords {
+function refusalWords(books: Books, shown: Shown): AccountWords {
   const answer = answerBehindFailures(refusedAsFailed(books), undefined)
   if (answer === undefined) return NO_WORDS
   return {
-    cause: `Behind the refusals, ${shiftText(answer.line.name, answer)}.`,
+    cause: `Behind the refusals, ${shiftText(shown(answer.line).name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} If all is well there, check what the clients ask for.`,
     answering: answer.line.name,
     evidence: [],
@@ -124,24 +128,24 @@ function stopWords(degradation: Degradation, books: Books, hasLosses: boolean): 
   return { cause, evidence: [] }
 }
 
-function fatalAnswerWords({ error, series }: Degradation, books: Books) {
+function fatalAnswerWords({ error, series }: Degradation, books: Books, shown: Shown) {
   const answer = answerBehindFailures(books, series.operation)
   return (
     answer && {
-      cause: `Behind the failures, ${shiftText(answer.line.name, answer)}.`,
+      cause: `Behind the failures, ${shiftText(shown(answer.line).name, answer)}.`,
       remedy: remedyForError(error) ?? remedyForAnswer(answer.kind),
       answering: answer.line.name,
     }
   )
 }
 
-function slownessWords(books: Books, operation: string | undefined): AccountWords {
+function slownessWords(books: Books, operation: string | undefined, shown: Shown): AccountWords {
   const terms = accountOfTime(books, operation)?.terms ?? []
   const answer = answerBehindTime(books, operation)
-  if (answer === undefined) return timeWords(terms)
-  const more = multipliedText(answer.ledTo.map(({ line }) => line))
+  if (answer === undefined) return timeWords(terms, shown)
+  const more = multipliedText(answer.ledTo.map(({ line }) => shown(line)))
   return {
-    cause: `Most of the added time is ${more}, because ${shiftText(answer.line.name, answer)}.`,
+    cause: `Most of the added time is ${more}, because ${shiftText(shown(answer.line).name, answer)}.`,
     remedy: `${remedyForAnswer(answer.kind)} ${ACCEPT}`,
     evidence: termLines(terms),
     answering: answer.line.name,
@@ -172,12 +176,13 @@ function isNeverDue({ reason, series }: Degradation, books: Books): boolean {
   )
 }
 
-function timeWords(terms: readonly TimeTerm[]): AccountWords {
+function timeWords(terms: readonly TimeTerm[], shown: Shown): AccountWords {
   const [largest] = terms
   if (largest === undefined || largest.share <= 0 || terms.length === 1) return NO_WORDS
   const evidence = termLines(terms)
   if (largest.share >= 0.5 && largest.is !== 'rest') {
-    const cause = `Most of the added time is ${termText(largest)}.`
+    const term = largest.is === 'child' ? { ...largest, line: shown(largest.line) } : largest
+    const cause = `Most of the added time is ${termText(term)}.`
     const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : undefined
     return { cause, remedy, evidence: evidence.slice(1) }
   }

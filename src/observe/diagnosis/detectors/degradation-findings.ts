@@ -3,7 +3,12 @@
 import { callerLabel, callingWork } from '../../../core/base/index.ts'
 import type { Finding } from '../../../core/telemetry/index.ts'
 import { commands, subjects } from '../../../core/telemetry/index.ts'
-import { queueOfStep, type Subject, workflowQueue } from '../../../core/wire/index.ts'
+import {
+  queueOfStep,
+  type Subject,
+  type WorkSubject,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import { accountOfLoad, stagesOf } from '../accounts/load.ts'
 import { type AccountWords, accountWords } from './account-wording.ts'
 import {
@@ -142,7 +147,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const isAtNode = scope?.label === 'node' || scope?.label === 'entry'
   const blamed = isAtNode ? names.nodeIdOf(scope.value) : undefined
   const node = blamed ?? nodes[0] ?? entries[0] ?? nodeId
-  const account = accountWords(degradation, related)
+  const account = accountWords(degradation, related, (line) => withProduct(line, names))
   const unexplained = [UNKNOWN_CAUSE, account.ruledOut].filter(Boolean).join(' ')
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
@@ -161,10 +166,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
     since,
     seenAt,
     ...(isCompletion(degradation) && { isCompletion: true }),
-    summary: [
-      fullSummaryOf(withServers(degradation, names), related),
-      account.cause && withProducts(account.cause, names),
-    ]
+    summary: [fullSummaryOf(withServers(degradation, names), related), account.cause]
       .filter(Boolean)
       .join(' '),
     ...(change && { afterChange: changeText(change) }),
@@ -196,17 +198,15 @@ function withServers(degradation: Degradation, names: FabricNames): Degradation 
   const { series } = degradation
   const { databaseServers: servers = [] } = names
   const named = (name: string) => ({ ...degradation, series: { ...series, name } })
-  if (series.kind === 'dependency') return named(withProducts(series.name, names))
+  if (series.kind === 'dependency') return { ...degradation, series: withProduct(series, names) }
   if (series.kind !== 'database' || servers.length === 0) return degradation
   return named(`${series.name} at ${servers.join(' or ')}`)
 }
 
-/** Turns each address of a known server into words such as `Redis at 10.0.0.7:6379`. */
-function withProducts(text: string, names: FabricNames): string {
-  return text.replace(/\S+/g, (word) => {
-    const product = names.productAt?.(word.replace(/[,.:]$/, ''))
-    return product === undefined ? word : `${product} at ${word}`
-  })
+/** Gives a known server a name for sentences, such as `Redis at 10.0.0.7:6379`. */
+function withProduct<T extends WorkSubject>(work: T, names: FabricNames): T {
+  const product = work.kind === 'dependency' ? names.productAt?.(work.name) : undefined
+  return product === undefined ? work : { ...work, name: `${product} at ${work.name}` }
 }
 
 function severityOf(degradation: Degradation, { harm, similar }: Related): Finding['severity'] {

@@ -43,9 +43,12 @@ export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWait
   const { predicate, who } = wordsOf(last, end)
   const { activity, wait } = typicalOf(last)
   const ending = links.at(-1) as WaitLink
+  // Work that waits in the same places gets the same one of them, whichever wait is the oldest.
+  const [place] = last.flatMap((one) => one.wait?.place ?? []).sort()
   return {
     ...{ at, links, end, is_partial: isPartial },
     subject: wait?.name ?? (activity.name || who),
+    ...(place !== undefined && { place }),
     // Two sessions of one application are different ends.
     work: activity.text ?? activity.name,
     is_cause: isCause(end, wait, ending.ms),

@@ -5,9 +5,6 @@
 import { type Finding, rootOf, vagueness } from '../../../core/telemetry/index.ts'
 import { isSignalWait } from '../../../core/wire/index.ts'
 
-/** These names mean something else on each node. */
-const LOCAL_END = /^(?:thread pool$|localhost\b)/
-
 /**
  * @param causeOf The key of each explained finding's cause.
  * @returns The same, with the roots that share an end placed under one of them.
@@ -41,10 +38,9 @@ function leaderFirst([aKey, a]: Keyed, [bKey, b]: Keyed): number {
   )
 }
 
-function endOf({ node, profile, waits }: Finding): string | undefined {
+function endOf({ profile, waits }: Finding): string | undefined {
   if (!waits?.is_cause || profile !== undefined) return undefined
-  if (LOCAL_END.test(waits.subject)) return JSON.stringify([waits.subject, 'at', node])
   // A host is the same for all work, but each workflow has its own signals.
   const isShared = waits.end === 'edge' && !isSignalWait(waits.subject)
-  return JSON.stringify(isShared ? [waits.subject] : [waits.work, waits.subject])
+  return JSON.stringify([waits.subject, waits.place, isShared ? undefined : waits.work])
 }
