@@ -43,6 +43,8 @@ export const UNRECORDED = 'unrecorded'
 export type EndOperation = (failure?: string, details?: EndDetails, answer?: string) => void
 
 interface EndDetails {
+  /** The time of earlier steps that count as a part of this operation. */
+  readonly setupMs?: number
   /** The server, if it was not known for certain at the start. */
   readonly name?: string
   /** How long ago the operation ended, if that was noticed only later. */
@@ -54,8 +56,8 @@ interface EndDetails {
 
 interface BeginDetails {
   readonly waitsFor?: RequestWait | undefined
-  /** A guess is shown while it is open, but is no step of its caller. */
-  readonly isGuess?: boolean
+  /** If this is false, the operation adds nothing to the nested time of its caller. */
+  readonly isStep?: boolean
   readonly pool?: object
   readonly connection?: DriverConnection
   /** How long ago the operation began, if that was noticed only later. */
@@ -113,8 +115,9 @@ export class DependencyMeters {
   }
 
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
-    const end = this.begin(name, currentScope())
-    const unwrap = this.markWrapped(currentScope())
+    const scope = currentScope()
+    const end = this.callerIn(scope).begin(name)
+    const unwrap = this.markWrapped(scope)
     try {
       const result = await work()
       end()
@@ -182,7 +185,7 @@ export class DependencyMeters {
       connection: begun?.connection,
     })
     const endStep =
-      operation !== 'hold' && !begun?.isGuess && scope?.site !== undefined
+      operation !== 'hold' && begun?.isStep !== false && scope?.site !== undefined
         ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
         : undefined
     let hasEnded = false
@@ -196,7 +199,7 @@ export class DependencyMeters {
       endStep?.(outcome === UNRECORDED ? undefined : outcome, '', late)
       if (outcome === UNRECORDED) return
       const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
-      const ms = Math.max(0, endedMs - sinceMs)
+      const ms = Math.max(0, endedMs - sinceMs) + (details?.setupMs ?? 0)
       this.#noteFirstByte(finalName, labels, sinceMs, details?.response)
       const reason = details?.reason
       const meter = this.#series[operation].meter(

@@ -318,7 +318,7 @@ describe('no wait and no failure is recorded for', () => {
     })
     await closed.promise
     expect(await waitsAfter(5_000)).toEqual([])
-    expect(rows()).toMatchObject([{ count: 2 }])
+    expect(rows()).toMatchObject([{ count: 1 }])
     expect(JSON.stringify(rows())).not.toMatch(/failures|abandoned/)
   })
 
@@ -356,7 +356,7 @@ describe('no wait and no failure is recorded for', () => {
       socket.on('data', ignore).write('subscribe')
     })
     expect(await waitsAfter(20_000)).toEqual([])
-    expect(rows()).toMatchObject([{ count: 2 }])
+    expect(rows()).toMatchObject([{ count: 1 }])
   })
 })
 
@@ -472,7 +472,12 @@ it.each([true, false])(
     })
     expect(await node.call('all')).toEqual(isOn ? [raw.to.port] : [])
     expect(rows('dependency')).toMatchObject(
-      isOn ? [web, raw].map(({ name }) => ({ name, count: 2 })) : [],
+      isOn
+        ? [
+            { name: web.name, count: 2 },
+            { name: raw.name, count: 1 },
+          ]
+        : [],
     )
     native.close()
     await node.stop()

@@ -35,5 +35,5 @@ it('an application sees the same of its sockets with and without a node, and exi
   const { measured, plain, requests } = JSON.parse(stdout)
   expect(measured).toEqual(plain)
   expect(plain.flat()).toEqual(expect.arrayContaining(['uncaught ECONNRESET', 'onread 6']))
-  expect(requests).toBeGreaterThan(2 * scripts.length)
+  expect(requests).toBeGreaterThan(scripts.length)
 }, 120_000)

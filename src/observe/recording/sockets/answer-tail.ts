@@ -1,13 +1,13 @@
 /**
- * Follows some work after the first bytes of its answer. Later bytes may be the rest of that answer
- * or a broker's deliveries, so their time counts only if they wake the work: it takes its next step
- * in the turn of the event loop in which they arrive.
+ * Follows the work that a socket has answered last. Later bytes may be the rest of that answer or a
+ * broker's deliveries, so their time counts only if `Resumptions` finds that they wake the work.
  */
 import { STEPS_MAX, type WorkScope } from '../../../core/base/index.ts'
 import { OPEN_MS_MIN } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_REST } from '../../../core/wire/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import type { Expectations, Occasion } from './expectations.ts'
+import type { Resumptions } from './resumptions.ts'
 import type { SocketWait } from './socket-wait.ts'
 
 /** Bytes that follow sooner on others are a part of the same answer. */
@@ -18,23 +18,22 @@ const REST_MS_MAX = 30_000
 const PROMPT_CLOSE_MS_MAX = 10
 
 export class AnswerTail {
-  readonly scope: WorkScope
   /** When the first bytes arrived. */
-  readonly atMs: number
-  readonly #wait: SocketWait
-  readonly #stepCount: number
-  #state: 'following' | 'charged' | 'stopped' = 'following'
-  #lastPartMs: number
-  /** It is set until the end of a turn in which a late part has arrived. */
-  #turn: NodeJS.Immediate | undefined
+  atMs = 0
+  readonly #resumptions: Resumptions
+  #wait: SocketWait
+  #stepCount = 0
+  #state: 'following' | 'charged' | 'stopped' = 'stopped'
+  #lastPartMs = 0
   #endGuess: EndOperation | undefined
 
-  constructor(wait: SocketWait) {
-    this.scope = wait.scope
-    this.atMs = wait.scope.now()
-    this.#wait = wait
-    this.#stepCount = this.#steps.length
-    this.#lastPartMs = this.atMs
+  constructor(first: SocketWait, resumptions: Resumptions) {
+    this.#wait = first
+    this.#resumptions = resumptions
+  }
+
+  get scope(): WorkScope {
+    return this.#wait.scope
   }
 
   /** Whether all bytes since the first have turned out to be parts of the answer. */
@@ -42,33 +41,23 @@ export class AnswerTail {
     return this.#state === 'charged'
   }
 
+  /** One object serves all answers of a socket in turn. */
+  begin(wait: SocketWait): void {
+    this.dropGuess()
+    this.#wait = wait
+    this.#state = 'following'
+    this.#stepCount = this.#steps.length
+    this.atMs = wait.scope.now()
+    this.#lastPartMs = this.atMs
+  }
+
   received(): void {
     if (this.#state === 'charged') this.#state = 'stopped'
     if (!this.#isUndisturbed) return
     this.#lastPartMs = this.scope.now()
-    const ms = this.#lastPartMs - this.atMs
-    if (ms < REST_MS_MIN || ms > REST_MS_MAX || this.#turn !== undefined) return
-    const listeners = this.scope.nested?.failures ?? []
-    const onSuccess = { tolerated: () => this.resumed() }
-    listeners.push(onSuccess)
-    this.#turn = setImmediate(() => {
-      if (!this.#isUndisturbed) this.resumed()
-      this.#turn = undefined
-      const index = listeners.lastIndexOf(onSuccess)
-      if (index !== -1) listeners.splice(index, 1)
-    })
-  }
-
-  /** The work takes its next step. If a late part has woken it, its wait is recorded. */
-  resumed(): void {
-    if (this.#state === 'following' && this.#turn !== undefined) {
-      const { caller, occasion } = this.#wait
-      const nowMs = this.scope.now()
-      const end = caller.node.open(caller, occasion.peer, 'request', { agoMs: nowMs - this.atMs })
-      end(undefined, { agoMs: nowMs - this.#lastPartMs })
-      this.#state = 'charged'
-    }
-    this.stop()
+    if (!this.#hasLatePart) return
+    const wait = this.#wait
+    this.#resumptions.follow(this.scope, { onStep: (isWoken) => isWoken && this.#charge(wait) })
   }
 
   /** The work closes a socket of its own, which shows how long its caller keeps one. */
@@ -81,7 +70,8 @@ export class AnswerTail {
       else
         this.scope.nested?.failures?.push({ tolerated: () => closings.learn(closing, 'delivery') })
     }
-    this.resumed()
+    this.#resumptions.stepped(this.scope)
+    this.stop()
   }
 
   /**
@@ -93,7 +83,7 @@ export class AnswerTail {
     const agoMs = this.scope.now() - this.#lastPartMs
     if (isOverdue && agoMs >= OPEN_MS_MIN && this.#steps.every(({ ms }) => ms !== null)) {
       const { caller, occasion } = this.#wait
-      const details = { agoMs, isGuess: true, waitsFor: () => WAIT_FOR_REST }
+      const details = { agoMs, isStep: false, waitsFor: () => WAIT_FOR_REST }
       this.#endGuess ??= caller.node.open(caller, occasion.peer, 'request', details)
     } else this.dropGuess()
     return isOverdue
@@ -107,6 +97,21 @@ export class AnswerTail {
   stop(): void {
     if (this.#state === 'following') this.#state = 'stopped'
     this.dropGuess()
+  }
+
+  #charge(wait: SocketWait): void {
+    if (wait !== this.#wait || this.#state !== 'following' || !this.#hasLatePart) return
+    const { caller, occasion, scope } = wait
+    const nowMs = scope.now()
+    const end = caller.node.open(caller, occasion.peer, 'request', { agoMs: nowMs - this.atMs })
+    end(undefined, { agoMs: nowMs - this.#lastPartMs })
+    this.#state = 'charged'
+    this.dropGuess()
+  }
+
+  get #hasLatePart(): boolean {
+    const ms = this.#lastPartMs - this.atMs
+    return ms >= REST_MS_MIN && ms <= REST_MS_MAX
   }
 
   /** Whether the work is running, and has begun nothing since. A full list of steps hides that. */

@@ -1,7 +1,7 @@
 /**
  * Turns the events of one outgoing connection into requests, without knowing its protocol. A
- * request is the opening of the connection, the wait for a greeting, or the time from a write to
- * the next bytes of the peer. Only running work can wait, so heartbeats and polls leave no trace.
+ * request is the time from a write to the next bytes of the peer, and the first one includes the
+ * connection's setup. Only running work can wait, so heartbeats and polls leave no trace.
  */
 import { type Cancel, currentScope, type WorkScope } from '../../../core/base/index.ts'
 import { OPEN_MS_MIN } from '../../../core/telemetry/index.ts'
@@ -15,6 +15,7 @@ import type { RequestWait } from '../outgoing-requests.ts'
 import { AnswerTail, REST_MS_MIN } from './answer-tail.ts'
 import type { Expectation, Expectations } from './expectations.ts'
 import { Resumptions } from './resumptions.ts'
+import { SetupTimes } from './setup-times.ts'
 import { type Awaiting, SocketWait } from './socket-wait.ts'
 
 const CLOSED_BY_PEER = 'The server closed the connection without an answer'
@@ -43,7 +44,8 @@ export class Conversation {
   readonly #watch: DriverWatch
   readonly #expectations: Expectations
   readonly #closings: Expectations
-  readonly #resumptions: Resumptions
+  readonly #resumptions = new Resumptions()
+  readonly #setupTimes: SetupTimes
   readonly #firstOpened: ConversationDeps['firstOpened']
   readonly #reader: { readonly isRead: boolean }
   /** Until the connection is open, all of these wait for that. */
@@ -71,7 +73,7 @@ export class Conversation {
     this.#expectations = deps.expectations
     this.#closings = deps.closings
     this.#firstOpened = deps.firstOpened
-    this.#resumptions = new Resumptions(deps.expectations)
+    this.#setupTimes = new SetupTimes(peer)
   }
 
   get isOpen(): boolean {
@@ -95,7 +97,7 @@ export class Conversation {
     if (this.isOpen) return
     this.#phase = 'open'
     for (const wait of this.#takeAll()) {
-      wait.end()
+      wait.endSetup()
       if (this.#lastSender === 'peer') this.#noteAnswered(wait)
       else this.#begin(wait.scope, this.#lastSender === undefined ? 'greeting' : 'answer')
     }
@@ -104,7 +106,11 @@ export class Conversation {
   /** @param isReaction Whether a listener of the socket's own data writes. */
   wrote(isReaction: boolean): void {
     const scope = this.#writer(isReaction)
-    this.#endTail(isReaction ? undefined : scope)
+    const isCertain = scope !== undefined && scope === currentScope()
+    // A listener's write may acknowledge a delivery, so it does not show the end of an answer.
+    if (isReaction) this.#answered?.stop()
+    if (isCertain) this.#resumptions.stepped(scope)
+    this.#endTail()
     if (this.#lastSender === undefined && this.isOpen)
       for (const greeting of this.#takeAll()) this.#needless(greeting)
     // The next write, by any work, shows that the previous answer was complete.
@@ -115,8 +121,7 @@ export class Conversation {
     this.#lastSender = 'application'
     this.#lastWriter = scope
     if (scope === undefined || this.#isPolling(scope)) return
-    this.#isWriterCertain = scope === currentScope()
-    if (this.#isWriterCertain) this.#resumptions.wrote(scope)
+    this.#isWriterCertain = isCertain
     const earlier = this.isOpen ? this.#waits.get(scope) : undefined
     if (earlier !== undefined && this.#isRefutedByWrite(earlier)) this.#needless(earlier)
     this.#begin(scope, 'answer', 1)
@@ -128,13 +133,14 @@ export class Conversation {
     const asker = this.#lastSender === 'application' ? this.#lastWriter : undefined
     if (asker !== undefined && this.#isPolling(asker)) this.#turns.set(asker, 2)
     const waits = this.#takeAll()
+    this.#resumptions.received()
     this.#answered?.received()
     this.#weighTurn(waits)
     this.#lastSender = 'peer'
     const isInTurn = this.#doubt === 0
-    this.#resumptions.received(isInTurn ? [] : waits)
     const isExplained = waits.some((wait) => this.#expected(wait) === 'answer')
     for (const wait of waits) {
+      if (!isInTurn) this.#learnFromNextStep(wait)
       // The bytes may answer a later write, such as a heartbeat, or a known request of other work.
       const isEvidence = isInTurn && !isExplained && this.#isLatest(wait)
       if (wait.scope.site === undefined) wait.abandon(OPEN_MS_MIN)
@@ -159,7 +165,7 @@ export class Conversation {
   /** A peer may answer a farewell, or the only message of a connection, by closing. */
   endedByPeer(): void {
     for (const wait of this.#takeAll()) {
-      const isFarewell = wait.scope === this.#opener && this.#answered !== undefined
+      const isFarewell = wait.scope === this.#opener && wait.occasion.turn > 0
       if (!this.isOpen || (this.#expected(wait) === 'answer' && !isFarewell))
         wait.end(CLOSED_BY_PEER)
       else wait.drop()
@@ -177,6 +183,8 @@ export class Conversation {
   close(): void {
     this.#answered?.dropGuess()
     for (const wait of this.#takeAll()) wait.drop()
+    this.#setupTimes.flush('all')
+    this.#resumptions.close()
     this.#stopChecking?.()
     const firsts = this.#opener && this.#firstOpened.get(this.#opener)
     if (firsts?.get(this.peer) === this) firsts.delete(this.peer)
@@ -224,6 +232,13 @@ export class Conversation {
       this.#doubt--
   }
 
+  #learnFromNextStep({ occasion, scope }: SocketWait): void {
+    this.#resumptions.follow(scope, {
+      ignoredPeer: this.peer,
+      onStep: (isWoken) => this.#expectations.learn(occasion, isWoken ? 'answer' : 'delivery'),
+    })
+  }
+
   #noteOutOfTurn(): void {
     this.#doubt = Math.min(DOUBT_MAX, this.#doubt + DOUBT_PER_EVENT)
   }
@@ -238,7 +253,8 @@ export class Conversation {
     else {
       if (this.#expected(wait) === 'unknown') wait.confirm()
       if (this.#doubt === 0) this.#expectations.learn(occasion, 'answer')
-      wait.end()
+      if (awaiting === 'greeting') wait.endSetup()
+      else wait.end()
     }
     this.#noteAnswered(wait)
     if (awaiting === 'answer') this.#turns.set(scope, occasion.turn + 1)
@@ -247,18 +263,16 @@ export class Conversation {
   }
 
   #noteAnswered(wait: SocketWait): void {
-    this.#answered?.stop()
-    this.#answered = new AnswerTail(wait)
+    this.#answered ??= new AnswerTail(wait, this.#resumptions)
+    this.#answered.begin(wait)
     // A greeting has no topic for each caller, and further writes have a wait of their own.
     if (this.#doubt > 0 || wait.awaiting === 'greeting' || wait.unansweredWrites > 1)
       this.#answered.stop()
   }
 
-  /** @param writer It is undefined for a listener's write, which may acknowledge a delivery. */
-  #endTail(writer: WorkScope | undefined): void {
+  #endTail(): void {
     const tail = this.#answered
     if (tail === undefined || this.#lastSender !== 'peer') return
-    if (writer === tail.scope) tail.resumed()
     // The parts of the answer have only seemed to be out of turn.
     if (tail.isCharged) this.#doubt = 0
     tail.stop()
@@ -282,12 +296,15 @@ export class Conversation {
       topic: awaiting === 'greeting' ? awaiting : `${awaiting} ${scope.site.label}`,
       turn: this.#turns.get(scope) ?? 0,
       waitsFor: this.#waitsFor,
+      setupTimes: this.#setupTimes,
       onNeedless: this.#needless,
     })
     wait.unansweredWrites = writes
     this.#waits.set(scope, wait)
     const expected = this.#expected(wait)
-    if (expected === 'answer' || (expected === 'unknown' && !this.isOpen)) wait.confirm()
+    // Work needs the connection that it opens, even if its writes are never answered.
+    const isConnecting = !this.isOpen && (scope === this.#opener || expected === 'unknown')
+    if (expected === 'answer' || isConnecting) wait.confirm()
     this.#stopChecking ??= caller.node.env.timers.every(CHECK_INTERVAL_MS, () => this.#check())
   }
 
@@ -311,10 +328,11 @@ export class Conversation {
         wait.abandon(OPEN_MS_MIN)
       } else if (wait.ms >= OPEN_MS_MIN && this.#isPlausible(wait)) wait.confirm()
     }
+    this.#setupTimes.flush('of ended work')
     const ownsSocket = this.#answered?.scope === this.#opener && this.#reader.isRead
     if (ownsSocket && this.#answered?.checkOverdue(this.#closings)) return
     this.#answered?.dropGuess()
-    if (this.#waits.size > 0) return
+    if (this.#waits.size > 0 || !this.#setupTimes.isEmpty) return
     this.#stopChecking?.()
     this.#stopChecking = undefined
   }

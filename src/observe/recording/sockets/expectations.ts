@@ -48,14 +48,19 @@ export class Expectations {
   }
 
   learn({ peer, topic, turn }: Occasion, seen: keyof typeof SCORE_AFTER): void {
-    const topics = this.#peers.get(peer) ?? new Map<string, Scores>()
-    const scores = topics.get(topic) ?? { overall: 0, byTurn: [] }
+    const scores = this.#peers.get(peer)?.get(topic) ?? this.#add(peer, topic)
     const next = (score = 0) => Math.max(SCORE_MIN, Math.min(SCORE_MAX, SCORE_AFTER[seen](score)))
     const index = Math.min(turn, TURNS_MAX)
     scores.overall = next(scores.overall)
     scores.byTurn[index] = next(scores.byTurn[index])
+  }
+
+  #add(peer: string, topic: string): Scores {
+    const topics = this.#peers.get(peer) ?? new Map<string, Scores>()
+    const scores = { overall: 0, byTurn: [] }
     trim(topics.set(topic, scores), TOPICS_MAX)
     trim(this.#peers.set(peer, topics), PEERS_MAX)
+    return scores
   }
 }
 

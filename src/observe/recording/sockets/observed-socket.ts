@@ -117,6 +117,9 @@ export class ObservedSocket {
     if (typeof code === 'string' && name !== 'AbortError' && !code.startsWith('ERR_STREAM_'))
       this.conversation.failed(failureCode(error))
     else if (this.#event === 'timeout' || isTimeout(error)) this.conversation.failed('TimeoutError')
+    // The application's own `checkServerIdentity` may refuse a certificate with any error.
+    else if (!this.conversation.isOpen && Object(this.#socket).authorizationError)
+      this.conversation.failed('The certificate of the server was refused')
     else this.conversation.endedByApplication()
     this.stop()
   }

@@ -3,6 +3,7 @@ import { NestedWork, type WorkScope } from '../../../core/base/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { CANCELLED, type RequestWait } from '../outgoing-requests.ts'
 import type { Occasion } from './expectations.ts'
+import type { SetupTimes } from './setup-times.ts'
 
 /** After several writes in a row, the `rest` of their answers may follow the first bytes. */
 export type Awaiting = 'greeting' | 'answer' | 'rest'
@@ -10,6 +11,7 @@ export type Awaiting = 'greeting' | 'answer' | 'rest'
 interface SocketWaitOptions extends Occasion {
   readonly awaiting: Awaiting
   readonly waitsFor: RequestWait
+  readonly setupTimes: SetupTimes
   /** It is called if the work succeeds first, which shows that it has not been waiting. */
   readonly onNeedless: (wait: SocketWait) => void
 }
@@ -57,8 +59,20 @@ export class SocketWait {
   }
 
   end(failure?: string): void {
-    // A span becomes known only after the write that it describes.
-    if (!this.caller.node.isWrapped(this.scope)) this.#end?.(failure)
+    if (this.#isCounted) {
+      const setupMs = this.#options.setupTimes.take(this.scope)
+      this.#end?.(failure, setupMs === 0 ? undefined : { setupMs })
+      this.#end = undefined
+    }
+    this.drop()
+  }
+
+  /** Ends the wait for a connection or a greeting, whose time counts for the next request. */
+  endSetup(): void {
+    if (this.#isCounted) {
+      this.#options.setupTimes.add(this.scope, this.caller, this.ms)
+      this.#end?.(UNRECORDED)
+    }
     this.drop()
   }
 
@@ -70,8 +84,18 @@ export class SocketWait {
 
   drop(): void {
     this.#end?.(UNRECORDED, { agoMs: this.ms })
-    const listeners = this.scope.nested?.failures ?? []
-    const index = listeners.lastIndexOf(this)
-    if (index !== -1) listeners.splice(index, 1)
+    stopListening(this.scope, this)
   }
+
+  /** A span becomes known only after the write that it describes. */
+  get #isCounted(): boolean {
+    return this.#end !== undefined && !this.caller.node.isWrapped(this.scope)
+  }
+}
+
+/** Removes a listener for the success of some work. */
+export function stopListening(scope: WorkScope, listener: { tolerated(): void }): void {
+  const listeners = scope.nested?.failures ?? []
+  const index = listeners.lastIndexOf(listener)
+  if (index !== -1) listeners.splice(index, 1)
 }
