@@ -11,6 +11,7 @@ import type { WorkRow } from '../../../src/core/wire/index.ts'
 import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
 import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
 import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
+import { rootCauses } from '../../../src/observe/diagnosis/doctor/root-causes.ts'
 import { crossedThresholds } from '../../../src/observe/diagnosis/rules/crossed-thresholds.ts'
 import { driverServer } from '../../../src/observe/recording/drivers/driver-watch.ts'
 import { productAt } from '../../../src/observe/recording/drivers/server-products.ts'
@@ -176,3 +177,40 @@ it.each([
   const rows = [...on('a', 2_000, childMs), ...on('b', 20, 5), ...on('c', 20, 5)]
   expect(new Bench().run(9, rows)).toHaveLength(count)
 })
+
+it.each([
+  [8, 2],
+  [60, 1],
+])(
+  'makes of 80 slow calls, of which %i fail from the same moment, %i problems',
+  (count, problems) => {
+    const errors = { x: { count, example: 'no such item' } }
+    const now = quote({ ...timed(80, 900), failures: count, errors })
+    expect(afterHealthyMinute().run(8, [now])).toHaveLength(problems)
+  },
+)
+
+it.each([
+  ['function_gone', 0, true],
+  ['any_other_code', 0, true],
+  ['function_gone', 45, false],
+])(
+  'lets %s of a child, %i s after its caller began to fail, explain that: %s',
+  (code, lag, explains) => {
+    const tax = (cell: WorkRow['cell']) => row('call', 'tax', cell, { caller: 'call:quote' })
+    const bench = afterHealthyMinute([quote(timed(80, 9)), tax(timed(80, 2))])
+    bench.run(6, [quote(failed('no price')), tax(failed('Command not found'))])
+    const callers = [...findingsAbout(bench.found, NAMES).keys()].filter(
+      (one) => one.subject === 'quote',
+    )
+    const onset = callers[0]?.since ?? 0
+    const gone: Finding = {
+      ...lost,
+      code,
+      since: onset + 55,
+      causes: [faults.failing({ kind: 'call', name: 'tax' })],
+      explainsCases: { endings: ['refused'], since: onset + lag },
+    }
+    expect(rootCauses([...callers, gone])).toHaveLength(explains ? 1 : 2)
+  },
+)

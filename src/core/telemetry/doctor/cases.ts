@@ -32,6 +32,8 @@ export interface ExplainedCases {
   readonly count?: number | undefined
   /** The most that it can have harmed at any one node. */
   readonly countAtAnyNode?: number | undefined
+  /** When it can first have harmed one, in Unix seconds, if that is before its own `since`. */
+  readonly since?: number | undefined
   /** The beginnings of the only values of `wait` that it can prolong. */
   readonly waits?: readonly string[] | undefined
 }

@@ -49,7 +49,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
         // If two findings would explain each other, only one becomes the cause.
         rootOf(one, causeOf) !== key &&
         hasActedOn(cause, finding) &&
-        (isChildGone(effect, cause, finding) || coversCases(cause, finding)) &&
+        coversCases(cause, finding) &&
         !isSuperseded(effect, cause, finding) &&
         !isOfOtherStep(effect, cause, finding) &&
         fits(cause)
@@ -99,10 +99,9 @@ function causeOfMost(
         const cause = causeBy(
           part.effect,
           key,
-          finding,
+          part.cases === undefined ? finding : { ...finding, cases: part.cases },
           (one) =>
-            isLargeEnough(one, part.delayMs ?? finding.delayMs) &&
-            (isChildGone(part.effect, one, finding) || isTimely(one, finding, part)),
+            isLargeEnough(one, part.delayMs ?? finding.delayMs) && isTimely(one, finding, part),
         )
         return cause === undefined ? [] : { ...part, cause }
       })
@@ -128,17 +127,6 @@ function isOfOtherStep({ fault }: Fault, cause: Finding, effect: Finding): boole
   return one !== undefined && other !== undefined && one !== other
 }
 
-/**
- * Every call of a function that is gone fails, so that explains the work that fails with such
- * calls. The work may end with any error of its own, and the rule knows only its latest refusals.
- */
-function isChildGone(fault: Fault, { code }: Finding, { parts = [] }: Finding): boolean {
-  return (
-    code === 'function_gone' &&
-    parts.some(({ effect, of }) => effect === fault && of === 'children')
-  )
-}
-
 function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {
   if (explainsCases === undefined || effect.cases === undefined) return true
   const { count = 0, ending, wait } = effect.cases
@@ -155,7 +143,7 @@ function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delay
 
 /** Whether a cause has begun at a time that fits the onset of a degradation or an alert. */
 function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): boolean {
-  const { acted, explainsMs, since } = cause
+  const { acted, explainsCases, explainsMs, since } = cause
   // An alert lasts for minutes after its fault, so a later fault may find it still active.
   if (isFigure(effect)) return (since ?? 0) - (effect.since ?? since ?? 0) <= LEAD_SECONDS_MAX
   if (!isDegradation(effect) || acted !== undefined) return true
@@ -163,7 +151,7 @@ function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): bo
   if (since === undefined || effect.since === undefined || cause.code === 'work_stuck') return true
   // Without a size, the fault of a node is tied to the work by nothing but the place and the time.
   const isUnmeasured = isJoint === true && explainsMs === undefined
-  const leadSeconds = effect.since - since
+  const leadSeconds = effect.since - Math.min(since, explainsCases?.since ?? since)
   return leadSeconds >= -ONSET_ERROR_SECONDS && (!isUnmeasured || leadSeconds <= LEAD_SECONDS_MAX)
 }
 

@@ -140,6 +140,13 @@ export function problemsFunction({
 }
 
 const { flag, listOf, number, optional, orNull, record, text, time } = factsOf
+const affectedCases = record({
+  ending: optional(text),
+  count: optional(number),
+  share: optional(number),
+  wait: optional(text),
+  step: optional(text),
+})
 const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
   state: text,
   observed_at: time,
@@ -207,26 +214,20 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
               share: number,
               of: optional(text),
               isJoint: optional(flag),
+              cases: optional(affectedCases),
               delayMs: optional(number),
             }),
           ),
         ),
         delayMs: optional(number),
         explainsMs: optional(number),
-        cases: optional(
-          record({
-            ending: optional(text),
-            count: optional(number),
-            share: optional(number),
-            wait: optional(text),
-            step: optional(text),
-          }),
-        ),
+        cases: optional(affectedCases),
         explainsCases: optional(
           record({
             endings: listOf(text),
             count: optional(number),
             countAtAnyNode: optional(number),
+            since: optional(time),
             waits: optional(listOf(text)),
           }),
         ),
@@ -269,6 +270,9 @@ export function readProblemsAnswer(value: unknown, now: number): HeardProblems |
         .map((one) => ({
           ...one,
           ...(one.since !== undefined && { since: one.since - ahead }),
+          ...(one.explainsCases?.since !== undefined && {
+            explainsCases: { ...one.explainsCases, since: one.explainsCases.since - ahead },
+          }),
           ...(one.acknowledged && { acknowledged: atOwnTime(one.acknowledged, ahead) }),
           ...(one.withdrawnAt !== undefined && { withdrawnAt: one.withdrawnAt - ahead }),
           ...(one.waits && { waits: heardChain(one.waits, ahead) }),

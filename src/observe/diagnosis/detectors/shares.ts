@@ -53,7 +53,8 @@ const SHARE_MIN = 0.05
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
   const { books, flood } = degradation
-  if (isRouteRefusal(degradation)) return books === undefined ? [] : ofRefusals(books)
+  if (isRouteRefusal(degradation))
+    return books === undefined ? [] : ofFailedChildren(refusedAsFailed(books), undefined)
   const loop = loopOf(degradation)
   if (loop !== undefined)
     return [
@@ -78,10 +79,10 @@ export function shareOfChild(parts: readonly FindingPart[]): number {
 type Account = (degradation: Degradation, books: Books) => FindingPart[]
 
 const ACCOUNTS: Readonly<Record<Effect, Account>> = {
-  slow: (one, books) => [...ofTime(one, books), ...ofFailuresBeside(one, books)],
+  slow: (one, books) => [...ofTime(one, books), ofFailedCases(one, books)],
   waiting: (one, books) => [...ofRunning(one, books), ...ofLoad(one, books)],
   failing: (one, books) => [
-    ...ofChildren('children', accountOfFailures(books, one.series.operation), faults.failing),
+    ...ofFailedChildren(books, one.series.operation),
     ...(hasTimedOut(one) ? ofTimeouts(one, books) : ofSuddenWait(one, books)),
   ],
   losing: (one, books) => [
@@ -106,9 +107,10 @@ function ofChildren(
   return terms.map(({ line, share }) => part(of, fault(line), whole * share))
 }
 
-function ofRefusals(books: Books): FindingPart[] {
-  const account = accountOfFailures(refusedAsFailed(books), undefined)
-  return ofChildren('children', account, faults.failing)
+/** Work may turn the failure of a child into any error, so its cases do not limit the cause. */
+function ofFailedChildren(books: Books, operation: string | undefined): FindingPart[] {
+  const parts = ofChildren('children', accountOfFailures(books, operation), faults.failing)
+  return parts.map((one) => ({ ...one, cases: {} }))
 }
 
 /** The steps of a run are also those of its deliveries to workers. */
@@ -190,13 +192,13 @@ function slowShareOf({ levels }: Degradation): number {
   return levels.beyond === undefined ? 0.5 : levels.now
 }
 
-/** Work that fails more often from the same moment on has one problem, and not two. */
-function ofFailuresBeside(one: Degradation, books: Books): FindingPart[] {
-  const { series } = one
+/** Failures account for no more of the slow operations than have failed. */
+function ofFailedCases(one: Degradation, books: Books): FindingPart {
+  const { overallShare, series } = one
   const failed = growthOf(accountOfFailures(books, series.operation).amount)
-  if (failed >= SHARE_MIN) return [part('failures', faults.failing(series), 1)]
-  // If only a few operations are slow, as few timeouts can be those same ones.
-  return failed >= slowShareOf(one) / 2 ? [part('failures', faults.timingOut(series), 1)] : []
+  // A few failures are taken for the slow operations only if they are timeouts.
+  const fault = failed >= SHARE_MIN ? faults.failing : faults.timingOut
+  return part('failures', fault(series), per(failed, overallShare ?? slowShareOf(one)))
 }
 
 /** Work runs out of time where it spends that time. */

@@ -143,8 +143,8 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
       ...(reason === 'gone' ? [faults.failing({ kind: 'call', name })] : []),
     ],
     // Until a function is known to be gone, its calls wait for the node that had it.
-    explainsCases: ({ refusal: { count } }) =>
-      reason === 'gone' ? DELAYED_CASES : { endings: ['refused' as const], count },
+    explainsCases: ({ refusal: { count, first_at: since } }) =>
+      reason === 'gone' ? { ...DELAYED_CASES, since } : { endings: ['refused' as const], count },
     effects: ({ gone, refusal }) => [
       ...gone.map(faults.nodeUnavailable),
       ...(reason === 'gone' ? [faults.callsUnrouted(refusal.subject)] : []),
