@@ -2,9 +2,10 @@
 import { Value } from 'typebox/value'
 import { describe, expect, it } from 'vitest'
 import type { WorkTable } from '../../../src/core/telemetry/index.ts'
-import { type Investigation, investigation } from '../../../src/core/wire/index.ts'
+import { type Investigation, investigation, type Problem } from '../../../src/core/wire/index.ts'
 import { setAttribute } from '../../../src/index.ts'
 import type { InvestigationQuestion } from '../../../src/observe/http-api/index.ts'
+import { localTime } from '../../../src/tools/cli/output/table.ts'
 import { investigationText } from '../../../src/tools/cli/work/investigation-text.ts'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
 
@@ -82,7 +83,7 @@ describe('an investigation', () => {
     expect((await investigate({ name: found.problem?.id })).chain).toEqual(found.chain)
     const named = await investigate({ name: 'checkout' })
     expect(pathOf(named)).toEqual(pathOf(found))
-    expect(named).toMatchObject({ onset: { source: 'found' }, problem: { id: found.problem?.id } })
+    expect(named).toMatchObject({ onset: found.onset, problem: { id: found.problem?.id } })
     expect(Math.abs((named.onset?.at ?? 0) - onset)).toBeLessThanOrEqual(10)
   })
 
@@ -93,6 +94,32 @@ describe('an investigation', () => {
     const found = await investigate({ name: 'checkout' })
     expect(pathOf(found)).toEqual(['failures checkout', 'failures price', 'failures tax.test'])
     expect(found.summary).toMatch(/of calls of 'checkout' fail, up from 0 %.*TypeError/)
+  })
+
+  it('gives a problem one start, whichever work is asked about, and says when it ended', async () => {
+    const { investigate, load, node } = await application()
+    let isBroken = false
+    node.workflow('permit', (run) =>
+      run.step('encode', () => (isBroken ? Promise.reject(new Error('out of cards')) : 1)),
+    )
+    const serve = (seconds: number) => load(seconds, 1_000, () => node.workflows.start('permit', 1))
+    const textOf = (found: Investigation) => investigationText(found, (command) => command)
+    await serve(127)
+    isBroken = true
+    await serve(70)
+    const found = await investigate({ name: 'permit' })
+    const { id, since } = found.problem as Problem
+    expect(found.onset?.at).toBe(since)
+    expect(textOf(found)).not.toContain('This problem ended')
+    expect(textOf({ ...found, onset: { at: since + 600, source: 'found' } })).toContain(
+      `The problem began at ${localTime(since)}, and this work changed at ${localTime(since + 600)}.`,
+    )
+    isBroken = false
+    await serve(90)
+    const past = await investigate({ name: id })
+    expect(textOf(past).split('\n')[0]).toBe(
+      `This problem ended at ${localTime(past.problem?.until ?? 0)}. While it lasted:`,
+    )
   })
 
   it('says that healthy work has not changed, and refuses a name that it does not know', async () => {

@@ -319,6 +319,14 @@ function clockTime(seconds: number, withSeconds = false): string {
   return `${new Date(seconds * 1000).toISOString().slice(11, withSeconds ? 19 : 16)} UTC`
 }
 
+/** A problem keeps its start when a later report has another, and its evidence has to agree. */
+export function withOnset(evidence: string, since: number): string {
+  return evidence.replace(
+    /^(this began at )[\d:]{8} UTC/,
+    (_, words) => words + clockTime(since, true),
+  )
+}
+
 export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }

@@ -35,6 +35,7 @@ const BEFORE_SECONDS = 900
 const SEARCHED_SECONDS = 3_600
 /** Work that has not changed is shown for this much time. */
 const RECENT_SECONDS = 300
+const SAME_ONSET_SECONDS = 3 * WORK_INTERVAL_SECONDS
 const OTHER_CHANGES_MAX = 5
 const NO_FACTS: Facts = {
   ...{ verdict: 'unknown', subject: null, problem: null, onset: null, periods: null, chain: [] },
@@ -94,7 +95,11 @@ export class Investigator {
     // An episode that has ended is not the problem that goes on.
     const found = problem !== undefined && episode?.until !== undefined ? undefined : episode
     const middle = steps[Math.floor(steps.length / 2)]?.start ?? 0
-    const at = known ?? found?.at ?? problem?.since ?? Math.max(now - RECENT_SECONDS, middle)
+    const at =
+      known ??
+      ownOnset(found?.at, problem) ??
+      problem?.since ??
+      Math.max(now - RECENT_SECONDS, middle)
     const around = await this.#periodsAround(subject, at, found?.until)
     const periods = { ...around, before: longerPartOf(around.before, omitted) }
     const comparison = await this.#compare(periods)
@@ -108,7 +113,7 @@ export class Investigator {
     }
     const chain = lead === undefined ? [] : chainFrom(comparison, lead)
     if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
-    const unasked = problem === undefined || found !== undefined ? 'found' : 'problem'
+    const unasked = at === problem?.since ? 'problem' : 'found'
     const source = since === undefined ? unasked : 'given'
     return this.#document(
       await this.#explained({ ...facts, chain }, comparison, { at, source }, omitted),
@@ -276,6 +281,12 @@ export class Investigator {
     const queued = await this.#sources.longestWaiting(queue, reason)
     return queued === undefined ? null : runFacts(this.#sources, queued)
   }
+}
+
+/** Returns the onset of some work, unless it is only another estimate of that of its problem. */
+function ownOnset(at: number | undefined, problem: Problem | undefined): number | undefined {
+  if (at === undefined || problem === undefined) return at
+  return Math.abs(at - problem.since) > SAME_ONSET_SECONDS ? at : undefined
 }
 
 /** Returns the part of a period before or after the omitted time, whichever is longer. */

@@ -365,3 +365,13 @@ describe('the problems of a fabric', () => {
     expect(book.past()).toEqual([])
   })
 })
+
+it('states the start of a problem in its evidence, even if a later report has another', async () => {
+  const { book, env, holds } = setUp()
+  const since = env.clock.wall()
+  const line = (at: number) =>
+    `this began at ${new Date(1000 * at).toISOString().slice(11, 19)} UTC; 9 are affected`
+  for (const at of [since, since + 20])
+    await holds(30, finding('work_failing', 'pay', { since: at, evidence: [line(at)] }))
+  expect(book.present()).toMatchObject([{ since, evidence: [line(since)] }])
+})

@@ -24,6 +24,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../../core/wire/index.ts'
 import { isDegradation, isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
+import { withOnset } from '../detectors/wording.ts'
 import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { crowded } from './crowds.ts'
 import { EndedCauses } from './ended-causes.ts'
@@ -41,6 +42,7 @@ interface Entry {
   readonly idPrefix: string
   alerts: readonly string[]
   findingIds: readonly string[]
+  consequenceIds?: readonly string[]
   /**
    * When the problem last became more severe, in Unix seconds. Earlier acknowledgements no longer
    * count.
@@ -263,6 +265,12 @@ export class ProblemBook {
     return this.#entryAt(id)?.findingIds ?? []
   }
 
+  /** Returns the ids of a problem's findings, followed by those of its consequences. */
+  faultIdsOf(id: string): readonly string[] {
+    const { consequenceIds = [], findingIds = [] } = this.#entryAt(id) ?? {}
+    return [...findingIds, ...consequenceIds]
+  }
+
   /** Returns the finding with the acknowledgement state of its problem. */
   marked(finding: Finding): Finding {
     const entry = this.#listed.get(findingId(finding))
@@ -473,7 +481,7 @@ function entryOf(
     until: null,
     nodes: nodes.slice(0, NODES_MAX),
     nodes_count: nodes.length,
-    evidence: finding.evidence.map((line) => copiedText(line, TEXT_MAX)),
+    evidence: finding.evidence.map((line) => copiedText(withOnset(line, since), TEXT_MAX)),
     consequences: consequences.slice(0, CONSEQUENCES_MAX).map(asConsequence),
     // An acknowledgement from before the problem worsened applied to something less severe, and no
     // longer counts.
@@ -496,6 +504,7 @@ function entryOf(
   entry.worsenedAt = worsenedAt
   entry.withdrawnAt = withdrawnAt
   entry.findingIds = (members.length === 0 ? [finding] : [finding, ...members]).map(findingId)
+  entry.consequenceIds = consequences.slice(0, CONSEQUENCES_MAX).map(findingId)
   entry.alerts = [finding, ...consequences].flatMap(({ alerts = [] }) => alerts)
   return entry
 }

@@ -17,7 +17,7 @@ export function investigationText(found: Investigation, completed: NextCommand):
   const period = ({ since, until }: { since: number; until: number }) =>
     `${localTime(since)} to ${localTime(until)}`
   const times = [
-    ...(onset === null ? [] : [`It began at ${localTime(onset.at)}.`]),
+    ...(onset === null ? [] : [onsetText(onset.at, problem?.since)]),
     ...(periods === null || found.chain.length === 0
       ? []
       : [
@@ -48,6 +48,12 @@ export function investigationText(found: Investigation, completed: NextCommand):
   ]
     .filter((part) => part !== '')
     .join('\n\n')
+}
+
+function onsetText(at: number, problemSince = at): string {
+  return at === problemSince
+    ? `It began at ${localTime(at)}.`
+    : `The problem began at ${localTime(problemSince)}, and this work changed at ${localTime(at)}.`
 }
 
 export function section(title: string, lines: readonly string[]): string {
