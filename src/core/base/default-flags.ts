@@ -5,7 +5,7 @@
  */
 
 /** The values of the setting `defaults`, oldest first. Each includes the flags of earlier ones. */
-export const DEFAULTS_RELEASES = ['0.6'] as const
+export const DEFAULTS_RELEASES = ['0.6', '0.7'] as const
 
 export type DefaultsRelease = (typeof DEFAULTS_RELEASES)[number]
 
@@ -90,6 +90,12 @@ export const DEFAULT_FLAGS = {
     subject: 'An [unrecognised error](users.md#when-a-hook-fails) from `authenticate` or `grant`',
     on: 'The login could not be checked (503).',
     off: 'The login is refused (401).',
+  },
+  notifiesOncePerProblem: {
+    since: '0.7',
+    subject: 'Several alerts about [one problem](alerts.md#one-notification-for-one-problem)',
+    on: 'The first is sent, and then only a more severe one.',
+    off: 'Each is sent.',
   },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 

@@ -50,7 +50,7 @@ export const CONNECTION_RULES = {
   contract: contractRule,
   defaults: {
     holds: (value: unknown) => value === null || DEFAULTS_RELEASES.includes(value as never),
-    wanted: DEFAULTS_RELEASES.map((release) => `'${release}'`).join(' or '),
+    wanted: `'${DEFAULTS_RELEASES.join("' or '")}'`,
   },
 } as const
 /** The call options of a cluster client are accepted too. A single-node client ignores them. */

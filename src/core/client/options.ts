@@ -94,7 +94,7 @@ export interface ClientOptions {
    */
   readonly contract?: Contract | undefined
   /** Turns on the recommended defaults of that release, like the setting of a node. */
-  readonly defaults?: '0.6' | null | undefined
+  readonly defaults?: '0.6' | '0.7' | null | undefined
 }
 
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'

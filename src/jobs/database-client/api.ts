@@ -15,7 +15,7 @@ export interface DatabaseClientOptions extends Pick<ClientOptions, 'contract' | 
   /** The `clusterId` of the workers. The default is `default-cluster`. */
   readonly clusterId?: string | undefined
   /** This client has these defaults even without the option. */
-  readonly defaults?: '0.6' | undefined
+  readonly defaults?: '0.6' | '0.7' | undefined
 }
 
 /** Hands work to the workers of a database, and follows it. */

@@ -14,6 +14,7 @@ import type {
   CheckpointStep,
   CheckpointValue,
   Defaults,
+  DefaultsName,
   FunctionName,
   FunctionsOf,
   JobResult,
@@ -382,6 +383,6 @@ export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
 }
 
 /** What the setting `defaults` changes in the type of a node that has no API. */
-export type ExactWorkflows<D> = [D] extends [Defaults['defaults']]
+export type ExactWorkflows<D> = [D] extends [NonNullable<DefaultsName>]
   ? Pick<UntypedWorkflowMethods<true>, 'workflow'>
   : unknown

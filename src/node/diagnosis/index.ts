@@ -17,6 +17,7 @@ export {
 export { BrokenRoutes } from './routes/broken-routes.ts'
 export { answerHop } from './routes/hop-questions.ts'
 export type { HopQuestion } from './routes/hop-report.ts'
+export { GroupedAlerts } from './thresholds/grouped-alerts.ts'
 export { keepAcknowledgements, keepIncidents } from './thresholds/kept-alerts.ts'
 export { QuietAlerts } from './thresholds/quiet-alerts.ts'
 export { NodeTelemetry } from './thresholds/telemetry.ts'

@@ -165,7 +165,7 @@ it.each([
 })
 
 it('refuses the name of another release', async () => {
-  await expect(createNode({ defaults: '0.7' as never })).rejects.toThrow('"0.6"')
+  await expect(createNode({ defaults: '0.5' as never })).rejects.toThrow('"0.6"')
   await expect(connect({ url: 'ws://127.0.0.1:1', defaults: 0.6 as never })).rejects.toThrow(
     "'0.6'",
   )

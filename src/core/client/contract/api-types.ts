@@ -51,9 +51,9 @@ export interface Defaults {
 }
 
 /** The values of the setting and the option `defaults`. */
-export type DefaultsName = Defaults['defaults'] | null | undefined
+export type DefaultsName = '0.6' | '0.7' | null | undefined
 
-export type WithDefaults<A, D> = [D] extends [Defaults['defaults']] ? A & Defaults : A
+export type WithDefaults<A, D> = [D] extends [NonNullable<DefaultsName>] ? A & Defaults : A
 
 type Section<A, Name extends string, Untyped> = A extends { readonly [N in Name]: infer Entries }
   ? Entries

@@ -32,6 +32,8 @@ export interface AlertChannel {
   /** Alerts with a lower severity are not sent to this channel. */
   readonly min_severity: AlertSeverity
   readonly rate_limit_per_minute: number
+  /** Whether the channel is told when an alert ends. PagerDuty always is. Defaults to false. */
+  readonly send_resolved?: boolean
   /** The id of the template to use. If null, `default_<backend>` is used if it exists. */
   readonly template_name: string | null
 }
@@ -148,7 +150,7 @@ export interface AlertNotification {
   readonly node?: string
   /**
    * `trigger` reports an alert. `resolve` ends it, and is sent only to backends that keep incidents
-   * open.
+   * open, and to channels with `send_resolved`.
    */
   readonly action: 'trigger' | 'resolve'
   /** The alert, or the aggregate converted into an alert. */

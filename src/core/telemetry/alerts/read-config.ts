@@ -97,6 +97,7 @@ function readChannel(reader: ConfigReader): AlertChannel {
     min_severity: reader.oneOf('min_severity', ALERT_SEVERITIES) ?? CHANNEL_DEFAULTS.min_severity,
     rate_limit_per_minute:
       reader.number('rate_limit_per_minute', 1, true) ?? CHANNEL_DEFAULTS.rate_limit_per_minute,
+    ...(reader.boolean('send_resolved') && { send_resolved: true }),
     template_name: reader.text('template_name') ?? CHANNEL_DEFAULTS.template_name,
   }
 }

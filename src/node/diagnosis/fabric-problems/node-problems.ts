@@ -209,6 +209,10 @@ export class NodeProblems {
     return this.#own.some((one) => findingIds.includes(findingId(one)))
   }
 
+  faultIdsOf(id: string): readonly string[] {
+    return this.#book.faultIdsOf(id)
+  }
+
   /** Returns this node's own findings from its last examination, with their acknowledgements. */
   own(): readonly Finding[] {
     return this.#own

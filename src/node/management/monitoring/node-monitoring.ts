@@ -4,7 +4,7 @@
  */
 
 import { replicasSystem } from '../../../cluster/replicas/index.ts'
-import type { Cancel } from '../../../core/base/index.ts'
+import { type Cancel, defaultFlagsOf } from '../../../core/base/index.ts'
 import type { Finding, Log } from '../../../core/telemetry/index.ts'
 import { type AlertHistoryRecord, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
@@ -21,6 +21,7 @@ import type { Silences } from '../../../observe/silences/index.ts'
 import { silencesSystem } from '../../../observe/silences/system.ts'
 import type { SelfExamination } from '../../diagnosis/index.ts'
 import {
+  GroupedAlerts,
   keepAcknowledgements,
   keepIncidents,
   NodeDegradations,
@@ -78,6 +79,7 @@ export class NodeMonitoring {
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
+  readonly #groupedAlerts: GroupedAlerts | undefined
   /** Undefined on a simulated machine, which has no HTTP service. */
   readonly #server: MonitoringServer | undefined
   #stops: readonly Cancel[] = []
@@ -110,10 +112,11 @@ export class NodeMonitoring {
       },
       { nodeId, clusterId: settings.clusterId },
     )
+    this.#groupedAlerts = this.#groupAlerts()
     this.#quietAlerts = new QuietAlerts({
       clock: env.clock,
       alerts: telemetry.alerts,
-      notifier: telemetry.notifier,
+      notifier: this.#groupedAlerts ?? telemetry.notifier,
       isAnySilenced: () => this.#silences.running().length > 0,
       isSilenced: (alert) => this.#isLeftToOthers(alert) || this.#isSilenced(alert),
     })
@@ -183,7 +186,10 @@ export class NodeMonitoring {
     await this.problems.start(opened)
     // This observer is added after that of the problems, so they already know what is silenced when
     // it runs.
-    const review = () => this.#quietAlerts.review()
+    const review = () => {
+      this.#quietAlerts.review()
+      this.#groupedAlerts?.review()
+    }
     this.#stops = [
       ...this.#stops,
       this.#silences.observe(review),
@@ -222,6 +228,15 @@ export class NodeMonitoring {
     return withoutPlannedWaits(
       this.#followed.attach(this.compared.attach(this.#profiled.attach(found))),
     )
+  }
+
+  #groupAlerts(): GroupedAlerts | undefined {
+    const { env, settings } = this.#running.host
+    const { alerts, notifier } = this.telemetry
+    const sendsProblems = settings.alerting && settings.alerting.problems !== 'none'
+    return sendsProblems && defaultFlagsOf(settings.defaults).notifiesOncePerProblem
+      ? new GroupedAlerts({ clock: env.clock, alerts, notifier, problems: this.problems })
+      : undefined
   }
 
   #silenceOf(thing: SilencedThing): Silence | undefined {

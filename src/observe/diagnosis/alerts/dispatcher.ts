@@ -95,7 +95,7 @@ export class Dispatcher {
     const outlet = this.#admit(channelId, alert)
     if (outlet === undefined) return
     const notification = this.#format(outlet, 'trigger', alert, aggregate)
-    if (this.#backends[outlet.channel.backend]?.keepsIncidents !== true) {
+    if (!this.#sendsResolved(outlet)) {
       void this.#send(outlet, notification)
       return
     }
@@ -111,6 +111,8 @@ export class Dispatcher {
     const known = this.#outlets.get(channelId)
     if (known !== undefined && this.#backends[known.channel.backend]?.keepsIncidents === true)
       return
+    // Such a channel learns of the end from `resolve`.
+    if (alert.resolved && known?.channel.send_resolved) return
     const outlet = this.#admit(channelId, alert)
     if (outlet !== undefined)
       void this.#send(outlet, this.#format(outlet, 'trigger', alert, aggregate))
@@ -121,16 +123,20 @@ export class Dispatcher {
    * delivery round and never rejects.
    */
   async resolve(alert: Alert, aggregate: AlertAggregate | null): Promise<void> {
+    const message = aggregate === null ? `Resolved: ${alert.message}` : alert.message
+    const ended = { ...alert, message, resolved: true }
     const end = async (channelId: string, opened: Promise<boolean>): Promise<void> => {
       // Wait until the incident is open, or it would stay open forever. Resolving bypasses the rate
       // limit, because it only closes incidents that the limit let through.
       const isOpen = await opened
       const outlet = this.#outlets.get(channelId)
       if (!isOpen || outlet === undefined) return
+      // The option may have been removed since the incident was stored.
+      if (!this.#sendsResolved(outlet)) return this.incidents.resolved(channelId, alert)
       const ends = async (arrived: Promise<boolean>): Promise<void> => {
         if (await arrived) this.incidents.resolved(channelId, alert)
       }
-      await ends(this.#send(outlet, this.#format(outlet, 'resolve', alert, aggregate), ends))
+      await ends(this.#send(outlet, this.#format(outlet, 'resolve', ended, aggregate), ends))
     }
     const opened = [...this.incidents.take(alert.alert_id)]
     await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
@@ -144,6 +150,12 @@ export class Dispatcher {
   stop(): void {
     this.#stopping.abort()
     this.#redelivery.stop()
+  }
+
+  #sendsResolved({ channel }: Outlet): boolean {
+    return (
+      channel.send_resolved === true || this.#backends[channel.backend]?.keepsIncidents === true
+    )
   }
 
   /**

@@ -703,3 +703,45 @@ describe('incidents of an earlier run', () => {
     expect(heard().at(-1)).toBe('pager resolve eu_avg_latency_ms_warning')
   })
 })
+
+describe('a channel with send_resolved', () => {
+  const hook = (id: string) => ({ ...pager, channel_id: id, backend: 'webhook' as const })
+  const config: Partial<NotifierConfig> = {
+    channels: [
+      hook('plain'),
+      { ...hook('told'), send_resolved: true },
+      { ...hook('severe'), send_resolved: true, min_severity: 'critical' },
+    ],
+    routing_rules: [everything(['plain', 'told', 'severe'])],
+  }
+
+  it('is told when an alert that it has received ends', async () => {
+    const { fire, resolve, sent, settle } = scene(config)
+    resolve(fire('lag'))
+    await settle()
+    expect(sent.slice(2)).toMatchObject([
+      {
+        channel_id: 'told',
+        alert: { resolved: true, message: 'Resolved: lag in cluster eu: 12.0' },
+      },
+    ])
+  })
+
+  it('is told once about the end of an aggregate', async () => {
+    const { fire, resolve, sent, settle } = scene(config)
+    for (const alert of [fire('lag'), fire('lag', 'warning', 'us')]) resolve(alert)
+    await settle()
+    const ends = sent.filter(({ alert }) => alert.message.startsWith('All resolved'))
+    expect(ends.map((one) => one.channel_id)).toEqual(['plain', 'told'])
+  })
+
+  it('is told about an alert that has ended during a restart', async () => {
+    const { alertOf, env, notifier, sent } = scene(config)
+    notifier.remember(
+      ['plain', 'told'].map((channel_id) => ({ channel_id, alert: alertOf('lag') })),
+      10,
+    )
+    await env.advance(20)
+    expect(sent).toMatchObject([{ channel_id: 'told', alert: { resolved: true } }])
+  })
+})

@@ -142,6 +142,17 @@ export class Notifier {
     this.#active.clear()
   }
 
+  /** Whether the rules give an alert all the channels and the escalation policy of another. */
+  reachesAllOf(alert: Alert, other: Alert): boolean {
+    // Rules about severity are left out of the comparison, because a problem has only one.
+    const [its, wanted] = [this.#route(alert), this.#route({ ...other, severity: alert.severity })]
+    return (
+      this.#targetsOf(alert).length > 0 &&
+      wanted.channels.every((channel) => its.channels.includes(channel)) &&
+      (wanted.policy === null || wanted.policy === its.policy)
+    )
+  }
+
   /** Returns the channels that are notified of an alert immediately. */
   #targetsOf(alert: Alert): readonly string[] {
     const { channels, policy } = this.#route(alert)

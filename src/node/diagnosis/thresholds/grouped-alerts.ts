@@ -1,0 +1,169 @@
+/**
+ * Passes one alert of a problem on to the notifier, and another only if the problem gets worse.
+ *
+ * One fault raises many alerts. A rule sees its dead letters before a detector finds their cause,
+ * the error rate crosses three thresholds, and the dead letters outlast the cause. An alert that
+ * has been sent therefore *covers* the later alerts of its problem, and stays open until all of
+ * them have ended. Like an inhibited alert of Alertmanager, an alert is sent once nothing covers
+ * it.
+ */
+import type { Clock } from '../../../core/base/index.ts'
+import {
+  type AlertEvent,
+  type AlertHistoryRecord,
+  bareAlert,
+  isAlertMetric,
+  problemOfAlert,
+  severityRank,
+} from '../../../core/telemetry/index.ts'
+import type { Alert } from '../../../core/wire/index.ts'
+import type { Alerts, Notifier } from '../../../observe/diagnosis/index.ts'
+import type { NodeProblems } from '../fabric-problems/node-problems.ts'
+
+interface GroupedAlertsDeps {
+  readonly clock: Pick<Clock, 'monotonic'>
+  readonly alerts: Pick<Alerts, 'live'>
+  readonly notifier: Pick<Notifier, 'handle' | 'reachesAllOf'>
+  readonly problems: Pick<NodeProblems, 'faultIdsOf' | 'problemOf'>
+}
+
+interface Unsent {
+  readonly dueMs: number
+  /** It is false for the successor of an alert while a silence holds that back. */
+  readonly hasFired: boolean
+  /** A metric covers minutes, so it stays explained after its problem has ended. */
+  isExplained: boolean
+}
+
+interface Sent {
+  readonly alert: Alert
+  root: string | undefined
+  /** When each fault was last a part of its problem, in monotonic ms. */
+  readonly faults: Map<string, number>
+  /** The ids of the alerts that stand for its problem now. */
+  covered: readonly string[]
+  /** Whether its escalation has been stopped. */
+  isAttended: boolean
+}
+
+/** The detectors need up to this long to find the problem behind a metric. */
+const THRESHOLD_WAIT_MS = 60_000
+/** A problem that ends may fall apart, or be absent, for this long before its rest is listed. */
+const LINGER_MS = 30_000
+/** Beyond this number, the oldest sent alert is treated as resolved. */
+const SENT_MAX = 1_000
+
+export class GroupedAlerts {
+  readonly #deps: GroupedAlertsDeps
+  /** The firing alerts that the notifier has not seen, by id. */
+  readonly #unsent = new Map<string, Unsent>()
+  readonly #sent = new Map<string, Sent>()
+
+  constructor(deps: GroupedAlertsDeps) {
+    this.#deps = deps
+  }
+
+  handle(event: AlertEvent): void {
+    const { alert, type } = event
+    const { alert_id: id, replaced_by: successor } = alert
+    const isThreshold = isAlertMetric(alert.metric_name)
+    if (!isThreshold && problemOfAlert(id) === undefined) {
+      this.#deps.notifier.handle(event)
+      return
+    }
+    const known = this.#unsent.get(id)
+    const nowMs = this.#deps.clock.monotonic()
+    this.#unsent.delete(id)
+    if (type === 'fired') {
+      const mustWait = isThreshold && alert.replaces === undefined
+      const dueMs = nowMs + (mustWait ? THRESHOLD_WAIT_MS : 0)
+      this.#unsent.set(id, { dueMs, isExplained: false, ...known, hasFired: true })
+    } else if (type === 'acknowledged') {
+      for (const sent of this.#sentAbout(alert)) this.#attend(sent)
+    } else if (known !== undefined && successor !== undefined) {
+      this.#unsent.set(successor, { ...known, hasFired: false })
+    }
+  }
+
+  /** Called every few seconds. */
+  review(): void {
+    const live = this.#deps.alerts.live()
+    const faults = new Map(live.map((alert) => [alert, this.#faultsOf(alert)]))
+    for (const sent of this.#sent.values()) this.#follow(sent, faults)
+    for (const [alert, its] of faults) if (this.#isDue(alert, live)) this.#send(alert, its)
+  }
+
+  /** Finds the alerts that now stand for the problem of a sent one, and ends it if none does. */
+  #follow(sent: Sent, live: ReadonlyMap<AlertHistoryRecord, readonly string[]>): void {
+    const nowMs = this.#deps.clock.monotonic()
+    const whole = [...live].find(([, faults]) => faults.some((one) => one === sent.root))
+    const heirs = [...live].filter(
+      ([alert, [root = '']]) => alert === whole?.[0] || sent.faults.has(root),
+    )
+    sent.root = whole?.[1][0] ?? sent.root
+    sent.covered = heirs.map(([alert]) => alert.alert_id)
+    // A consequence that stays apart while the root lasts expires, and is then sent by itself.
+    for (const [, faults] of whole ? [whole] : heirs)
+      for (const fault of faults) sent.faults.set(fault, nowMs)
+    for (const [fault, seenMs] of sent.faults)
+      if (nowMs - seenMs >= LINGER_MS) sent.faults.delete(fault)
+    const isUrgent = heirs.some(([one]) => one.state === 'firing' && rise(sent.alert, one) >= 0)
+    if (heirs.length > 0 && !isUrgent) this.#attend(sent)
+    if (sent.faults.size > 0 && this.#sent.size <= SENT_MAX) return
+    this.#sent.delete(sent.alert.alert_id)
+    this.#deps.notifier.handle({ type: 'resolved', alert: sent.alert })
+  }
+
+  #isDue(alert: AlertHistoryRecord, live: readonly Alert[]): boolean {
+    const { clock, notifier, problems } = this.#deps
+    const unsent = this.#unsent.get(alert.alert_id)
+    if (!unsent?.hasFired || alert.state !== 'firing') return false
+    const problem = isAlertMetric(alert.metric_name) ? problems.problemOf(alert.alert_id) : null
+    if (problem !== null)
+      unsent.isExplained = live.some(
+        (one) =>
+          !isAlertMetric(one.metric_name) &&
+          (problemOfAlert(one.alert_id) ?? problems.problemOf(one.alert_id)) === problem &&
+          notifier.reachesAllOf(one, alert),
+      )
+    if (unsent.isExplained || clock.monotonic() < unsent.dueMs) return false
+    // An alert that no longer escalates cannot stand for one that is as severe.
+    return !this.#sentAbout(alert).some(
+      (sent) =>
+        rise(sent.alert, alert) < (sent.isAttended ? 0 : 1) &&
+        notifier.reachesAllOf(sent.alert, alert),
+    )
+  }
+
+  #send(record: Alert, faultIds: readonly string[]): void {
+    const alert = bareAlert(record)
+    const { alert_id: id } = alert
+    for (const earlier of this.#sentAbout(alert))
+      if (rise(earlier.alert, alert) > 0) this.#attend(earlier)
+    const seenMs = this.#deps.clock.monotonic()
+    this.#unsent.delete(id)
+    const faults = new Map(faultIds.map((fault) => [fault, seenMs]))
+    this.#sent.set(id, { alert, root: faultIds[0], faults, covered: [id], isAttended: false })
+    this.#deps.notifier.handle({ type: 'fired', alert })
+  }
+
+  #attend(sent: Sent): void {
+    if (!sent.isAttended) this.#deps.notifier.handle({ type: 'acknowledged', alert: sent.alert })
+    sent.isAttended = true
+  }
+
+  #sentAbout({ alert_id: id }: Alert): Sent[] {
+    return [...this.#sent.values()].filter(({ covered }) => covered.includes(id))
+  }
+
+  #faultsOf({ alert_id: id, cluster_id: cluster, metric_name: metric }: Alert): readonly string[] {
+    const problem = problemOfAlert(id)
+    return problem === undefined
+      ? [`${metric} ${cluster}`]
+      : this.#deps.problems.faultIdsOf(problem)
+  }
+}
+
+function rise(from: Alert, to: Alert): number {
+  return severityRank(to.severity) - severityRank(from.severity)
+}
