@@ -17,9 +17,16 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
   const { unexplained: _, ...explained } = linked
   return {
     ...explained,
-    detail: `${waits.summary} ${detail}`.trim(),
+    detail: `${endText(finding, waits)} ${detail}`.trim(),
     remedy: afterChange ? `${remedy} If the change is at fault, undo it.` : remedy,
   }
+}
+
+/** Refers back to a run that the finding has just named, such as the holder of a slot. */
+function endText({ subject, summary }: Finding, waits: WaitChain): string {
+  const [, id] = /\. Run (\S+) /.exec(summary) ?? []
+  if (id === undefined) return waits.summary
+  return waits.summary.replace(`run ${id} of workflow '${subject}'`, 'that run')
 }
 
 /** A problem must not call its cause unknown while one of its consequences has found it. */

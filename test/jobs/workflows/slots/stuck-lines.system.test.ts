@@ -26,7 +26,7 @@ async function expectHeldSlot(node: Node): Promise<void> {
     async () => {
       await start('acme')
       expect(node.debugProblems()?.find(({ code }) => code === 'slot_held')?.summary).toMatch(
-        /key 'acme'.* This work is held up by run forgotten of workflow 'publish', which has waited .+ for signal 'approved'.$/,
+        /key 'acme'.* This work is held up by that run, which has waited .+ for signal 'approved'.$/,
       )
     },
     { timeout: 200_000, interval: 3_000 },

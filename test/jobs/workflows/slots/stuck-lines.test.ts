@@ -47,7 +47,7 @@ it.each([{}, { persistenceConfig: { mode: 'memory' } }] as const)(
           /workflow cancel publish forgotten.*timeoutMs.*maxOpenPerKey/,
         ),
         summary: expect.stringMatching(
-          /^\d+ runs of workflow 'publish' wait for a slot of key 'acme', the oldest for \d+ s, and their line does not move. Run forgotten has the slot. This work is held up by run forgotten of workflow 'publish', which has waited .+ for signal 'approved'.$/,
+          /^\d+ runs of workflow 'publish' wait for a slot of key 'acme', the oldest for \d+ s, and their line does not move. Run forgotten has the slot. This work is held up by that run, which has waited .+ for signal 'approved'.$/,
         ),
       },
     ])
@@ -60,7 +60,7 @@ it.each([{}, { persistenceConfig: { mode: 'memory' } }] as const)(
 )
 
 it.each([
-  [3_600_000, /slot. This work is held up by step 'work' in run first of workflow 'publish'/],
+  [3_600_000, /slot. This work is held up by step 'work' in that run, which/],
   ['sleeps', /move. Run first has the slot. It waits for a timer.$/],
 ] as const)('says only once whether the holder hangs or sleeps (%s)', async (plan, words) => {
   const { during, held, start } = await withSlots()
