@@ -11,18 +11,16 @@ import { OWN_DATABASE } from '../../core/wire/index.ts'
 /** When a statement may have been sent, counted from the start of its wait. */
 const SENT_SECONDS = [-0.75, -0.5, -0.25, 0, 0.25]
 
-const LOG_DISK = {
-  text: 'the disk of the write-ahead log',
-  remedy: 'Check the latency and the free space of the disk that has pg_wal.',
-}
 const EVENTS: Readonly<Record<LastingEvent, Pick<OpenWait, 'remedy' | 'text'>>> = {
   syncrep: {
     text: 'a synchronous standby to confirm the commit',
     remedy:
       'Compare pg_stat_replication with synchronous_standby_names. Bring the standby back, or remove it from that setting if you accept commits without a copy.',
   },
-  walwrite: LOG_DISK,
-  walsync: LOG_DISK,
+  walwrite: {
+    text: 'the disk of the write-ahead log',
+    remedy: 'Check the latency and the free space of the disk that has pg_wal.',
+  },
   safesnapshot: {
     text: 'a snapshot for a deferrable transaction',
     remedy: 'End the oldest serializable transaction that writes.',

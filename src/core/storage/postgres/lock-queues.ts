@@ -10,7 +10,7 @@ import type { Database } from './database.ts'
  * A statement passes through most other wait events so quickly that one reading says nothing.
  * https://www.postgresql.org/docs/current/monitoring-stats.html#WAIT-EVENT-TABLE
  */
-const LASTING_EVENTS = ['syncrep', 'walwrite', 'walsync', 'safesnapshot', 'bufferpin'] as const
+const LASTING_EVENTS = ['syncrep', 'walwrite', 'safesnapshot', 'bufferpin'] as const
 export type LastingEvent = (typeof LASTING_EVENTS)[number]
 
 /** Without the role `pg_read_all_stats`, a session of another user has no state, kind or age. */

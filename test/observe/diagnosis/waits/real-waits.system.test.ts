@@ -25,8 +25,12 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
   let node: Node
 
   beforeAll(async () => {
-    server = await createPostgresServer()
+    server = await createPostgresServer({ fsync: true })
     await server.start()
+    // VACUUM waits for a page only if its rows are older than the transactions of all tests.
+    const setup = poolOf(1)
+    await setup.query('CREATE TABLE public.pages AS SELECT generate_series(1, 9)')
+    await setup.end()
     node = await createNode({
       name: 'shop',
       host: '127.0.0.1',
@@ -129,6 +133,17 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
     })
   })
 
+  it.concurrent('ends at a page that a cursor has pinned', async (context) => {
+    const cursor = ['BEGIN', 'DECLARE reader CURSOR FOR TABLE pages', 'FETCH reader']
+    await session(context, 'export', ...cursor)
+    const pool = poolOf(1)
+    void start(context, 'tidy', 1, () => pool.query('VACUUM FREEZE pages'))
+    expect((await causeOf(context, 'tidy')).waits).toMatchObject({
+      subject: 'a page that another session has pinned',
+      remedy: expect.stringContaining('cursor'),
+    })
+  })
+
   it.concurrent('names the function that has leaked the connections of a pool', async (context) => {
     const pool = poolOf(2)
     await start(context, 'coupon', 2, async () => void (await pool.connect()))
@@ -227,5 +242,33 @@ describe.runIf(isPostgresNeeded)('a chain of waits', { timeout: 120_000 }, () =>
     } finally {
       await freeThreads()
     }
+  })
+
+  it('ends at the write-ahead log while a flush does not return', async (context) => {
+    // A session has the lock of the log during its commit_delay, as it has during a flush.
+    const delay = ['SET commit_siblings = 0', 'SET commit_delay = 100000']
+    const flusher = await session(context, 'flusher', 'CREATE TABLE notes ()', ...delay)
+    const { rows } = await flusher.query('SELECT pg_backend_pid() AS pid')
+    const { pid } = rows[0] as { pid: number }
+    const write = 'INSERT INTO notes DEFAULT VALUES'
+    flusher.query(`DO $$ BEGIN LOOP ${write}; COMMIT; END LOOP; END $$`).catch(ignore)
+    let isOver = false
+    context.onTestFinished(() => {
+      isOver = true
+      for (const signal of ['SIGCONT', 'SIGTERM']) process.kill(pid, signal)
+    })
+    const pool = poolOf(1)
+    void start(context, 'note', 1, async () => {
+      while (!isOver) await pool.query(write)
+    })
+    const subject = 'the disk of the write-ahead log'
+    // The session may be between two commits when it is frozen, and must then go on for a moment.
+    async function freeze() {
+      process.kill(pid, 'SIGSTOP')
+      const [row] = (await views()?.openWork({ name: 'note' }))?.open ?? []
+      if (row?.waits_for !== subject) process.kill(pid, 'SIGCONT')
+      return (await views()?.investigate({ name: 'note' }, READER))?.waits
+    }
+    await expect.poll(freeze, PATIENCE).toMatchObject({ subject, is_cause: true })
   })
 })
