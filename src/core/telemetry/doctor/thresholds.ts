@@ -224,3 +224,6 @@ export const HEAP_SHARE = 0.8
  * to recover. Nodes check themselves every 5 s.
  */
 export const HEAP_LEFT_SECONDS = 60
+
+/** A node cannot tell a hung step from a long one, and the call of a model can take minutes. */
+export const LONG_STEP_SECONDS = 900

@@ -6,6 +6,7 @@ import {
   type FactsOf,
   factsOf,
   faults,
+  LONG_STEP_SECONDS,
   rule,
   shellCommand,
   subjects,
@@ -44,8 +45,6 @@ export interface LimitFacts {
 
 /** Shorter pauses are routine, and are a warning only if they explain another problem. */
 const LONG_SECONDS = 30
-/** A node cannot tell a hung step from a long one, and the call of a model can take minutes. */
-const HUNG_SECONDS = 900
 
 export const limitPaused = rule({
   code: 'limit_paused',
@@ -81,7 +80,7 @@ export const limitStalled = rule({
         seconds: by.wall_clock - limit.since,
       })),
     ),
-  severity: ({ seconds }) => (seconds >= HUNG_SECONDS ? 'warning' : 'info'),
+  severity: ({ seconds }) => (seconds >= LONG_STEP_SECONDS ? 'warning' : 'info'),
   node: ({ by }) => by.node_id,
   place: ({ by }) => by.cluster_id,
   subject: ({ name }) => name,

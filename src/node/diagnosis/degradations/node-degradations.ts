@@ -211,7 +211,7 @@ export class NodeDegradations {
     const from = { node_name: this.#name, node_id: nodeId, sent_at: now, judges: judges.digest }
     for (const [owner, contents] of this.#sender.divide(shared, judges, now, [
       ...childEntries(interval.rows),
-      ...this.#judge.renames(now),
+      ...this.#judge.entriesForSteps(now),
     ])) {
       const batch = { ...from, ...contents, rows: this.#understoodBy(owner, contents.rows) }
       if (owner === nodeId) this.#receive(batch)

@@ -88,6 +88,10 @@ export class Ledger {
     return { ...past, now: isEnough ? now : Sheet.sum(sheetsOf(during)) }
   }
 
+  whole(): Sheet {
+    return Sheet.sum([this.#usual, ...sheetsOf(this.#latest)])
+  }
+
   /** Adds up the latest two intervals, or as many more as it takes to have this many units. */
   latestWith(units: number): Sheet {
     const sum = Sheet.sum(sheetsOf(this.#latest.slice(-2)))

@@ -6,6 +6,7 @@ import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load
 import { per } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
 import { affectedValues, type Degradation, effectOf, isRouteRefusal } from './degradation.ts'
+import { isInLongStep } from './long-steps.ts'
 import { isReconnecting } from './slices.ts'
 
 /**
@@ -68,7 +69,8 @@ export function harmOf(degradation: Degradation, alike: readonly Degradation[]):
   // One problem stands for all waits of a subject, and names the largest.
   if (operation === OPEN_WORK && alike.some((one) => openAmount(one) > openAmount(degradation)))
     return 'none'
-  return degradation.isMinor ? 'minor' : harmOfSymptom(degradation)
+  if (degradation.isMinor) return 'minor'
+  return isInLongStep(degradation) ? 'info' : harmOfSymptom(degradation)
 }
 
 function openAmount({ reading }: Degradation): number {

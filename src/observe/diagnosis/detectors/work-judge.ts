@@ -21,9 +21,11 @@ import {
 } from '../../../core/wire/index.ts'
 import { childEntries, type Entry, ownEntry } from '../accounts/entries.ts'
 import { Ledger } from '../accounts/ledger.ts'
+import { idleSteps } from '../accounts/loops.ts'
 import { evidenceNeeded } from '../accounts/significance.ts'
 import type { Degradation } from './degradation.ts'
 import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
+import { outlastsPast } from './long-steps.ts'
 import type { JudgedRow } from './measures.ts'
 import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
 import { losesMostWork } from './outage.ts'
@@ -170,15 +172,16 @@ export class WorkJudge {
       this.#countWait(watch.series)
       this.#hasBursts ||= watch.hasBursts
     }
-    return this.#withAccounts(found)
+    return this.#withAccounts(found, start)
   }
 
-  /** Returns entries for the judges of renamed steps. Call it once in each interval. */
-  renames(now: number): Entry[] {
+  /** Returns entries for the judges of renamed or idle steps. Call it once in each interval. */
+  entriesForSteps(now: number): Entry[] {
     const since = recentRollout(this.#changes, now)
-    if (since === undefined) return []
     return [...this.#ledgers].flatMap(([subject, ledger]) =>
-      subject.startsWith('run:') ? renamedSteps(ledger, since) : [],
+      subject.startsWith('run:')
+        ? [...idleSteps(ledger), ...(since === undefined ? [] : renamedSteps(ledger, since))]
+        : [],
     )
   }
 
@@ -188,7 +191,7 @@ export class WorkJudge {
         this.forget({ kind: 'step', name: line.name, operation: 'handle' })
   }
 
-  #withAccounts(found: readonly Degradation[]): Degradation[] {
+  #withAccounts(found: readonly Degradation[], now: number): Degradation[] {
     const earlier = this.#outages
     this.#outages = new Set()
     return found.map((one) => {
@@ -197,7 +200,12 @@ export class WorkJudge {
       const key = `${one.symptom} ${seriesKey(one.series)}`
       const isOutage = losesMostWork(accounted, earlier.has(key))
       if (isOutage) this.#outages.add(key)
-      return { ...accounted, isOutage }
+      const pastSeconds = (ledger?.intervals ?? 0) * WORK_INTERVAL_SECONDS - (now - one.since)
+      return {
+        ...accounted,
+        isOutage,
+        ...(outlastsPast(accounted, pastSeconds) && { isMinor: true }),
+      }
     })
   }
 

@@ -123,7 +123,7 @@ export const functionsThatHung = rule({
 })
 
 function remedyOf(name: string): string {
-  return `Find what '${name}' waits for (a database, another service, a lock), and give that its own time limit; call.signal aborts at the deadline.`
+  return `Find what '${name}' waits for or polls (a database, another service, a lock), and give that its own time limit; call.signal aborts at the deadline.`
 }
 
 /**
@@ -141,7 +141,7 @@ export const hangingFunctions = rule({
   summary: ({ by, name, open }) =>
     open === undefined
       ? `Function '${name}' of node ${by.node_id} does not end before its deadline.`
-      : `Function '${name}' of node ${by.node_id} hangs: ${open.calls} calls have been running for up to ${duration(by.wall_clock - open.since)}, and none ends. It usually takes less than ${shortTime(open.usual_ms)}.`,
+      : `Function '${name}' of node ${by.node_id} does not finish: ${open.calls} calls have been running for up to ${duration(by.wall_clock - open.since)}, and none ends. It usually takes less than ${shortTime(open.usual_ms)}.`,
   subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
   evidence: ({ by, expired, open }) => [
     ...(open === undefined
