@@ -79,18 +79,8 @@ it('does not call a step slower when the first of its usual long attempts end', 
   expect(await warningsDuring(260)).toBe('')
 })
 
-it('does not warn of a first batch of long steps', async () => {
+it('reports workers that hang from their first run on', async () => {
   const { start, warningsDuring } = await withImports({ concurrency: 2, pageMs: 5_000 })
-  void start(30, 8)
-  expect(await warningsDuring(330)).toBe('')
-})
-
-it.each([
-  ['grows', 90],
-  ['stands for a quarter of an hour', 930],
-])('reports workers that have never finished a run if their line %s', async (line, seconds) => {
-  const { load, start, warningsDuring } = await withImports({ concurrency: 2, pageMs: 5_000 })
   void start(1_000, 8)
-  if (line === 'grows') load(10_000, () => start(1))
-  expect(await warningsDuring(seconds)).toContain('have finished none of their runs')
+  expect(await warningsDuring(90)).toContain('have finished none of their runs')
 })

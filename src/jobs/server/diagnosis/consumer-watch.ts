@@ -8,8 +8,7 @@
  */
 import { type Cancel, type Clock, copiedText, type Timers } from '../../../core/base/index.ts'
 import type { Caller } from '../../../core/rpc/index.ts'
-import { LONG_STEP_SECONDS } from '../../../core/telemetry/index.ts'
-import { extendsMessages, workflowOfQueue } from '../../../core/wire/index.ts'
+import { extendsMessages } from '../../../core/wire/index.ts'
 import type { QueueStatistics } from '../../wire/index.ts'
 import type { ErrorCauses } from '../front/counts/error-causes.ts'
 import type { Blocked, Failing, HoldingConsumer, QueueTrouble } from '../front/counts/fact-types.ts'
@@ -36,8 +35,6 @@ class WatchedQueue {
   readonly absences = new Absences()
   /** The number of waiting messages in each recent sample. */
   waiting: readonly number[] = []
-  /** When that number last grew. */
-  grownMs = 0
   /** The time of the latest sample, in monotonic milliseconds. */
   lookedMs: number | undefined
   /** Since when messages have been waiting without a consumer. */
@@ -224,15 +221,9 @@ export class ConsumerWatch {
     const seconds = Math.min((nowMs - blockedMs) / 1000, now - reportedAt)
     const held = queue.heldMessages()
     const visibility = [...held.values()].map(({ visibilitySeconds }) => visibilitySeconds)
-    // A batch grows only at its beginning, and no run has yet shown how long its steps take.
-    const isFirstBatch =
-      workflowOfQueue(queue.name) !== undefined &&
-      queue.outcomes.acknowledged === 0 &&
-      known.grownMs - blockedMs < BLOCKED_MS
-    const usualSeconds = isFirstBatch ? LONG_STEP_SECONDS : (longestMs * LONGER) / 1000
     return {
       seconds,
-      allowed_seconds: Math.max(usualSeconds, ...visibility),
+      allowed_seconds: Math.max((longestMs * LONGER) / 1000, ...visibility),
       consumers: this.#holding(queue, known, held, seconds, nowMs),
     }
   }
@@ -304,7 +295,6 @@ function sampleQueue(
   nowMs: number,
 ): void {
   const { current_in_flight_count: inFlight, current_queue_size: waiting } = counts
-  if (waiting > (known.waiting.at(-1) ?? 0)) known.grownMs = nowMs
   known.waiting = [...known.waiting, waiting].slice(-SAMPLES_KEPT)
   const { outcomes } = queue
   if (outcomes.longestMs >= known.longestMs || nowMs - known.longestAtMs > LONGEST_KEPT_MS) {
