@@ -25,14 +25,14 @@ interface GroupedAlertsDeps {
   readonly alerts: Pick<Alerts, 'live'>
   readonly notifier: Pick<Notifier, 'handle' | 'reachesAllOf'>
   readonly problems: Pick<NodeProblems, 'faultIdsOf' | 'problemOf'>
+  isSilenced(alert: AlertHistoryRecord): boolean
 }
 
 interface Unsent {
-  readonly dueMs: number
+  dueMs: number
   /** It is false for the successor of an alert while a silence holds that back. */
   readonly hasFired: boolean
-  /** A metric covers minutes, so it stays explained after its problem has ended. */
-  isExplained: boolean
+  explainedUntilMs: number
 }
 
 interface Sent {
@@ -44,10 +44,16 @@ interface Sent {
   covered: readonly string[]
   /** Whether its escalation has been stopped. */
   isAttended: boolean
+  /** Whether the alert itself has ended, so that it is open only for those that it covers. */
+  hasEnded: boolean
 }
 
 /** The detectors need up to this long to find the problem behind a metric. */
 const THRESHOLD_WAIT_MS = 60_000
+/** A metric covers five minutes, so it stays explained for this long after its problem. */
+const EXPLAINED_MS = 360_000
+/** The end of an incident gets this much time to arrive before the incident is opened again. */
+const REOPEN_MS = 5_000
 /** A problem that ends may fall apart, or be absent, for this long before its rest is listed. */
 const LINGER_MS = 30_000
 /** Beyond this number, the oldest sent alert is treated as resolved. */
@@ -74,10 +80,12 @@ export class GroupedAlerts {
     const known = this.#unsent.get(id)
     const nowMs = this.#deps.clock.monotonic()
     this.#unsent.delete(id)
+    const own = this.#sent.get(id)
+    if (own !== undefined && type === 'resolved') own.hasEnded = true
     if (type === 'fired') {
       const mustWait = isThreshold && alert.replaces === undefined
       const dueMs = nowMs + (mustWait ? THRESHOLD_WAIT_MS : 0)
-      this.#unsent.set(id, { dueMs, isExplained: false, ...known, hasFired: true })
+      this.#unsent.set(id, { dueMs, explainedUntilMs: 0, ...known, hasFired: true })
     } else if (type === 'acknowledged') {
       for (const sent of this.#sentAbout(alert)) this.#attend(sent)
     } else if (known !== undefined && successor !== undefined) {
@@ -107,9 +115,16 @@ export class GroupedAlerts {
       for (const fault of faults) sent.faults.set(fault, nowMs)
     for (const [fault, seenMs] of sent.faults)
       if (nowMs - seenMs >= LINGER_MS) sent.faults.delete(fault)
-    const isUrgent = heirs.some(([one]) => one.state === 'firing' && rise(sent.alert, one) >= 0)
+    const isUrgent = heirs.some(([one]) => this.#needsAttention(one) && rise(sent.alert, one) >= 0)
     if (heirs.length > 0 && !isUrgent) this.#attend(sent)
-    if (sent.faults.size > 0 && this.#sent.size <= SENT_MAX) return
+    if (sent.faults.size === 0 || this.#sent.size > SENT_MAX) this.#end(sent)
+  }
+
+  #needsAttention(alert: AlertHistoryRecord): boolean {
+    return alert.state === 'firing' && !this.#deps.isSilenced(alert)
+  }
+
+  #end(sent: Sent): void {
     this.#sent.delete(sent.alert.alert_id)
     this.#deps.notifier.handle({ type: 'resolved', alert: sent.alert })
   }
@@ -117,16 +132,18 @@ export class GroupedAlerts {
   #isDue(alert: AlertHistoryRecord, live: readonly Alert[]): boolean {
     const { clock, notifier, problems } = this.#deps
     const unsent = this.#unsent.get(alert.alert_id)
-    if (!unsent?.hasFired || alert.state !== 'firing') return false
+    if (!unsent?.hasFired || !this.#needsAttention(alert)) return false
     const problem = isAlertMetric(alert.metric_name) ? problems.problemOf(alert.alert_id) : null
-    if (problem !== null)
-      unsent.isExplained = live.some(
+    if (problem !== null) {
+      const isExplained = live.some(
         (one) =>
           !isAlertMetric(one.metric_name) &&
           (problemOfAlert(one.alert_id) ?? problems.problemOf(one.alert_id)) === problem &&
           notifier.reachesAllOf(one, alert),
       )
-    if (unsent.isExplained || clock.monotonic() < unsent.dueMs) return false
+      unsent.explainedUntilMs = isExplained ? clock.monotonic() + EXPLAINED_MS : 0
+    }
+    if (clock.monotonic() < Math.max(unsent.dueMs, unsent.explainedUntilMs)) return false
     // An alert that no longer escalates cannot stand for one that is as severe.
     return !this.#sentAbout(alert).some(
       (sent) =>
@@ -141,9 +158,23 @@ export class GroupedAlerts {
     for (const earlier of this.#sentAbout(alert))
       if (rise(earlier.alert, alert) > 0) this.#attend(earlier)
     const seenMs = this.#deps.clock.monotonic()
+    const [open, unsent] = [this.#sent.get(id), this.#unsent.get(id)]
+    // PagerDuty would add a relapse to the open incident with the same id, and would not page.
+    if (open?.hasEnded && unsent !== undefined) {
+      this.#end(open)
+      unsent.dueMs = seenMs + REOPEN_MS
+      return
+    }
     this.#unsent.delete(id)
     const faults = new Map(faultIds.map((fault) => [fault, seenMs]))
-    this.#sent.set(id, { alert, root: faultIds[0], faults, covered: [id], isAttended: false })
+    this.#sent.set(id, {
+      alert,
+      root: faultIds[0],
+      faults,
+      covered: [id],
+      isAttended: false,
+      hasEnded: false,
+    })
     this.#deps.notifier.handle({ type: 'fired', alert })
   }
 

@@ -235,7 +235,13 @@ export class NodeMonitoring {
     const { alerts, notifier } = this.telemetry
     const sendsProblems = settings.alerting && settings.alerting.problems !== 'none'
     return sendsProblems && defaultFlagsOf(settings.defaults).notifiesOncePerProblem
-      ? new GroupedAlerts({ clock: env.clock, alerts, notifier, problems: this.problems })
+      ? new GroupedAlerts({
+          clock: env.clock,
+          alerts,
+          notifier,
+          problems: this.problems,
+          isSilenced: (alert) => this.#isSilenced(alert),
+        })
       : undefined
   }
 

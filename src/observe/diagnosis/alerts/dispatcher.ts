@@ -35,11 +35,14 @@ const UNDER_WAY_MAX = 1_000
 /** Minimum interval between log messages about a failing channel. */
 const FAILURE_LOG_MS = 60_000
 const MESSAGE_CHARACTERS_MAX = 500
+const MISSED_MAX = 1_000
 
 interface Outlet {
   readonly channel: AlertChannel
   readonly limit: RateLimit
   readonly redact: (text: string) => string
+  /** The ids of the alerts whose latest notification was dropped, or has failed for now. */
+  readonly missed: Set<string>
 }
 
 export class Dispatcher {
@@ -77,7 +80,8 @@ export class Dispatcher {
           channel.rate_limit_per_minute,
           config.rate_window_seconds * 1000,
         )
-        return [channel.channel_id, { channel, limit, redact: createRedactor(channel.config) }]
+        const redact = createRedactor(channel.config)
+        return [channel.channel_id, { channel, limit, redact, missed: new Set<string>() }]
       }),
     )
     this.#templates = new Map(
@@ -142,6 +146,14 @@ export class Dispatcher {
     await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
   }
 
+  /** Whether some of these channels accept an alert, and none of those has missed it. */
+  reaches(channelIds: readonly string[], { alert_id: id, severity }: Alert): boolean {
+    const outlets = channelIds
+      .flatMap((channelId) => this.#outlets.get(channelId) ?? [])
+      .filter(({ channel }) => filterReason(channel, severity) === null)
+    return outlets.length > 0 && !outlets.some(({ missed }) => missed.has(id))
+  }
+
   /** Cancels pending redeliveries of an alert that was acknowledged or resolved. */
   attend(alertId: string): void {
     this.#redelivery.forget(alertId)
@@ -164,10 +176,8 @@ export class Dispatcher {
    */
   #refusal(outlet: Outlet | undefined, severity: AlertSeverity): string | null {
     if (outlet === undefined) return 'there is no such channel'
-    const { enabled, min_severity } = outlet.channel
-    if (!enabled) return 'the channel is disabled'
-    if (severityRank(severity) < severityRank(min_severity))
-      return `${severity} is below ${min_severity}`
+    const filtered = filterReason(outlet.channel, severity)
+    if (filtered !== null) return filtered
     if (this.#underWay >= UNDER_WAY_MAX) return `${UNDER_WAY_MAX} deliveries are under way`
     return outlet.limit.tryPass() ? null : RATE_LIMITED
   }
@@ -175,6 +185,7 @@ export class Dispatcher {
   #admit(channelId: string, alert: Alert): Outlet | undefined {
     const outlet = this.#outlets.get(channelId)
     const reason = this.#refusal(outlet, alert.severity)
+    if (outlet !== undefined) noteMissed(outlet, alert, reason !== null)
     if (reason === null) return outlet
     if (reason === RATE_LIMITED) this.outcomes.rate_limited++
     if (this.#log.debugOn)
@@ -247,6 +258,8 @@ export class Dispatcher {
       this.#stopping.signal,
     )
     this.#underWay--
+    if (notification.action === 'trigger')
+      noteMissed(outlet, notification.alert, !outcome.success && outcome.retriable)
     this.outcomes[outcome.success ? 'sent' : 'failed']++
     this.#report(outlet, notification.alert.alert_id, outcome, retryCount)
     return outcome
@@ -280,6 +293,20 @@ export class Dispatcher {
 }
 
 const RATE_LIMITED = 'the channel is over its rate limit'
+
+/** Returns why the settings of a channel exclude an alert, or null if they do not. */
+function filterReason(channel: AlertChannel, severity: AlertSeverity): string | null {
+  const { enabled, min_severity: least } = channel
+  if (!enabled) return 'the channel is disabled'
+  return severityRank(severity) < severityRank(least) ? `${severity} is below ${least}` : null
+}
+
+function noteMissed({ missed }: Outlet, { alert_id: id }: Alert, isMissed: boolean): void {
+  missed.delete(id)
+  if (isMissed) missed.add(id)
+  const [oldest] = missed
+  if (missed.size > MISSED_MAX) missed.delete(oldest as string)
+}
 
 function absent(name: AlertBackendName): AlertBackend {
   return { send: () => Promise.resolve(refused(`there is no ${name} backend in this process`)) }

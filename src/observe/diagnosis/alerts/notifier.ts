@@ -142,12 +142,12 @@ export class Notifier {
     this.#active.clear()
   }
 
-  /** Whether the rules give an alert all the channels and the escalation policy of another. */
+  /** Whether an alert reaches a channel, and has all channels and the escalation of another. */
   reachesAllOf(alert: Alert, other: Alert): boolean {
     // Rules about severity are left out of the comparison, because a problem has only one.
     const [its, wanted] = [this.#route(alert), this.#route({ ...other, severity: alert.severity })]
     return (
-      this.#targetsOf(alert).length > 0 &&
+      this.#dispatcher.reaches(this.#targetsOf(alert), alert) &&
       wanted.channels.every((channel) => its.channels.includes(channel)) &&
       (wanted.policy === null || wanted.policy === its.policy)
     )
