@@ -212,6 +212,7 @@ export class Dispatcher {
       alert,
       aggregate,
       ...wording,
+      ...(action === 'resolve' && { subject: `Resolved: ${wording.subject}` }),
       templated: template !== undefined,
     }
   }

@@ -722,6 +722,7 @@ describe('a channel with send_resolved', () => {
     expect(sent.slice(2)).toMatchObject([
       {
         channel_id: 'told',
+        subject: expect.stringMatching(/^Resolved: /),
         alert: { resolved: true, message: 'Resolved: lag in cluster eu: 12.0' },
       },
     ])
