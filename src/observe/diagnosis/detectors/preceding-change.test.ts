@@ -21,6 +21,20 @@ describe('a deploy', () => {
     expect(bench.found[0]?.since).toBe(60)
   })
 
+  it('is named for one caller that stopped with it, while another went on through the handovers', () => {
+    const from = (caller: string, node: string, release: string) =>
+      quote(timed(40, 9), { caller, node, release })
+    const bench = afterHealthyMinute([from('call:a', 'app-1', 'r1'), from('call:b', 'app-1', 'r1')])
+    const hasLeft = (node: string) => node === 'app-1'
+    const rest = [from('call:a', 'app-4', 'r2')]
+    for (const node of ['app-4', 'app-5', 'app-6']) {
+      start(bench, node, 'r2')
+      bench.handOver()
+      bench.run(2, rest, { isComplete: () => false, hasLeft })
+    }
+    expect(bench.run(4, rest, { hasLeft })[0]).toMatch(/have stopped.*app-4 has r2/)
+  })
+
   it('is not named for work that stopped on a node which it did not replace', () => {
     const bench = afterHealthyMinute([on('app-1', 'r1', 9)])
     start(bench, 'reports-1', 'r2')

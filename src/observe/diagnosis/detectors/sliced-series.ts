@@ -142,14 +142,24 @@ export class SlicedSeries {
         ? [{ label, value: known }]
         : [...known].map(([value, slice]) => ({ label, value, baselines: slice.save() })),
     )
-    const workers = this.recent.slice(-WORKERS_INTERVALS).map(({ at, rows }) => ({
-      at,
-      rows: rows
-        .filter(({ cell }) => cell.count > 0)
+    return { whole: this.whole.save(), values, workers: this.#workers() }
+  }
+
+  /** Earlier intervals contribute only the last rows of requesters that have fallen silent. */
+  #workers(): IntervalRows[] {
+    const requesterOf = ({ labels }: JudgedRow): string => `${labels.caller} ${labels.program}`
+    const later = new Set<string>()
+    const workers = this.recent.toReversed().flatMap(({ at, rows: all }, age) => {
+      const isLatest = age < WORKERS_INTERVALS
+      const done = all.filter(({ cell }) => cell.count > 0)
+      const rows = done
+        .filter((row) => isLatest || !later.has(requesterOf(row)))
         .slice(0, WORKERS_ROWS_MAX)
-        .map(({ cell: { count, failures }, labels }) => ({ labels, cell: { count, failures } })),
-    }))
-    return { whole: this.whole.save(), values, workers }
+        .map(({ cell: { count, failures }, labels }) => ({ labels, cell: { count, failures } }))
+      for (const row of done) later.add(requesterOf(row))
+      return isLatest || rows.length > 0 ? [{ at, rows }] : []
+    })
+    return workers.reverse()
   }
 
   #divide({ at, rows }: IntervalRows, hasRoom: boolean): Map<Slice, readonly JudgedRow[]> {
