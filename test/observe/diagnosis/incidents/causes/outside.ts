@@ -43,11 +43,13 @@ export const longTransaction: Incident = {
           await report.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
           await report.query('SELECT count(*) FROM mpreg.message')
           const client = await role.connectCluster()
-          await Promise.all(
-            Array.from({ length: 5_000 }, (_, no) =>
-              client.send('thumbnails', no, { delaySeconds: 3_600 }),
-            ),
-          )
+          // A connection takes at most 1,000 requests at once.
+          for (let wave = 0; wave < 10; wave++)
+            await Promise.all(
+              Array.from({ length: 500 }, (_, no) =>
+                client.send('thumbnails', no, { delaySeconds: 3_600 }),
+              ),
+            )
           // These updates stand for the hours of traffic that would leave as many dead rows.
           for (let round = 0; round < 110; round++)
             await writer.query('UPDATE mpreg.message SET attempt = attempt')
