@@ -9,7 +9,10 @@ import type {
   WorkRow,
 } from '../../src/core/wire/index.ts'
 import type { Degradation } from '../../src/observe/diagnosis/detectors/degradation.ts'
-import { findingsAbout } from '../../src/observe/diagnosis/detectors/degradation-findings.ts'
+import {
+  type FabricNames,
+  findingsAbout,
+} from '../../src/observe/diagnosis/detectors/degradation-findings.ts'
 import { type JudgedInterval, WorkJudge } from '../../src/observe/diagnosis/detectors/work-judge.ts'
 import { rootCauses } from '../../src/observe/diagnosis/doctor/root-causes.ts'
 
@@ -43,6 +46,7 @@ export const slow = quote(timed(80, 450))
 
 export class Bench {
   now = 0
+  names: FabricNames = NAMES
   judge = new WorkJudge(0)
   found: readonly Degradation[] = []
 
@@ -61,7 +65,7 @@ export class Bench {
 
   /** @param ofRules Findings that rules have made at the same time. */
   roots(...ofRules: Finding[]) {
-    return rootCauses([...ofRules, ...findingsAbout(this.found, NAMES).keys()])
+    return rootCauses([...ofRules, ...findingsAbout(this.found, this.names).keys()])
   }
 
   /** Replaces the judge by one that knows only what a handover contains. */

@@ -13,6 +13,7 @@ import {
   subjects,
 } from '../../core/telemetry/index.ts'
 import { reachOf } from './default-group/doctor.ts'
+import { BLOCKING_MAX, BLOCKING_MS } from './locks/lock-meters.ts'
 
 const { flag, listOf, number, optional, record, text, time } = factsOf
 
@@ -288,7 +289,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     code: 'lock_not_released',
     find: (exam: Exam) =>
       membersIn(exam).flatMap(({ blocking_locks: locks = [], cluster, node }) =>
-        locks.map((lock) => ({ ...lock, cluster, node })),
+        locks.map((lock) => ({ ...lock, cluster, node, open: waitingBehind(lock.name, locks) })),
       ),
     severity: 'warning',
     // A standby waits for the lock of a leader for ever, so this alone is no fault.
@@ -307,9 +308,27 @@ export const raftDoctor = doctorOf(nodeFacts, [
       'Look for a path on which the holder skips the release, and for locks that are taken in different orders. Stopping the holder frees the lock.',
     command: ({ name }) => shellCommand('mpreg explain lock', name),
     stuck: ({ name }) => ({ kind: 'lock', name: foldIds(name) }),
-    causes: ({ name }) => [
+    explainsCases: ({ open }) =>
+      open === undefined ? undefined : { open, perSecond: (1000 * open) / BLOCKING_MS },
+    causes: ({ name, open }) => [
       faults.lockKept(foldIds(name)),
-      faults.delayed({ kind: 'lock', name: foldIds(name), operation: 'acquire' }),
+      // One lock of many reaches the callers only through the finding about all their requests.
+      ...(open === undefined
+        ? [faults.delayed({ kind: 'lock', name: foldIds(name), operation: 'acquire' })]
+        : []),
     ],
   }),
 ])
+
+/**
+ * Counts the requests behind the kept locks that are measured under one name. Returns undefined if
+ * these may be all of its requests, because the name has no ids or the list was cut short.
+ */
+function waitingBehind(
+  name: string,
+  locks: NonNullable<CoordinationFacts['blocking_locks']>,
+): number | undefined {
+  const alike = locks.filter((lock) => foldIds(lock.name) === foldIds(name))
+  if (foldIds(name) === name || locks.length >= BLOCKING_MAX) return undefined
+  return alike.reduce((sum, { waiting }) => sum + waiting, 0)
+}

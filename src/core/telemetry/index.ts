@@ -49,7 +49,9 @@ export { aged } from './doctor/ages.ts'
 export {
   CACHE_MISSES_SECONDS,
   type Cases,
+  casesPerSecond,
   DELAYED_CASES,
+  type ExplainedCases,
   endingOf,
   failedStepIn,
   UNSERVED_CASES,

@@ -24,8 +24,8 @@ export interface BlockingLock {
   readonly callers: readonly string[]
 }
 
-const BLOCKING_MS = 10_000
-const BLOCKING_MAX = 10
+export const BLOCKING_MS = 10_000
+export const BLOCKING_MAX = 10
 
 interface MeasuredPlace {
   readonly name: string

@@ -12,22 +12,35 @@ import { CONSUMER_DISCONNECTED, CONSUMER_SILENT, FAILED_STEP } from '../../wire/
  */
 type Ending = 'slow' | 'timeout' | 'refused' | 'unavailable' | 'error'
 
+/** The measures in which a cause and its effect are compared, as far as both know them. */
+interface CaseAmounts {
+  /** How many of the operations end in a second. */
+  readonly perSecond?: number | undefined
+  /** How many of them are unfinished at one time. */
+  readonly open?: number | undefined
+  /** The share of the work that has failed or is missing. */
+  readonly share?: number | undefined
+}
+
 /** The operations that a finding is about. What is absent is not known. */
-export interface Cases {
+export interface Cases extends CaseAmounts {
+  /** The kind of measured work, or the door at which they were refused. */
+  readonly kind?: string | undefined
+  /** Their most frequent error. */
+  readonly error?: string | undefined
   readonly ending?: Ending | undefined
   /** How many of them the finding's node has counted. */
   readonly count?: number | undefined
-  /** The share of the work that has failed. */
-  readonly share?: number | undefined
   /** The signal, limit or child for which they wait, as in the label `reason`. */
   readonly wait?: string | undefined
   /** The step of a workflow in which they have failed. */
   readonly step?: string | undefined
 }
 
-/** The operations that a fault can have harmed. */
-export interface ExplainedCases {
-  readonly endings: readonly Ending[]
+/** The operations that a fault can have harmed. What is absent sets no limit. */
+export interface ExplainedCases extends CaseAmounts {
+  readonly endings?: readonly Ending[] | undefined
+  readonly kinds?: readonly string[] | undefined
   /** The most that it can have harmed at its node. */
   readonly count?: number | undefined
   /** The most that it can have harmed at any one node. */
@@ -48,6 +61,14 @@ export const UNSERVED_CASES: ExplainedCases = {
 
 /** The misses of a cache are counted over this time, by its rule and by the detectors. */
 export const CACHE_MISSES_SECONDS = 300
+
+/** No detector measures its rate over a shorter time. */
+const MEASURED_SECONDS_MIN = 20
+
+/** Returns the rate that a detector sees, or without `seconds` the highest one that it can see. */
+export function casesPerSecond(count: number, seconds = 0): number {
+  return count / Math.max(MEASURED_SECONDS_MIN, seconds)
+}
 
 /** The other side may also end a wait, by closing the connection. */
 const UNANSWERED_CODE =

@@ -3,7 +3,8 @@
  * fault (faults.ts), one in `causes` and the other in `effects`.
  *
  * The cause must also fit the affected operations, by how they ended and by their number
- * (cases.ts). Nodes up to release 0.6.0 state neither.
+ * (cases.ts). Nodes up to release 0.6.0 state neither. A fault in `effects` is only a name, so the
+ * cause must have half of each amount that both state. So must the cause of a part with `cases`.
  *
  * For an ongoing cause that is sufficient: a node that is down explains the loss of anything
  * that only it had. An intermittent cause (`acted`), such as a stall, explains only findings whose
@@ -16,7 +17,9 @@
  */
 
 import { isDegradation, isFigure } from '../../wire/index.ts'
+import { errorFingerprint } from '../work/names.ts'
 import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
+import type { Cases } from './cases.ts'
 import { type Fault, faultText } from './faults.ts'
 import { type Finding, type FindingPart, type Period, vagueness } from './finding.ts'
 
@@ -60,9 +63,9 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
   // root whichever node reported it.
   const sorted = [...findings].sort(([, a], [, b]) => vagueness(a) - vagueness(b))
   for (const [key, finding] of sorted) {
-    const causes = (finding.effects ?? [])
-      .values()
-      .map((one) => causeBy(one, key, finding, (cause) => isLargeEnough(cause, finding.delayMs)))
+    const fits = (cause: Finding) =>
+      isLargeEnough(cause, finding.delayMs) && hasHalfOf(cause, finding.cases)
+    const causes = (finding.effects ?? []).values().map((one) => causeBy(one, key, finding, fits))
     const cause = causes.find((one) => one !== undefined)
     if (cause !== undefined) causeOf.set(key, cause)
   }
@@ -101,7 +104,9 @@ function causeOfMost(
           key,
           part.cases === undefined ? finding : { ...finding, cases: part.cases },
           (one) =>
-            isLargeEnough(one, part.delayMs ?? finding.delayMs) && isTimely(one, finding, part),
+            isLargeEnough(one, part.delayMs ?? finding.delayMs) &&
+            hasHalfOf(one, part.cases) &&
+            isTimely(one, finding, part),
         )
         return cause === undefined ? [] : { ...part, cause }
       })
@@ -129,12 +134,30 @@ function isOfOtherStep({ fault }: Fault, cause: Finding, effect: Finding): boole
 
 function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean {
   if (explainsCases === undefined || effect.cases === undefined) return true
-  const { count = 0, ending, wait } = effect.cases
-  if (ending !== undefined && !explainsCases.endings.includes(ending)) return false
+  const { count = 0, ending, kind, wait } = effect.cases
+  if (ending !== undefined && explainsCases.endings?.includes(ending) === false) return false
+  if (kind !== undefined && explainsCases.kinds?.includes(kind) === false) return false
   if (wait !== undefined && explainsCases.waits?.every((one) => !wait.startsWith(one))) return false
   if ((explainsCases.countAtAnyNode ?? count) < SHARE_MIN * count) return false
   // The counts of two nodes are of different operations.
   return node !== effect.node || (explainsCases.count ?? count) >= SHARE_MIN * count
+}
+
+function hasHalfOf(cause: Finding, cases: Cases = {}): boolean {
+  // A rule may count only some failures with one error, such as those that have run out of retries.
+  if (isSameError(cause.cases?.error, cases.error)) return true
+  return (['perSecond', 'open', 'share'] as const).every(
+    (amount) =>
+      (cause.explainsCases?.[amount] ?? Number.POSITIVE_INFINITY) >=
+      SHARE_MIN * (cases[amount] ?? 0),
+  )
+}
+
+/** Either text may wrap the other, as the error of a run wraps that of its step. */
+function isSameError(one: string | undefined, other: string | undefined): boolean {
+  if (!one || !other) return false
+  const [a, b] = [errorFingerprint(one), errorFingerprint(other)]
+  return a.includes(b) || b.includes(a)
 }
 
 function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delayMs = 0): boolean {
@@ -147,8 +170,9 @@ function isTimely(cause: Finding, effect: Finding, { isJoint }: FindingPart): bo
   // An alert lasts for minutes after its fault, so a later fault may find it still active.
   if (isFigure(effect)) return (since ?? 0) - (effect.since ?? since ?? 0) <= LEAD_SECONDS_MAX
   if (!isDegradation(effect) || acted !== undefined) return true
-  // Open work is noticed only once it has piled up, which can be long after it began to.
-  if (since === undefined || effect.since === undefined || cause.code === 'work_stuck') return true
+  if (since === undefined || effect.since === undefined) return true
+  // Nodes up to release 0.6.0 do not say when their open work began to pile up.
+  if (cause.code === 'work_stuck' && cause.cases === undefined) return true
   // Without a size, the fault of a node is tied to the work by nothing but the place and the time.
   const isUnmeasured = isJoint === true && explainsMs === undefined
   const leadSeconds = effect.since - Math.min(since, explainsCases?.since ?? since)

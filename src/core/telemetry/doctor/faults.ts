@@ -39,7 +39,7 @@ function between<const Name extends string>(fault: Name) {
 /** The values of `fault` are sent to other nodes, so they must not change. */
 export const faults = {
   // The subject of these faults is the id of a node.
-  /** Anything that needs the node fails. */
+  /** Anything that needs the node fails, so its cases are all the work that the node had. */
   nodeUnavailable: about('peer'),
   nodeCutOff: about('cut'),
   /** The node seems to be gone, because its links are refused. */
@@ -115,7 +115,10 @@ export const faults = {
   /** The nodes that offer the function are behind a broken route. */
   callsUnrouted: about('unrouted'),
 
-  /** A rule knows what is wrong with the consumers. */
+  /**
+   * A rule knows what is wrong with the consumers. If they are missing, hang, fail every message or
+   * fall behind, that hits every message of the queue, so these rules need no amount.
+   */
   consumersFailing: ofQueue('consumers'),
   /** A detector has found that they got worse or get more work. Only older releases need it. */
   consumersDegraded: ofQueue('consumers-degraded'),
@@ -125,6 +128,7 @@ export const faults = {
   /** At least half of the deliveries fail, so that retries are most of the consumers' load. */
   mostlyRetrying: ofQueue('retrying'),
   deadLettersIn: ofQueue('dead-letters'),
+  /** Every message waits in this line, or is refused because of its length. */
   backlog: ofQueue('backlog'),
   queueDivided: ofQueue('divided'),
 
@@ -149,7 +153,10 @@ export const faults = {
   heldUp: ({ subject, work }: Pick<WaitChain, 'subject' | 'work'>, links: number) =>
     about('held-up')(JSON.stringify([work, subject, links])),
 
-  /** The subject is the name of a lock, which its holder does not release. */
+  /**
+   * The subject is the name of a lock, which its holder does not release. Every request waits for
+   * that holder, unless the name has ids and so stands for many locks.
+   */
   lockKept: about('lock-kept'),
 
   // The subject of these faults is measured work.

@@ -145,7 +145,7 @@ export interface FindingPart {
   readonly of?: string | undefined
   /** Set for a fault that each node reports by itself, so that several findings are one cause. */
   readonly isJoint?: boolean | undefined
-  /** Replaces the finding's `cases`, if this part is about other operations. */
+  /** Replaces the finding's `cases`, and makes a cause match the amounts that it states. */
   readonly cases?: Cases | undefined
   /** Replaces the finding's `delayMs` for the causes of this part. */
   readonly delayMs?: number | undefined

@@ -103,6 +103,7 @@ function ruleFor(
     ],
     remedy: (runs) => remedy(runs.name, commandFor('cancel', runs)),
     command: (runs) => commandFor('show', runs),
+    explainsCases: ({ count }) => ({ open: count }),
     causes: ({ reason, workflow }) => [
       faults.awaited(reason),
       faults.awaited(jobWaitReason(workflowQueue(workflow))),

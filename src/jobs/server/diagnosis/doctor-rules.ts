@@ -6,6 +6,7 @@ import { counted } from '../../../core/base/index.ts'
 import {
   asSentence,
   type Cases,
+  casesPerSecond,
   commands,
   duration,
   type Examination,
@@ -21,7 +22,14 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
-import { consumerName, faultsOf, hasFailedRuns, isUnattended, type QueueFault } from './faults.ts'
+import {
+  consumerName,
+  faultsOf,
+  hasFailedRuns,
+  isUnattended,
+  type QueueFault,
+  recentDeathsOf,
+} from './faults.ts'
 
 export interface QueueListFacts {
   /** Absent in the reports of nodes that run an older release. */
@@ -132,7 +140,16 @@ function casesOfDeaths({ queue }: Case): Cases {
       ([, alike]) => 2 * sum(alike) > sum(deaths),
     )?.[0]
   // The finding about a queue without a consumer reports its dead letters too.
-  return { ending: isUnattended(queue) ? undefined : ofMost(endingOf), step: ofMost(failedStepIn) }
+  return {
+    ending: isUnattended(queue) ? undefined : ofMost(endingOf),
+    step: ofMost(failedStepIn),
+    error: deaths[0]?.[0],
+  }
+}
+
+function casesOfFailures({ queue }: Case): Cases {
+  const { errors, messages, seconds } = queue.failing as Failing
+  return { error: errors[0]?.error, perSecond: casesPerSecond(messages, seconds) }
 }
 
 /** What all findings about a queue have in common. */
@@ -289,6 +306,7 @@ export const queueRules = [
     find: casesOf('queue_failing'),
     effects: orInHandler('failing'),
     causes: causesOfDeaths,
+    cases: casesOfFailures,
     // Nearly all messages fail, so these are also the ones that are slow or wait.
     explainsCases: undefined,
     summary: ({ queue: { failing, name } }) => failingText(name, failing as Failing),
@@ -337,7 +355,10 @@ export const queueRules = [
     causes: causesOfDeaths,
     cases: casesOfDeaths,
     // A few dead letters do not explain why the other messages are slow or wait.
-    explainsCases: { endings: ['error', 'timeout', 'unavailable'] },
+    explainsCases: ({ queue }) => ({
+      endings: ['error', 'timeout', 'unavailable'] as const,
+      perSecond: casesPerSecond(recentDeathsOf(queue)),
+    }),
     summary: ({ queue }) => {
       const [first] = deathsByError(queue)
       const workflow = workflowOfQueue(queue.name)

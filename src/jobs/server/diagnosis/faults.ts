@@ -199,10 +199,14 @@ function fillingFault(queue: QueueFacts): QueueFault | undefined {
   }
 }
 
-function deathsFault({ deaths = [] }: QueueFacts): QueueFault | undefined {
-  const lately = deaths.reduce((sum, one) => sum + (one.lately ?? one.count), 0)
+export function recentDeathsOf({ deaths = [] }: QueueFacts): number {
+  return deaths.reduce((sum, one) => sum + (one.lately ?? one.count), 0)
+}
+
+function deathsFault(queue: QueueFacts): QueueFault | undefined {
+  const { deaths = [] } = queue
   const [first] = deaths.toSorted((a, b) => b.count - a.count)
-  if (first === undefined || lately < DEATHS_MIN) return undefined
+  if (first === undefined || recentDeathsOf(queue) < DEATHS_MIN) return undefined
   return {
     code: 'queue_dead_letters',
     severity: 'warning',

@@ -238,6 +238,11 @@ export class NodeDegradations {
     return new Judges(candidates, (id) => !older.has(id))
   }
 
+  #olderJudges(): Set<string> {
+    const older = this.#lacking(JUDGES_ROUTES_LABEL)
+    return new Set(this.#candidates().filter((id) => older.has(id)))
+  }
+
   /** Returns the ids of the nodes whose release lacks what a label stands for. */
   #lacking(label: string): Set<string> {
     const reports = this.#running.fabric.catalog.functionsNamed(REPORT_FUNCTION)
@@ -285,6 +290,7 @@ export class NodeDegradations {
       clusterId: host.settings.clusterId,
       nodeId,
       databaseServers: postgresServers(host.settings.persistenceConfig?.postgresUrl),
+      ...(found.length > 0 && { nodesWithoutChildren: this.#olderJudges() }),
       productAt,
       nodeIdOf,
       subscribedPatterns: () => this.#subscribedPatterns(),

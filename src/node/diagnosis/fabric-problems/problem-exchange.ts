@@ -140,10 +140,13 @@ export function problemsFunction({
 }
 
 const { flag, listOf, number, optional, orNull, record, text, time } = factsOf
+const caseAmounts = { perSecond: optional(number), open: optional(number), share: optional(number) }
 const affectedCases = record({
+  ...caseAmounts,
+  kind: optional(text),
+  error: optional(text),
   ending: optional(text),
   count: optional(number),
-  share: optional(number),
   wait: optional(text),
   step: optional(text),
 })
@@ -224,7 +227,9 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         cases: optional(affectedCases),
         explainsCases: optional(
           record({
-            endings: listOf(text),
+            ...caseAmounts,
+            endings: optional(listOf(text)),
+            kinds: optional(listOf(text)),
             count: optional(number),
             countAtAnyNode: optional(number),
             since: optional(time),

@@ -1,6 +1,15 @@
-/** Says how the operations of a degradation have ended, or what they wait for. */
-import { type Cases, endingOf, failedStepIn } from '../../../core/telemetry/index.ts'
-import { type Degradation, effectOf, hasTimedOut } from './degradation.ts'
+/** Says which operations a degradation is about, and how many of another finding it can explain. */
+import {
+  type Cases,
+  type ExplainedCases,
+  endingOf,
+  failedStepIn,
+} from '../../../core/telemetry/index.ts'
+import { OPEN_WORK } from '../../../core/wire/index.ts'
+import { accountOfLoad, GROWTH_MIN, rateOf, stagesOf } from '../accounts/load.ts'
+import { openIn, type Sheet } from '../accounts/sheet.ts'
+import { type Degradation, effectOf, hasTimedOut, loopOf, weightsOf } from './degradation.ts'
+import { lostSecondsOf } from './harm.ts'
 
 /** Other kinds last for long, like a lease or a connection, so a short fault can end them all. */
 const APPLICATION_KINDS: ReadonlySet<string> = new Set([
@@ -12,8 +21,89 @@ const APPLICATION_KINDS: ReadonlySet<string> = new Set([
 ])
 /** Work that waits for anything else, such as a worker, may be behind any other work. */
 const NAMED_WAIT = /^(?:signal|request|limit|workflow|job of queue) '/
+/** A line that grows slowly is noticed up to this long after it began to. */
+const PILING_SECONDS_MAX = 600
 
 export function casesOf(degradation: Degradation): Cases {
+  const { books, error, reading, series } = degradation
+  const { kind, name, operation } = series
+  // A process that ends breaks one connection at each node.
+  const atNodes = kind === 'connection' ? weightsOf(degradation, 'node').length : 1
+  // The rate of the affected operations ignores idle intervals, so it is too high for rare work.
+  const perSecond = Math.min(
+    affectedRateOf(degradation) ?? 0,
+    books ? rateOf(books, operation).now : 0,
+  )
+  return {
+    ...outcomeOf(degradation),
+    kind: kind === 'admission' ? name : kind,
+    error,
+    perSecond: perSecond / Math.max(1, atNodes),
+    open: reading && addedOpenOf(degradation),
+  }
+}
+
+/** Returns the cases for a cause that must hold up half of this share of the unfinished work. */
+export function openCasesOf(degradation: Degradation, share = 1): Cases {
+  return { ...outcomeOf(degradation), open: share * addedOpenOf(degradation) }
+}
+
+export function explainedCasesOf(degradation: Degradation): ExplainedCases {
+  const { affectedPerSecond, levels, reading, series, symptom } = degradation
+  if (loopOf(degradation) !== undefined) return reading ? { since: pilingSince(degradation) } : {}
+  if (series.operation === OPEN_WORK)
+    return { open: reading?.cell.level, since: pilingSince(degradation) }
+  const isAtDoor = series.kind === 'admission' || series.kind === 'connection'
+  return {
+    perSecond: affectedPerSecond,
+    open: heldUpByHandler(degradation),
+    share: isAtDoor && (symptom === 'refused' || symptom === 'failures') ? levels.now : undefined,
+  }
+}
+
+function affectedRateOf(degradation: Degradation): number | undefined {
+  const { affectedPerSecond, levels, reading, series, symptom } = degradation
+  if (series.kind === 'connection' && symptom === 'surged') return levels.now - (levels.usual ?? 0)
+  return reading ? undefined : affectedPerSecond
+}
+
+/** By Little's law, the seconds that slow work loses in a second are its added open operations. */
+function addedOpenOf(degradation: Degradation): number {
+  const { books, reading } = degradation
+  if (reading === undefined)
+    return effectOf(degradation) === 'slow' ? (lostSecondsOf(degradation) ?? 0) : 0
+  return Math.max(0, (reading.cell.level ?? 0) - openAlike(degradation, books?.before))
+}
+
+function openAlike({ reading }: Degradation, sheet: Sheet | undefined): number {
+  return sheet ? openIn(sheet, (reason) => reason === reading?.labels.reason) : 0
+}
+
+/**
+ * A fault that hits most deliveries, or makes most of the added load, can build up a line of any
+ * length. Any other fault of a handler holds up only the messages that it hits.
+ */
+function heldUpByHandler(degradation: Degradation): number | undefined {
+  const { affectedPerSecond = 0, books, overallShare = 1, seenAt, series, since } = degradation
+  const effect = effectOf(degradation)
+  if (series.operation !== 'handle' || books === undefined || overallShare >= 0.5) return undefined
+  if (effect !== 'slow' && effect !== 'failing') return undefined
+  const [largest] = accountOfLoad(books, stagesOf(series.kind, series.operation)).factors
+  if (largest?.is === (effect === 'slow' ? 'duration' : 'attempts')) return undefined
+  if (effect === 'slow') return addedOpenOf(degradation)
+  return affectedPerSecond * ((seenAt.at(-1) ?? since) - since)
+}
+
+/** Open work has piled up since its oldest operation began, unless it was growing even earlier. */
+function pilingSince(degradation: Degradation): number {
+  const { books, reading, seenAt, since } = degradation
+  const wasGrowing =
+    openAlike(degradation, books?.lately) > 1 + GROWTH_MIN * openAlike(degradation, books?.before)
+  const oldestAt = (seenAt.at(-1) ?? since) - (reading?.cell.oldest_ms ?? 0) / 1000
+  return Math.min(oldestAt, wasGrowing ? since - PILING_SECONDS_MAX : since)
+}
+
+function outcomeOf(degradation: Degradation): Cases {
   const { error, levels, reading, series, symptom } = degradation
   const effect = effectOf(degradation)
   const wait = reading?.labels.reason ?? ''

@@ -1,7 +1,7 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
 import { remedyForError } from '../../../core/telemetry/index.ts'
-import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
+import { readQueueRefusal, type WorkChange, type WorkLabels } from '../../../core/wire/index.ts'
 import { endedLineOf } from '../accounts/entries.ts'
 import { isOverrun } from '../accounts/load.ts'
 import { type Loop, loopIn } from '../accounts/loops.ts'
@@ -140,6 +140,13 @@ export function effectOf({ symptom }: Degradation): Effect {
 /** A route refuses requests on purpose, so that is neither a failure nor a result of slowness. */
 export function isRouteRefusal({ series, symptom }: Degradation): boolean {
   return series.kind === 'route' && symptom === 'refused'
+}
+
+/** Whether sends are refused for what they contain, as they would be by an empty queue. */
+export function isInvalidSend({ error = '', series, symptom }: Degradation): boolean {
+  if (series.kind !== 'message' || symptom !== 'refused') return false
+  const { code } = readQueueRefusal(error)
+  return code === 'message_too_large' || code === 'queue_not_fair'
 }
 
 /** Whether this is a surge, or a line of messages or runs that a surge has built up. */

@@ -140,6 +140,7 @@ describe('a cause', () => {
 
   it('is found by the label of its caller if the nodes send no children', () => {
     const bench = new Bench()
+    bench.names = { ...bench.names, nodesWithoutChildren: new Set(['ws://api-1']) }
     bench.run(6, withDatabase(9), { children: [] })
     expect(bench.run(7, withDatabase(900), { children: [] })).toEqual([
       expect.stringMatching(/^Requests to db.test take/),

@@ -1,7 +1,7 @@
 /** Divides a degradation among the nodes on which its work ran, and their storage. */
-import { type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
+import { type Cases, type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
 import { accountOfTime, restOf } from '../accounts/time.ts'
-import { casesOf } from './affected-cases.ts'
+import { casesOf, openCasesOf } from './affected-cases.ts'
 import { type Degradation, type Effect, weightsOf } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 
@@ -12,14 +12,16 @@ export interface Places {
 
 const SLOW_STORAGE = 'slow storage'
 /** These kinds of work wait for the node's storage. Its operations have no `caller`. */
-const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
+export const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
+/** These kinds of work wait for another node only in their children. */
+const LOCAL: ReadonlySet<string> = new Set(['call', 'route', 'dependency'])
 /** One operation is taken to wait for the storage or the event loop at most this often. */
 export const DELAYS_PER_OPERATION = 10
 /** The time of a handler includes the statements that hand its message out and remove it. */
 const STATEMENTS_PER_DELIVERY = 2
 
-export function part(of: string, effect: Fault, share: number): FindingPart {
-  return { of, effect, share: Math.min(1, share) }
+export function part(of: string, effect: Fault, share: number, cases?: Cases): FindingPart {
+  return { of, effect, share: Math.min(1, share), ...(cases && { cases }) }
 }
 
 /** A fault of a node explains the part of the work that ran on it or entered through it. */
@@ -33,7 +35,7 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
     ...(mayLack && STORED.has(kind) && { storage: faults.storageFailing }),
     ...(stored && kind !== 'storage' && { [SLOW_STORAGE]: faults.storageSlow }),
     stalls: faults.loopStalled,
-    ...(mayLack && shortagesFor(effect)),
+    ...(mayLack && shortagesFor(one, effect)),
     ...(effect === 'losing' && { peers: faults.waitingForPeers }),
   }
   const onNodes = Object.entries(ofNode).flatMap(([name, fault]) =>
@@ -50,9 +52,11 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
   )
   // The row of a handler names the node of its queue, so only its release says where it runs.
   const releases = operation === 'handle' && effect === 'slow' ? weightsOf(one, 'release') : []
+  // One blocked statement can hold up a whole line, so only slow operations are counted.
+  const inDatabase = effect === 'slow' ? openCasesOf(one, stored?.share) : undefined
   return [
     ...(stored
-      ? [{ ...part('database', faults.databaseSlow(places.clusterId), 1), ...stored }]
+      ? [{ ...part('database', faults.databaseSlow(places.clusterId), 1, inDatabase), ...stored }]
       : []),
     ...onNodes,
     ...releases.map(([release, share]) => part('releases', faults.releaseBlocking(release), share)),
@@ -60,16 +64,18 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
 }
 
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
-function shortagesFor(effect: Effect): Record<string, (nodeId: string) => Fault> {
-  // Slow operations have ended too, so their node was there, and has refused them nothing.
-  if (effect === 'slow')
-    return {
-      limits: faults.limitDelaying,
-      memory: faults.memoryShort,
-      cuts: faults.nodeCutOff,
-      restarts: faults.nodeRestarting,
-    }
-  return { limits: faults.limitReached, losses: faults.nodeUnavailable }
+function shortagesFor(
+  { isNested, series }: Degradation,
+  effect: Effect,
+): Record<string, (nodeId: string) => Fault> {
+  if (effect !== 'slow') return { limits: faults.limitReached, losses: faults.nodeUnavailable }
+  // Slow operations have ended too, so their node was there, and has refused them nothing. Memory
+  // that is only short delays them through the event loop, whose own finding has the size.
+  const isInOneProcess = LOCAL.has(series.kind) && series.operation !== 'forward' && !isNested
+  return {
+    limits: faults.limitDelaying,
+    ...(!isInOneProcess && { cuts: faults.nodeCutOff, restarts: faults.nodeRestarting }),
+  }
 }
 
 /** Says how much of the effect could be a wait for the storage, and how slow that must be. */

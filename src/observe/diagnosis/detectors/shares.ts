@@ -33,12 +33,14 @@ import {
 import { refusedAsFailed } from '../accounts/refusals.ts'
 import { type Books, per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, growthOf, restOf, type TimeTerm } from '../accounts/time.ts'
+import { casesOf, openCasesOf } from './affected-cases.ts'
 import {
   type Degradation,
   type Effect,
   effectOf,
   endedWorkOf,
   hasTimedOut,
+  isInvalidSend,
   isRouteRefusal,
   loopOf,
   weightsOf,
@@ -53,6 +55,7 @@ const SHARE_MIN = 0.05
 export function sharesOf(degradation: Degradation, places: Places): FindingPart[] {
   const effect = effectOf(degradation)
   const { books, flood } = degradation
+  if (isInvalidSend(degradation)) return []
   if (isRouteRefusal(degradation))
     return books === undefined ? [] : ofFailedChildren(refusedAsFailed(books), undefined)
   const loop = loopOf(degradation)
@@ -140,7 +143,7 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     if (term.is === 'wait')
       return [
         part('children', faults.delayed(series), term.share),
-        part('awaited', faults.awaited(term.reason), term.share),
+        part('awaited', faults.awaited(term.reason), term.share, openCasesOf(one, term.share)),
         ...ofStarts(series, books, term),
         ...ofRetriedStep(series, term),
       ]
@@ -213,17 +216,19 @@ function ofTimeouts(one: Degradation, books: Books): FindingPart[] {
   return isSlower ? [...ofRunning(one, books), ...own] : []
 }
 
-/** Work that begins to fail just as it begins to wait for a child has probably given up on it. */
-function ofSuddenWait(
-  { series }: Degradation,
-  { before, lately = before, now }: Books,
-): FindingPart[] {
+/**
+ * Work that begins to fail just as it begins to wait for a child has probably given up on it, if
+ * that child is slow often enough.
+ */
+function ofSuddenWait(one: Degradation, { before, lately = before, now }: Books): FindingPart[] {
+  const { series } = one
   const running = accountOfRunning({ before: lately, now }, series.operation)
   const { count } = now.own(series.operation)
   // No work gives up after a few more milliseconds.
   const isLong = 1000 * now.seconds * growthOf(running.amount) >= NOTICEABLE_MS * count
   const isSudden = isLong && running.amount.now >= 2 * running.amount.before
-  return isSudden ? ofChildren('waits', running, faults.delayed) : []
+  const parts = isSudden ? ofChildren('waits', running, faults.delayed) : []
+  return parts.map((each) => ({ ...each, cases: casesOf(one) }))
 }
 
 function ofRunning(one: Degradation, books: Books): FindingPart[] {
@@ -235,7 +240,7 @@ function ofRunning(one: Degradation, books: Books): FindingPart[] {
   // Waiting messages are held up by the running ones. Suspended runs are not.
   const isHeldUp = isBusier && (series.kind !== 'run' || isAtWorkers(reason))
   return [
-    ...(reason === undefined ? [] : [part('awaited', faults.awaited(reason), 1)]),
+    ...(reason === undefined ? [] : [part('awaited', faults.awaited(reason), 1, openCasesOf(one))]),
     ...weightsOf({ contributions: one.signalSenders ?? [] }, 'caller').map(([caller, share]) =>
       part('signals', faults.output('stopped', { caller }), share),
     ),
@@ -261,8 +266,8 @@ function ofLoad(one: Degradation, books: Books): FindingPart[] {
       : []
     if (ignoredSignal !== undefined || !isAtWorkers(reading?.labels.reason)) return surge
     return [
-      part('load', faults.delayed(queue), 1),
-      part('attempts', faults.failing(queue), 1),
+      part('load', faults.delayed(queue), 1, openCasesOf(one)),
+      part('attempts', faults.failing(queue), 1, openCasesOf(one)),
       ...surge,
     ]
   }
@@ -298,7 +303,10 @@ function faultOf({ is }: LoadFactor, one: Degradation): Fault {
   }
 }
 
-/** Work is lost or refused behind the work that is open, if there is more of that. */
+/**
+ * Work is lost or refused behind the work that is open, if there is more of that. The share is 1
+ * because every operation that expires or finds no room has met that same line.
+ */
 function ofBacklog(one: Degradation, books: Books): FindingPart[] {
   const open = changeOf(books, (sheet) => per(sheet.own(OPEN_WORK).openMs, sheet.seconds))
   const backlog = endedWorkOf({ ...one, series: { ...one.series, operation: OPEN_WORK } })
@@ -376,12 +384,14 @@ function bySenders(one: Degradation, effect: Effect): FindingPart[] {
   if (series.kind === 'route') return [part('programs', faults.quiet(HTTP_CLIENTS), 1)]
   const programs: [string, number][] =
     series.kind === 'connection' ? [[series.name, 1]] : weightsOf(one, 'program')
+  // One refused login can stop any number of calls, so shares are compared and not rates.
+  const missing = { share: 1 - per(one.levels.now, one.levels.usual ?? 0) }
   const isAsked = isRequester('program', series)
   return [
     ...callers,
     ...programs.flatMap(([program, weight]) => [
-      part('refusals', faults.turnedAway(program), weight),
-      part('connections', faults.connectionsUnsteady(program), weight),
+      part('refusals', faults.turnedAway(program), weight, missing),
+      part('connections', faults.connectionsUnsteady(program), weight, missing),
       ...(isAsked && callers.length === 0 ? [part('programs', faults.quiet(program), weight)] : []),
     ]),
   ]

@@ -5,6 +5,7 @@ import { commands, type Fault, faults, subjects } from '../../../core/telemetry/
 import { memoryText, type ResourceReading, sizeText } from '../../../core/wire/index.ts'
 import { isMemory } from './levels.ts'
 import type { Shortage } from './limits.ts'
+import { STORED } from './node-shares.ts'
 
 export interface NodeNames {
   readonly clusterId: string
@@ -26,6 +27,15 @@ const REFUSING: ReadonlySet<string> = new Set([
   'file_descriptors',
   'storage_bytes',
 ])
+/** Only these kinds of work and doors need the resource. All work needs memory and descriptors. */
+const NEEDED_BY: Readonly<Record<string, readonly string[]>> = {
+  catalog_entries: ['call', 'message', 'publication', 'subscriptions'],
+  database_pool: [...STORED, 'cache', 'step'],
+  pending_requests: ['requests'],
+  send_buffer: ['requests'],
+  subscriptions: ['subscriptions'],
+  worker_queue: ['call', 'requests'],
+}
 const IN_BYTES = /bytes|buffer|heap|memory/
 /** A few units are often held in reserve, so a resource fails before it reads as full. */
 const EXHAUSTED_SHARE = 0.98
@@ -59,6 +69,7 @@ export function findingOfShortage(
     evidence: users.map((user) => `${nodeName}: ${user.program} uses ${amount(user.used)}`),
     remedy: `Find out why ${largest?.program ?? name ?? 'the node'} needs so much${setting === undefined ? '' : `, or raise ${setting}`}.`,
     command: commandOf(reading, nodeId),
+    explainsCases: { kinds: NEEDED_BY[resource] },
     causes: [
       ...(isNodeWide && isExhausted ? [faults.limitReached(nodeId)] : []),
       ...(isNodeWide && isExhausted && !REFUSING.has(resource)

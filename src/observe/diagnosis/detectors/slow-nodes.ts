@@ -1,12 +1,13 @@
 /**
  * Recognises that unrelated work became slower together on the same nodes, as it does on a starved
  * machine. That is one problem. Each subject may have another judge, so this runs where all
- * findings meet.
+ * findings meet. A fault of those nodes explains each subject by itself, and never the group.
  */
 
 import type { Finding } from '../../../core/telemetry/index.ts'
 import { commands, faults, slowNodesIn, subjects } from '../../../core/telemetry/index.ts'
 import { listed } from './amounts.ts'
+import { DELAYS_PER_OPERATION } from './node-shares.ts'
 
 const SUBJECTS_MIN = 3
 /** The onsets must lie within this time of the middle one. */
@@ -21,7 +22,10 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
     if (nodeIds === '') return []
     const onsets = slower.map(({ since = 0 }) => since).sort((a, b) => a - b)
     const middle = onsets[onsets.length >> 1] ?? 0
-    const together = slower.filter(({ since = 0 }) => Math.abs(since - middle) <= TOGETHER_SECONDS)
+    const timely = slower.filter(({ since = 0 }) => Math.abs(since - middle) <= TOGETHER_SECONDS)
+    const delays = timely.flatMap(({ delayMs }) => delayMs ?? []).sort((a, b) => a - b)
+    const explainsMs = DELAYS_PER_OPERATION * (delays[delays.length >> 1] ?? 0)
+    const together = timely.filter(({ delayMs = 0 }) => delayMs <= explainsMs)
     const names = [...new Set(together.map(({ subject }) => subject))].sort()
     const [first] = together
     if (first === undefined || names.length < SUBJECTS_MIN) return []
@@ -46,11 +50,7 @@ export function slowNodes(findings: readonly Finding[]): Finding[] {
         'Check the processors and the memory of the machines, their latest deploy, and any database or service that all of this work uses.',
       command: commands.workList,
       causes: [faults.nodesSlow(nodes)],
-      effects: nodes.flatMap((id) => [
-        faults.loopStalled(id),
-        faults.memoryShort(id),
-        faults.limitDelaying(id),
-      ]),
+      explainsMs,
     }
   })
 }

@@ -6,10 +6,10 @@
 import {
   CACHE_MISSES_SECONDS,
   DELAYED_CASES,
+  type ExplainedCases,
   type Fault,
   type Finding,
   faults,
-  UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 import {
   jobWaitReason,
@@ -21,13 +21,14 @@ import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
-import { casesOf } from './affected-cases.ts'
+import { casesOf, explainedCasesOf } from './affected-cases.ts'
 import {
   affectedValues,
   type Degradation,
   effectOf,
   endedWorkOf,
   hasTimedOut,
+  isInvalidSend,
   isRouteRefusal,
   loopOf,
   weightsOf,
@@ -39,6 +40,7 @@ import { shareOfChild, sharesOf } from './shares.ts'
 export interface FaultContext extends Places {
   /** The ids of the nodes on which the affected work ran. */
   readonly nodes: readonly string[]
+  readonly nodesWithoutChildren: ReadonlySet<string> | undefined
   /** Whether the subject is a server that is also the nodes' database. */
   readonly isOwnDatabase: boolean
   readonly similarTopic: string | undefined
@@ -73,7 +75,8 @@ export function statedFaults(
     const { nodes } = context
     const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
     const links = (kind === 'database' ? ofDatabase : ofResource)(degradation, context)
-    return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls }
+    const cases = kind === 'database' && casesInDatabase(degradation)
+    return { ...links, ...explains, ...cases, delayMs, parts: delayMs === undefined ? [] : stalls }
   }
   const shares = sharesOf(degradation, context)
   const loops = loopOf(degradation) !== undefined
@@ -82,7 +85,7 @@ export function statedFaults(
     asWork(degradation, context),
     toRules(degradation, context, hasChild),
     atDoor(degradation),
-    withoutAccount(degradation),
+    withoutAccount(degradation, context),
     ...(loops ? [asLoop(degradation)] : []),
   ]
   return {
@@ -91,20 +94,29 @@ export function statedFaults(
     parts: [...shares, ...(hasChild ? [] : besideOtherWork(degradation, context))],
     delayMs: neededDelayMs(degradation),
     cases: casesOf(degradation),
+    explainsCases: explainedCasesOf(degradation),
     ...(kind === 'storage' && explains),
     ...(degradation.symptom === 'loads' && { explainsCases: missesOf(degradation) }),
   }
 }
 
 /** A namespace explains the hit rate of a node's whole cache only if it has enough misses. */
-function missesOf(degradation: Degradation): NonNullable<Finding['explainsCases']> {
+function missesOf(degradation: Degradation): ExplainedCases {
   const { affectedPerSecond = 0 } = degradation
   const weights = weightsOf(degradation, 'node').map(([, weight]) => weight)
   const largest = weights.length === 0 ? 1 : Math.max(...weights)
-  return {
-    endings: [...UNSERVED_CASES.endings, 'error'],
-    countAtAnyNode: largest * affectedPerSecond * CACHE_MISSES_SECONDS,
-  }
+  return { countAtAnyNode: largest * affectedPerSecond * CACHE_MISSES_SECONDS }
+}
+
+function casesInDatabase(degradation: Degradation): Pick<Finding, 'cases' | 'explainsCases'> {
+  const { affectedPerSecond = 0, reading, series } = degradation
+  if (series.operation === 'lock_waits') return { explainsCases: { open: reading?.cell.level } }
+  // A statement that was merely slow has had a connection.
+  if (series.operation === 'connections')
+    return { explainsCases: { endings: ['refused', 'timeout', 'unavailable'] } }
+  const delayMs = delayMsOf(degradation)
+  if (delayMs === undefined) return {}
+  return { cases: { ending: 'slow', open: (affectedPerSecond * delayMs) / 1000 } }
 }
 
 function failsOnAnswer({ books, series, symptom }: Degradation): boolean {
@@ -177,7 +189,8 @@ function isUnauthorized({ error = '', series, symptom }: Degradation): boolean {
  * Nodes of release 0.5.0 send no children, and hand over no ledger. The label `caller` is then all
  * that links a child to the work that waits for it.
  */
-function withoutAccount(degradation: Degradation): Links {
+function withoutAccount(degradation: Degradation, context: FaultContext): Links {
+  const { nodes, nodesWithoutChildren: older = new Set() } = context
   const { books, isNested, series } = degradation
   const effect = effectOf(degradation)
   if (effect !== 'slow' && effect !== 'waiting' && effect !== 'failing')
@@ -185,10 +198,12 @@ function withoutAccount(degradation: Degradation): Links {
   const state = effect === 'failing' ? effect : 'slow'
   const isAwaited = !['handle', 'deliver', 'hold'].includes(series.operation ?? '')
   const callers = isAwaited ? affectedValues(degradation, 'caller') : []
+  // Only the row of a call names the node on which its code has run.
+  const isOlder = series.kind === 'call' ? nodes.some((id) => older.has(id)) : older.size > 0
   const hasAccount = books?.now.lines.some(({ line }) => line.isChild)
   return {
     causes: callers.map((caller) => faults.nested(state, { caller })),
-    effects: when(!hasAccount && isNested !== false, faults.nested(state, series)),
+    effects: when(isOlder && !hasAccount && isNested !== false, faults.nested(state, series)),
   }
 }
 
@@ -246,11 +261,8 @@ function atDoor(degradation: Degradation): Links {
     ],
     effects: [
       ...when(isUnsteady, faults.consumerLost(series.name), faults.turnedAway(series.name)),
-      ...when(
-        isAdmission,
-        ...programs.map(faults.limitOfProgram),
-        ...programs.map(faults.workRefused),
-      ),
+      ...when(isAdmission, ...programs.map(faults.limitOfProgram)),
+      ...when(isAdmission && series.name === 'requests', ...programs.map(faults.workRefused)),
     ],
   }
 }
@@ -285,6 +297,7 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
       effects: when(!isDeadline && isTrouble, faults.callsFailing(name)),
     }
   }
+  if (isInvalidSend(degradation)) return { causes: [], effects: [] }
   return toRulesOfQueue(degradation, clusterId, { hasChild, isTraced })
 }
 

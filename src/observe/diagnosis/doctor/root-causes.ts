@@ -194,7 +194,16 @@ function joined(one: Finding, other: Finding): Finding {
     ...(acted && b.acted && { acted: [...acted, ...b.acted].slice(-TIMES_MAX) }),
     ...(minor && b.minor && { minor }),
     ...earliest(a.since, b.since),
+    ...explainedByBoth(a, b),
   }
+}
+
+/** Each node counts its own operations, and one that states no rate lifts the limit. */
+function explainedByBoth(a: Finding, b: Finding): Pick<Finding, 'explainsCases'> {
+  const [one, other] = [a.explainsCases?.perSecond, b.explainsCases?.perSecond]
+  if (one === undefined) return {}
+  const perSecond = other === undefined ? undefined : one + other
+  return { explainsCases: { ...a.explainsCases, perSecond } }
 }
 
 function worse(a: Severity, b: Severity): Severity {

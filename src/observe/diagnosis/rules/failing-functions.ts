@@ -4,6 +4,7 @@
  */
 
 import type {
+  Cases,
   FailureFacts,
   HangingFacts,
   NodeFacts,
@@ -13,6 +14,7 @@ import type {
 import {
   ASKED_TIMES,
   asSentence,
+  casesPerSecond,
   commands,
   DELAYED_CASES,
   duration,
@@ -55,18 +57,29 @@ export const failingFunctions = rule({
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),
   badCases: ({ failing: { name } }) => ({ kind: 'call', name, symptom: 'failed' }) as const,
-  cases: ({ failing }) => ({ count: failing.failed }),
+  cases: ({ failing }) => ({
+    count: failing.failed,
+    error: failing.error,
+    perSecond: failuresPerSecond(failing),
+  }),
   // Most of the calls that have run are among these failures, but a refused call has not run.
-  explainsCases: ({ failing: { because, error } }) =>
-    because === undefined && endingOf(error) === 'error'
-      ? ({ endings: ['error', 'slow', 'timeout', 'unavailable'] } as const)
-      : undefined,
+  explainsCases: ({ failing }) => ({
+    endings:
+      failing.because === undefined && endingOf(failing.error) === 'error'
+        ? (['error', 'slow', 'timeout', 'unavailable'] as const)
+        : undefined,
+    perSecond: failuresPerSecond(failing),
+  }),
   causes: ({ failing }) => [faults.callsFailing(failing.name)],
   effects: ({ failing: { because, name } }) => [
     ...(because === undefined ? [] : [faults.callsFailing(because)]),
     faults.callsTraced('failing', name),
   ],
 })
+
+function failuresPerSecond({ failed, last_at, since }: FailureFacts): number {
+  return casesPerSecond(failed, last_at - since)
+}
 
 function callsOf(name: string): ProblemWork {
   return { kind: 'call', name }
@@ -159,7 +172,23 @@ export const hangingFunctions = rule({
   command: ({ name }) => commands.workShow(callsOf(name)),
   work: ({ name }) => callsOf(name),
   causes: (one) => (isRare(one) ? [] : [faults.callsFailing(one.name)]),
-  explainsCases: DELAYED_CASES,
+  cases: timeoutsOf,
+  // While no call ends, the hang has every call of its node.
+  explainsCases: ({ expired, open }) => ({
+    ...DELAYED_CASES,
+    perSecond: open ? undefined : casesPerSecond(expired?.count ?? 0),
+  }),
+  // Timeouts that are too few to explain the slow calls are the slowest of those.
+  parts: (one) =>
+    one.open
+      ? undefined
+      : [
+          {
+            effect: faults.delayed({ kind: 'call', name: one.name }),
+            share: 1,
+            cases: timeoutsOf(one),
+          },
+        ],
   effects: (one) => [
     faults.loopStalled(one.by.node_id),
     faults.deadlineTooShort(one.name),
@@ -168,6 +197,11 @@ export const hangingFunctions = rule({
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),
 })
+
+function timeoutsOf({ by, expired, open }: Hanging): Cases | undefined {
+  if (open !== undefined || expired === undefined) return undefined
+  return { perSecond: casesPerSecond(expired.count, by.wall_clock - expired.first_at) }
+}
 
 /** One or two timeouts are no fault, and do not explain what happens to the other calls. */
 function isRare({ open, times }: Hanging): boolean {
