@@ -64,6 +64,14 @@ export const WAIT_FOR_SOCKET = 'a free socket of their HTTP agent'
 export const WAIT_FOR_POOL = 'a connection of the pool'
 export const WAIT_FOR_DEADLOCKED_POOL = 'a pool whose holders all wait for a second connection'
 export const WAIT_FOR_BUSY_POOL = 'a pool whose connections are all in long queries'
+export const WAIT_FOR_BLOCKING_COMMAND = 'a blocking command'
+
+/** @param sender The name of the work that has sent the command. */
+export function blockingCommandReason(sender: string | undefined): string {
+  const whose = sender === undefined ? '' : ` of '${sender}'`
+  return `${WAIT_FOR_BLOCKING_COMMAND}${whose} on the same connection`
+}
+
 export const WAIT_FOR_CONNECTION = 'their client to connect'
 export const WAIT_FOR_LOOKUP = 'a name lookup'
 export const WAIT_FOR_GREETING = 'the greeting of the server'

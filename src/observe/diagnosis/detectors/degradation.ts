@@ -1,11 +1,17 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
 import { remedyForError } from '../../../core/telemetry/index.ts'
-import { readQueueRefusal, type WorkChange, type WorkLabels } from '../../../core/wire/index.ts'
+import {
+  readQueueRefusal,
+  WAIT_FOR_BLOCKING_COMMAND,
+  type WorkChange,
+  type WorkLabels,
+} from '../../../core/wire/index.ts'
 import { endedLineOf } from '../accounts/entries.ts'
 import { isOverrun } from '../accounts/load.ts'
 import { type Loop, loopIn } from '../accounts/loops.ts'
 import type { Books } from '../accounts/sheet.ts'
+import { accountOfTime } from '../accounts/time.ts'
 import type { Growth } from './growth.ts'
 import type { JudgedRow, MeasureName } from './measures.ts'
 import { isRequester, type Scope, type Series } from './slices.ts'
@@ -218,4 +224,12 @@ export function dominantValue(
   label: keyof WorkLabels,
 ): string | undefined {
   return weightsOf({ contributions }, label).find(([, weight]) => weight >= DOMINANT_SHARE)?.[0]
+}
+
+/** Returns the reason of the wait, if requests have become slower behind a blocking command. */
+export function blockingCommandOf({ books, series, symptom }: Degradation): string | undefined {
+  if (books === undefined || series.kind !== 'dependency' || symptom !== 'time') return undefined
+  const [largest] = accountOfTime(books, series.operation)?.terms ?? []
+  const isBlocked = largest?.is === 'wait' && largest.reason.startsWith(WAIT_FOR_BLOCKING_COMMAND)
+  return isBlocked && largest.share >= 0.5 ? largest.reason : undefined
 }

@@ -13,7 +13,7 @@ import {
   WAIT_FOR_SOCKET,
   type WorkSplit,
 } from '../../../core/wire/index.ts'
-import type { Degradation, Symptom } from './degradation.ts'
+import { blockingCommandOf, type Degradation, type Symptom } from './degradation.ts'
 import { delayMsOf, lostSecondsOf } from './harm.ts'
 import { TABLE_AMOUNTS_MIN } from './levels.ts'
 
@@ -149,6 +149,7 @@ const SOME_REQUESTS = acceptable(
   'work_failing',
   'The service answers other requests, so check what these ones ask of it, and their timeout.',
 )
+const BLOCKED = acceptable('work_slower', 'Give the blocking commands a connection of their own.')
 const DUPLICATED = acceptable(
   'work_stopped',
   'Check that the senders give each message an id of its own.',
@@ -174,6 +175,7 @@ const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
 
 export function adviceFor(degradation: Degradation): Advice {
   const { error, series, symptom } = degradation
+  if (blockingCommandOf(degradation) !== undefined) return BLOCKED
   const remedy = symptom === 'failures' ? remedyForError(error) : undefined
   if (remedy === undefined) return adviceForSymptom(degradation)
   const code = 'work_failing'

@@ -42,6 +42,19 @@ it('names the blocking command behind which requests wait', () => {
   ])
 })
 
+it.each([
+  ['poll', 1],
+  ['search', 2],
+])('lists the slow function %s under a blocking command only if it is its own', (name, roots) => {
+  const reason = "a blocking command of 'poll' on the same connection"
+  const call = (ms: number) => row('call', name, timed(30, ms), {})
+  const bench = afterHealthyMinute([server(timed(30, 2)), call(2)])
+  bench.run(7, [server(timed(10, 2)), server(timed(20, 700), { reason }), call(1_000)])
+  const remedies = bench.roots().map(({ finding }) => finding.remedy)
+  expect(remedies).toHaveLength(roots)
+  expect(remedies).toContainEqual(expect.stringContaining('a connection of their own'))
+})
+
 it('does not blame a blocking command if other requests are as slow', () => {
   const now = [server(timed(10, 200)), server(timed(20, 200), { reason: 'a blocking command' })]
   expect(afterHealthyMinute([server(timed(30, 2))]).run(7, now)).toEqual([

@@ -5,6 +5,7 @@
  */
 import { type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
 import {
+  blockingCommandReason,
   NOTICEABLE_MS,
   OPEN_WORK,
   queueOfStep,
@@ -171,6 +172,8 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     ...terms.flatMap(ofTerm),
     part('arrivals', faults.traffic('surged', arrivals), rest),
     part('size', faults.larger(arrivals), rest),
+    // A blocking command is not measured, so its time shows only in the requests behind it.
+    part('blocking', faults.awaited(blockingCommandReason(series.name)), rest),
     ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
   ]
 }

@@ -24,6 +24,7 @@ import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
 import { casesOf, explainedCasesOf } from './affected-cases.ts'
 import {
   affectedValues,
+  blockingCommandOf,
   type Degradation,
   effectOf,
   endedWorkOf,
@@ -154,6 +155,7 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
   const isDelayed = effect === 'slow' || effect === 'waiting'
   const isLost = effect === 'losing' && symptom !== 'unheard' && symptom !== 'no_subscriber'
   const unheard = (name: string) => faults.unheard({ kind: 'publication', name })
+  const blocker = blockingCommandOf(degradation)
   const isStorage = series.kind === 'storage'
   return {
     causes: [
@@ -167,6 +169,7 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
       ...when(effect === 'stopped' || effect === 'surged', faults.traffic(symptom, work)),
       ...when(symptom === 'loads', faults.missed(work)),
       ...outputOf(degradation),
+      ...(blocker === undefined ? [] : [faults.awaited(blocker)]),
       ...(similarTopic === undefined ? [] : [unheard(similarTopic)]),
       ...when(effect === 'losing' && !isLost, unheard(series.name)),
       ...when(isStorage && (isDelayed || effect === 'failing'), ...nodes.map(faults.storageSlow)),

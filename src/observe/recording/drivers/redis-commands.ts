@@ -1,5 +1,6 @@
 /** Decides which Redis commands are measured, and which of them have waited behind another. */
 import { callingWork } from '../../../core/base/index.ts'
+import { blockingCommandReason } from '../../../core/wire/index.ts'
 import type { Caller, EndOperation } from '../dependency-meters.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
 
@@ -50,8 +51,7 @@ export class RedisCommands {
 
   #block(connection: unknown, { labels: { caller } }: Caller): EndOperation {
     const blockers = this.#blockers
-    const whose = caller === undefined ? '' : ` of '${callingWork(caller).name}'`
-    const blocker = { reason: `a blocking command${whose} on the same connection` }
+    const blocker = { reason: blockingCommandReason(caller && callingWork(caller).name) }
     if (blockers.size >= CONNECTIONS_MAX) blockers.clear()
     if (connection !== undefined) blockers.set(connection, blocker)
     return () => {
