@@ -123,7 +123,7 @@ export {
   routeBreak,
   routeBreakWords,
 } from './doctor/facts/route-break.ts'
-export { type Fault, faults, faultText, slowNodesIn } from './doctor/faults.ts'
+export { type Fault, faults, faultText, slowNodesIn, suspected } from './doctor/faults.ts'
 export {
   DETECTOR_CODES,
   FINDING_CODES,

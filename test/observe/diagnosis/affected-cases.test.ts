@@ -56,7 +56,7 @@ it.each([
   ['descriptors', 'HTTP 401', false, exhausted('file_descriptors'), quote(failed('HTTP 401'))],
   ['descriptors', 'EMFILE', true, exhausted('file_descriptors'), quote(failed('open EMFILE'))],
   ['a full disk', 'slow calls', false, exhausted('storage_bytes'), slow],
-  ['a full heap', 'slow calls', true, exhausted('heap'), slow],
+  ['a full heap', 'slow calls', false, exhausted('heap'), slow],
 ])('lets %s explain %s: %s', (_cause, _effect, explains, cause, now) => {
   expect(isOneProblem(now, [cause])).toBe(explains)
 })

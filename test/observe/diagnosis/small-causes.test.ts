@@ -13,9 +13,11 @@ import {
   readSuspicion,
 } from '../../../src/core/telemetry/index.ts'
 import {
+  blockingCommandReason,
   CONSUMER_SILENT,
   jobWaitReason,
   queueRefusal,
+  WAIT_FOR_ORDER_KEY,
   type WorkCell,
   type WorkKind,
   type WorkLabels,
@@ -23,6 +25,7 @@ import {
 } from '../../../src/core/wire/index.ts'
 import { blockedRunRules } from '../../../src/jobs/server/diagnosis/blocked-runs.ts'
 import { queueRules } from '../../../src/jobs/server/diagnosis/doctor-rules.ts'
+import { limitPaused } from '../../../src/jobs/server/diagnosis/limit-doctor.ts'
 import { findingsAbout } from '../../../src/observe/diagnosis/detectors/degradation-findings.ts'
 import { findingOfShortage } from '../../../src/observe/diagnosis/detectors/shortage-finding.ts'
 import { slowNodes } from '../../../src/observe/diagnosis/detectors/slow-nodes.ts'
@@ -83,6 +86,16 @@ const runsWaiting = (reason: string, step: number) => [
   row('run', 'order', timed(step ? 120 : 200, 9)),
   open('run', 'order', 80 * step, step, { reason }),
 ]
+const payments = work('step', 'order/pay', { operation: 'handle' })
+const deadRows = (level: number) =>
+  row('database', 'PostgreSQL', { count: 0, level }, { operation: 'dead_rows', key: 'message' })
+const behindKeys = (step: number, hanging: number) => [
+  work('message', 'mails', { operation: 'send' })(timed(200, 1)),
+  mails(failed(step && 6)),
+  open('message', 'mails', 30 * step, step, { reason: WAIT_FOR_ORDER_KEY }),
+  open('message', 'mails', step && 1, step, { reason: 'a retry' }),
+  open('message', 'mails', step && hanging, step, { reason: 'their handler' }),
+]
 
 function shortage(resource: string, name?: string): Finding {
   const reading = {
@@ -110,13 +123,15 @@ function ofQueue(name: string, trouble: object) {
   const queue = { name, waiting: 0, waiting_max: 9, in_flight: 1, dead_letters: 3, consumers: 1 }
   return queueRules.flatMap((one) => one.examine(examined({ queues: [{ ...queue, ...trouble }] })))
 }
-const dead = (count: number, reason: string) =>
-  ofQueue('mails', { deaths: [{ count, reason, last_at: NOW }] })
+const dead = (count: number, reason: string, queue = 'mails') =>
+  ofQueue(queue, { deaths: [{ count, reason, last_at: NOW }] })
 
-function kept(name: string, waiting: number) {
+function kept(name: string, waiting: number, node_id = NAMES.nodeId) {
   const blocking_locks = [{ name, waiting, since: ONSET, callers: [] }]
   return raftDoctor
-    .examine(examined({ coordination: { leader: NAMES.nodeId, missing: [], blocking_locks } }))
+    .examine(
+      examined({ node_id, coordination: { leader: NAMES.nodeId, missing: [], blocking_locks } }),
+    )
     .map(readSuspicion)
 }
 
@@ -135,31 +150,90 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
       work('resource', 'event_loop')(slower(step, isCause ? 900 : 40)),
     ],
   }),
-  'short memory and slow calls': (isCause) => ({
-    link: ['memory_short', 'work_slower quote'],
-    ruled: memoryShort.examine(
-      examined({ process: { heap_kept_bytes: 81, heap_limit_bytes: 100 } }),
-    ),
-    rows: (step) => [
-      calls(slower(step)),
-      work('resource', 'event_loop')(slower(step, isCause ? 200 : 9)),
-    ],
-  }),
-  'restarts and slow work': (isCause) => ({
-    link: ['node_restarting', 'work_slower'],
-    ruled: [
-      {
-        ...shortage('heap'),
-        code: 'node_restarting',
-        causes: [faults.nodeRestarting(NAMES.nodeId)],
-      },
-    ],
-    rows: (step) => [(isCause ? mails : queries)(slower(step))],
-  }),
-  'a full pool and slow work': (isCause) => ({
-    link: ['limit_near', 'work_slower'],
+  'a full pool and timeouts': (isCause) => ({
+    link: ['limit_near', 'work_failing'],
     ruled: [shortage('database_pool')],
-    rows: (step) => [(isCause ? mails : calls)(slower(step))],
+    rows: (step) => [(isCause ? mails : calls)(failed(step && 90, 'timed out'))],
+  }),
+  'a retry and the lines behind order keys': (isCause) => ({
+    link: ['work_failing mails', 'work_stuck mails'],
+    rows: (step) => behindKeys(step, isCause ? 0 : 9),
+  }),
+  'dead rows and slow statements': (isCause) => ({
+    link: ['database_strained', 'work_slower PostgreSQL'],
+    rows: (step) => [
+      deadRows(step && (isCause ? 900_000 : 40_000)),
+      statements(slower(step, 3_000)),
+    ],
+  }),
+  'an old transaction and dead rows': (isCause) => ({
+    link: ['transactions', 'dead_rows'].map(
+      (level) => `database_strained PostgreSQL\nshop database ${level}`,
+    ) as [string, string],
+    rows: (step) => [
+      deadRows(step && 900_000),
+      open('database', 'PostgreSQL', 1, Math.max(0, isCause ? step : step - 6), {
+        operation: 'transactions',
+      }),
+    ],
+  }),
+  'failures after a deploy and dead letters': (isCause) => ({
+    link: ['work_failing order/pay', 'queue_dead_letters'],
+    isAfterDeploy: true,
+    ruled: dead(900, 'bad address', 'workflow.order'),
+    rows: (step) => [payments(failed(step && (isCause ? 90 : 6)))],
+  }),
+  'dead letters and failures, by a short error': (isCause) => ({
+    link: ['queue_dead_letters', 'work_failing mails'],
+    ruled: dead(3, 'failed'),
+    rows: (step) => [mails(failed(step && 80, `${isCause ? '' : 'login '}failed (message m-1)`))],
+  }),
+  'a function that hangs and its slow calls': (isCause) => {
+    const hanging = [{ name: 'quote', calls: isCause ? 900 : 3, since: ONSET, usual_ms: 9 }]
+    return {
+      link: ['function_timed_out', 'work_slower quote'],
+      ruled: hangingFunctions.examine(examined({ hanging, process: { stalls: [] } })),
+      rows: (step) => [calls(slower(step))],
+    }
+  },
+  'a paused limit and slow runs': (isCause) => {
+    const paused_limits = [{ name: 'llm', since: ONSET, until: NOW, queues: ['workflow.order'] }]
+    return {
+      link: ['limit_paused', 'work_slower order'],
+      ruled: limitPaused.examine(examined({ paused_limits })),
+      rows: (step) => [
+        row('run', 'order', slower(step, 3_000)),
+        open('run', 'order', step && (isCause ? 60 : 1), 0.3, { reason: "limit 'llm'" }),
+      ],
+    }
+  },
+  'open calls and refused calls': (isCause) => ({
+    link: ['work_stuck quote', 'work_lost quote'],
+    rows: (step) => [
+      calls(refused(step && 60, isCause ? 'overloaded' : 'forbidden')),
+      open('call', 'quote', 10 * step, step),
+    ],
+  }),
+  'a line and deliveries that stop': (isCause) => ({
+    link: ['work_stuck mails', 'work_stopped mails\nshop message handle'],
+    rows: (step) => [
+      ...(isCause ? [work('message', 'mails', { operation: 'send' })(timed(200, 1))] : []),
+      ...(step ? [] : [mails(timed(200, 9))]),
+      open('message', 'mails', (isCause ? 200 : 5) * step, step, { reason: 'other jobs' }),
+    ],
+  }),
+  'a blocking command and its slow sender': (isCause) => ({
+    link: ['work_slower redis', 'work_slower quote'],
+    rows: (step) => [
+      calls(slower(step, isCause ? 400 : 20_000)),
+      row('dependency', 'redis', timed(50, 9)),
+      row(
+        'dependency',
+        'redis',
+        slower(step, 200),
+        step ? { reason: blockingCommandReason('quote') } : {},
+      ),
+    ],
   }),
   'slow queries and calls that throw': (isCause) => ({
     link: ['work_slower db', 'work_failing quote'],
@@ -237,9 +311,7 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
       link: ['work_failing order/pay', 'queue_failing'],
       isAfterDeploy: true,
       ruled: ofQueue('workflow.order', { failing: { ...failing, errors: [] } }),
-      rows: (step) => [
-        work('step', 'order/pay', { operation: 'handle' })(failed(step && (isCause ? 200 : 6))),
-      ],
+      rows: (step) => [payments(failed(step && (isCause ? 200 : 6)))],
     }
   },
   'dead letters and failures, by their number': (isCause) => ({
@@ -348,6 +420,47 @@ function isLinked({ isAfterDeploy, link, olderNodes, rows, ruled = [] }: Pair): 
 describe.each(Object.entries(PAIRS))('%s', (_, pair) => {
   it('are linked if they share their cases', () => expect(isLinked(pair(true))).toBe(true))
   it('stay apart otherwise', () => expect(isLinked(pair(false))).toBe(false))
+})
+
+const [memory] = memoryShort.examine(
+  examined({ process: { heap_kept_bytes: 81, heap_limit_bytes: 100 } }),
+) as [Finding]
+const restarts = { ...shortage('heap'), causes: [faults.nodeRestarting(NAMES.nodeId)] }
+
+it.each<[string, Finding, (step: number) => WorkRow]>([
+  [
+    'short memory for a delayed event loop',
+    memory,
+    (step) => work('resource', 'event_loop')(slower(step)),
+  ],
+  ['short memory for timeouts', memory, (step) => calls(failed(step && 90, 'timed out'))],
+  ['restarts for slow work', restarts, (step) => mails(slower(step))],
+  ['a full pool for slow work', shortage('database_pool'), (step) => mails(slower(step))],
+])('offers %s only as a lead', (_, suspect, rowAt) => {
+  const bench = afterHealthyMinute([rowAt(0)])
+  bench.run(STEPS, [rowAt(1)])
+  expect(bench.roots(suspect).map(({ finding }) => finding.summary)).toContainEqual(
+    expect.stringContaining(`This may be related: ${suspect.summary}`),
+  )
+})
+
+it.each([
+  [0, true],
+  [9, false],
+])('calls a line behind one retry and %i hanging messages its result: %s', (hanging, isResult) => {
+  const bench = afterHealthyMinute(behindKeys(0, 0))
+  const summaries = bench.vary(STEPS, (step) => behindKeys(step, hanging))
+  expect(summaries.join().includes('As a result')).toBe(isResult)
+})
+
+it('adds up the requests that wait for one lock at several nodes', () => {
+  const { rows } = (PAIRS['one kept lock of many and the requests for all'] as (is: true) => Pair)(
+    true,
+  )
+  const bench = afterHealthyMinute(rows(0))
+  bench.vary(STEPS, rows)
+  const reports = ['ws://a', 'ws://b', 'ws://c'].flatMap((node) => kept('cart-17', 90, node))
+  expect(bench.roots(...reports)).toMatchObject([{ finding: { code: 'lock_not_released' } }])
 })
 
 it('adds up the failures that several nodes have counted', () => {

@@ -20,6 +20,10 @@ interface CaseAmounts {
   readonly open?: number | undefined
   /** The share of the work that has failed or is missing. */
   readonly share?: number | undefined
+  /** How many of them have failed since the fault began. */
+  readonly total?: number | undefined
+  /** For how long each of them is blocked. */
+  readonly blockedMs?: number | undefined
 }
 
 /** The operations that a finding is about. What is absent is not known. */
@@ -31,7 +35,7 @@ export interface Cases extends CaseAmounts {
   readonly ending?: Ending | undefined
   /** How many of them the finding's node has counted. */
   readonly count?: number | undefined
-  /** The signal, limit or child for which they wait, as in the label `reason`. */
+  /** The signal, limit or child for which they wait, as in `reason`. It is empty for none. */
   readonly wait?: string | undefined
   /** The step of a workflow in which they have failed. */
   readonly step?: string | undefined

@@ -146,7 +146,7 @@ function coversCases({ explainsCases, node }: Finding, effect: Finding): boolean
 function hasHalfOf(cause: Finding, cases: Cases = {}): boolean {
   // A rule may count only some failures with one error, such as those that have run out of retries.
   if (isSameError(cause.cases?.error, cases.error)) return true
-  return (['perSecond', 'open', 'share'] as const).every(
+  return (['perSecond', 'open', 'share', 'total', 'blockedMs'] as const).every(
     (amount) =>
       (cause.explainsCases?.[amount] ?? Number.POSITIVE_INFINITY) >=
       SHARE_MIN * (cases[amount] ?? 0),
@@ -156,8 +156,14 @@ function hasHalfOf(cause: Finding, cases: Cases = {}): boolean {
 /** Either text may wrap the other, as the error of a run wraps that of its step. */
 function isSameError(one: string | undefined, other: string | undefined): boolean {
   if (!one || !other) return false
-  const [a, b] = [errorFingerprint(one), errorFingerprint(other)]
-  return a.includes(b) || b.includes(a)
+  const bare = (error: string) => errorFingerprint(error.replace(/ \((?:message|run) \S+\)$/, ''))
+  const [a, b] = [bare(one), bare(other)]
+  return wraps(a, b) || wraps(b, a)
+}
+
+/** A single word, such as `failed`, also occurs in the middle of unrelated errors. */
+function wraps(outer: string, inner: string): boolean {
+  return inner.includes(' ') ? outer.includes(inner) : `: ${outer}`.endsWith(`: ${inner}`)
 }
 
 function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delayMs = 0): boolean {

@@ -41,6 +41,7 @@ export const faults = {
   // The subject of these faults is the id of a node.
   /** Anything that needs the node fails, so its cases are all the work that the node had. */
   nodeUnavailable: about('peer'),
+  /** A cut lasts, so its cases are the operations of the node that have needed another one. */
   nodeCutOff: about('cut'),
   /** The node seems to be gone, because its links are refused. */
   nodeKeptOut: about('kept-out'),
@@ -62,8 +63,9 @@ export const faults = {
   memoryShort: about('memory'),
   memoryLeaking: about('leak'),
   resourceShort: (nodeId: string, resource: string) => about('short')(`${nodeId} ${resource}`),
+  /** Its cases have needed the resource at that node while none was left, and were not served. */
   limitReached: about('limit'),
-  /** The limit that it has reached makes work wait, instead of refusing it. */
+  /** The limit that it has reached makes work wait, instead of refusing it. It is only a lead. */
   limitDelaying: about('delaying-limit'),
   /** A connection of the node does not read what is sent to it. */
   readerSlow: about('reader'),
@@ -91,7 +93,7 @@ export const faults = {
   routeMissing: about('route'),
   signatureInvalid: about('signature'),
   pathBroken: between('way'),
-  /** An old transaction keeps vacuum from removing dead rows in the cluster's database. */
+  /** An old transaction keeps vacuum from removing every row that has died since it began. */
   vacuumHeld: about('vacuum'),
   /** The database is in a state that can make statements slow or fail. */
   databaseStrained: about('strained'),
@@ -184,6 +186,11 @@ export type Fault =
   | Readonly<ReturnType<(typeof faults)[keyof typeof faults]>>
   /** A fault that only a later release or a system of the application knows. */
   | { readonly fault: string & { readonly isForeign: true }; readonly subject: string | undefined }
+
+/** No finding causes the result, so in `effects` it admits a cause of `fault` only as a lead. */
+export function suspected(fault: Fault): Fault {
+  return readFault(`suspected:${faultText(fault)}`)
+}
 
 /** Reverses `faults.nodesSlow`. */
 export function slowNodesIn(parts: readonly { readonly effect: Fault }[] = []): string[] {

@@ -144,6 +144,7 @@ function casesOfDeaths({ queue }: Case): Cases {
     ending: isUnattended(queue) ? undefined : ofMost(endingOf),
     step: ofMost(failedStepIn),
     error: deaths[0]?.[0],
+    total: recentDeathsOf(queue),
   }
 }
 

@@ -104,6 +104,7 @@ export function holderText({ heldMs, run, workflow }: FactsOf<typeof holder>): s
   return `run ${run} of workflow ${workflow} has held a permit for ${duration(heldMs / 1000)}`
 }
 
+/** The runs that a limit holds up record it as their wait, so its rules need no amount. */
 function waitsBehind({
   name,
   queues,

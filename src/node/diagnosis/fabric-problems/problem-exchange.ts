@@ -140,7 +140,13 @@ export function problemsFunction({
 }
 
 const { flag, listOf, number, optional, orNull, record, text, time } = factsOf
-const caseAmounts = { perSecond: optional(number), open: optional(number), share: optional(number) }
+const caseAmounts = {
+  perSecond: optional(number),
+  open: optional(number),
+  share: optional(number),
+  total: optional(number),
+  blockedMs: optional(number),
+}
 const affectedCases = record({
   ...caseAmounts,
   kind: optional(text),

@@ -124,13 +124,20 @@ export function isRefusedInstead(books: Books): boolean {
 /**
  * Whether a line behind an order key stands because its head keeps failing. If more work arrives or
  * each takes longer, that explains the line as well, and the retries may be those of other keys.
+ * Each line has one head, so the retries must also be half of the added work that can be a head.
  */
 export function isBehindRetry(books: Books, kind: WorkKind, reason: string | undefined): boolean {
   if (reason !== WAIT_FOR_ORDER_KEY && reason !== WAIT_FOR_EARLIER_RUN) return false
   const isRetry = (one = '') => one.startsWith(WAIT_FOR_RETRY)
   const retrying = changeOf(books, (sheet) => openIn(sheet, isRetry))
   const [factor] = accountOfLoad(books, stagesOf(kind, undefined)).factors
-  return growthOf(retrying) >= 0.5 && (factor === undefined || factor.is === 'attempts')
+  const others = changeOf(books, (sheet) => openIn(sheet, (one) => one !== reason && !isRetry(one)))
+  // A reading may catch one more message in its handler by chance.
+  const otherHeads = others.now - GROWTH_MIN * others.before - 1
+  return (
+    growthOf(retrying) >= Math.max(0.5, otherHeads) &&
+    (factor === undefined || factor.is === 'attempts')
+  )
 }
 
 export function holdersIn(books: Books): Holder[] {

@@ -4,10 +4,12 @@ import {
   type ExplainedCases,
   endingOf,
   failedStepIn,
+  WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK } from '../../../core/wire/index.ts'
 import { accountOfLoad, GROWTH_MIN, rateOf, stagesOf } from '../accounts/load.ts'
 import { openIn, type Sheet } from '../accounts/sheet.ts'
+import { accountOfTime } from '../accounts/time.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf, weightsOf } from './degradation.ts'
 import { lostSecondsOf } from './harm.ts'
 
@@ -35,12 +37,22 @@ export function casesOf(degradation: Degradation): Cases {
     books ? rateOf(books, operation).now : 0,
   )
   return {
+    wait: waitOfSlowWork(degradation),
     ...outcomeOf(degradation),
     kind: kind === 'admission' ? name : kind,
     error,
     perSecond: perSecond / Math.max(1, atNodes),
     open: reading && addedOpenOf(degradation),
   }
+}
+
+/** A run records its waits. Steps and deliveries have none, because a waiting run is suspended. */
+function waitOfSlowWork(degradation: Degradation): string | undefined {
+  const { books, series } = degradation
+  if (effectOf(degradation) !== 'slow' || books === undefined) return undefined
+  if (series.kind !== 'run') return ''
+  const [largest] = accountOfTime(books, series.operation)?.terms ?? []
+  return largest?.is === 'wait' && largest.share >= 0.5 ? largest.reason : ''
 }
 
 /** Returns the cases for a cause that must hold up half of this share of the unfinished work. */
@@ -57,6 +69,7 @@ export function explainedCasesOf(degradation: Degradation): ExplainedCases {
   return {
     perSecond: affectedPerSecond,
     open: heldUpByHandler(degradation),
+    total: symptom === 'failures' ? affectedSoFar(degradation) : undefined,
     share: isAtDoor && (symptom === 'refused' || symptom === 'failures') ? levels.now : undefined,
   }
 }
@@ -84,18 +97,23 @@ function openAlike({ reading }: Degradation, sheet: Sheet | undefined): number {
  * length. Any other fault of a handler holds up only the messages that it hits.
  */
 function heldUpByHandler(degradation: Degradation): number | undefined {
-  const { affectedPerSecond = 0, books, overallShare = 1, seenAt, series, since } = degradation
+  const { books, overallShare = 1, series } = degradation
   const effect = effectOf(degradation)
   if (series.operation !== 'handle' || books === undefined || overallShare >= 0.5) return undefined
   if (effect !== 'slow' && effect !== 'failing') return undefined
   const [largest] = accountOfLoad(books, stagesOf(series.kind, series.operation)).factors
   if (largest?.is === (effect === 'slow' ? 'duration' : 'attempts')) return undefined
   if (effect === 'slow') return addedOpenOf(degradation)
-  return affectedPerSecond * ((seenAt.at(-1) ?? since) - since)
+  return affectedSoFar(degradation)
+}
+
+/** The result includes the interval that has not been judged yet. */
+function affectedSoFar({ affectedPerSecond = 0, seenAt, since }: Degradation): number {
+  return affectedPerSecond * ((seenAt.at(-1) ?? since) - since + WORK_INTERVAL_SECONDS)
 }
 
 /** Open work has piled up since its oldest operation began, unless it was growing even earlier. */
-function pilingSince(degradation: Degradation): number {
+export function pilingSince(degradation: Degradation): number {
   const { books, reading, seenAt, since } = degradation
   const wasGrowing =
     openAlike(degradation, books?.lately) > 1 + GROWTH_MIN * openAlike(degradation, books?.before)

@@ -2,7 +2,13 @@
 
 import { callerLabel, callingWork } from '../../../core/base/index.ts'
 import type { Finding } from '../../../core/telemetry/index.ts'
-import { commands, subjects } from '../../../core/telemetry/index.ts'
+import {
+  causesAmong,
+  commands,
+  findingKey,
+  rootOf,
+  subjects,
+} from '../../../core/telemetry/index.ts'
 import {
   queueOfStep,
   type Subject,
@@ -78,7 +84,7 @@ export function findingsAbout(
   degradations: readonly Degradation[],
   names: FabricNames,
 ): Map<Finding, Degradation> {
-  const findings = new Map<Finding, Degradation>()
+  const drafts = new Map<Degradation, Draft>()
   const bySubject = Map.groupBy(degradations, ({ series }) => callerLabel(series))
   let patterns: readonly string[] | undefined
   for (const degradation of degradations) {
@@ -98,9 +104,33 @@ export function findingsAbout(
     const coinciding = coincidingWith(degradation, listed)
     const hasLosses = alike.some((one) => effectOf(one) === 'losing')
     const related = { similar, harm, hasLosses, loss, coinciding }
-    findings.set(findingAbout(degradation, names, related), degradation)
+    drafts.set(degradation, { related, finding: findingAbout(degradation, names, related) })
   }
-  return findings
+  return withProvenResults(drafts, names)
+}
+
+interface Draft {
+  readonly finding: Finding
+  readonly related: Related
+}
+
+/** A summary calls another degradation its result only if both belong to one problem. */
+function withProvenResults(
+  drafts: ReadonlyMap<Degradation, Draft>,
+  names: FabricNames,
+): Map<Finding, Degradation> {
+  const causeOf = causesAmong(
+    new Map(drafts.values().map(({ finding }) => [findingKey(finding), finding])),
+  )
+  const rootFor = (finding: Finding) => rootOf(findingKey(finding), causeOf)
+  return new Map(
+    drafts.entries().map(([degradation, { finding, related }]) => {
+      const result = related.loss && drafts.get(related.loss)?.finding
+      if (result === undefined || rootFor(result) === rootFor(finding))
+        return [finding, degradation]
+      return [findingAbout(degradation, names, { ...related, loss: undefined }), degradation]
+    }),
+  )
 }
 
 function resultAmong(

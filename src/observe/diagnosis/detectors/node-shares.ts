@@ -1,5 +1,11 @@
 /** Divides a degradation among the nodes on which its work ran, and their storage. */
-import { type Cases, type Fault, type FindingPart, faults } from '../../../core/telemetry/index.ts'
+import {
+  type Cases,
+  type Fault,
+  type FindingPart,
+  faults,
+  suspected,
+} from '../../../core/telemetry/index.ts'
 import { accountOfTime, restOf } from '../accounts/time.ts'
 import { casesOf, openCasesOf } from './affected-cases.ts'
 import { type Degradation, type Effect, weightsOf } from './degradation.ts'
@@ -10,6 +16,8 @@ export interface Places {
   nodeIdOf(name: string): string | undefined
 }
 
+/** Only the nodes with the most affected work are searched for leads. */
+const SUSPECTED_NODES_MAX = 3
 const SLOW_STORAGE = 'slow storage'
 /** These kinds of work wait for the node's storage. Its operations have no `caller`. */
 export const STORED: ReadonlySet<string> = new Set(['storage', 'message', 'lock', 'run'])
@@ -64,18 +72,24 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
 }
 
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
-function shortagesFor(
-  { isNested, series }: Degradation,
-  effect: Effect,
-): Record<string, (nodeId: string) => Fault> {
+function shortagesFor(one: Degradation, effect: Effect): Record<string, (nodeId: string) => Fault> {
   if (effect !== 'slow') return { limits: faults.limitReached, losses: faults.nodeUnavailable }
-  // Slow operations have ended too, so their node was there, and has refused them nothing. Memory
-  // that is only short delays them through the event loop, whose own finding has the size.
-  const isInOneProcess = LOCAL.has(series.kind) && series.operation !== 'forward' && !isNested
-  return {
-    limits: faults.limitDelaying,
-    ...(!isInOneProcess && { cuts: faults.nodeCutOff, restarts: faults.nodeRestarting }),
-  }
+  // Slow operations have ended too, so their node was there, and has refused them nothing.
+  return isInOneProcess(one) ? {} : { cuts: faults.nodeCutOff }
+}
+
+function isInOneProcess({ isNested, series }: Degradation): boolean {
+  return LOCAL.has(series.kind) && series.operation !== 'forward' && !isNested
+}
+
+/** Returns the faults of the work's nodes that may delay it, by an amount that is not measured. */
+export function suspectsAt(nodeIds: readonly string[], one: Degradation): Fault[] {
+  const { ending } = casesOf(one)
+  if (ending !== 'slow' && ending !== 'timeout') return []
+  const restarts = isInOneProcess(one) ? [] : [faults.nodeRestarting]
+  return [faults.memoryShort, faults.limitDelaying, ...restarts].flatMap((fault) =>
+    nodeIds.slice(0, SUSPECTED_NODES_MAX).map((id) => suspected(fault(id))),
+  )
 }
 
 /** Says how much of the effect could be a wait for the storage, and how slow that must be. */

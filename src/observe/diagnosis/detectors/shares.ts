@@ -46,6 +46,7 @@ import {
   loopOf,
   weightsOf,
 } from './degradation.ts'
+import { delayMsOf } from './harm.ts'
 import { byNodes, type Places, part } from './node-shares.ts'
 import { HTTP_CLIENTS } from './quiet-programs.ts'
 import { isRequester, type Series } from './slices.ts'
@@ -173,7 +174,9 @@ function ofTime(one: Degradation, books: Books): FindingPart[] {
     part('arrivals', faults.traffic('surged', arrivals), rest),
     part('size', faults.larger(arrivals), rest),
     // A blocking command is not measured, so its time shows only in the requests behind it.
-    part('blocking', faults.awaited(blockingCommandReason(series.name)), rest),
+    part('blocking', faults.awaited(blockingCommandReason(series.name)), rest, {
+      blockedMs: rest * (delayMsOf(one) ?? 0),
+    }),
     ...(series.kind === 'cache' ? [part('misses', faults.missed(series), rest)] : []),
   ]
 }
@@ -311,6 +314,8 @@ function faultOf({ is }: LoadFactor, one: Degradation): Fault {
  * because every operation that expires or finds no room has met that same line.
  */
 function ofBacklog(one: Degradation, books: Books): FindingPart[] {
+  // A call that has found no room says so in its error.
+  if (one.series.kind === 'call' && !/overloaded/i.test(one.error ?? 'overloaded')) return []
   const open = changeOf(books, (sheet) => per(sheet.own(OPEN_WORK).openMs, sheet.seconds))
   const backlog = endedWorkOf({ ...one, series: { ...one.series, operation: OPEN_WORK } })
   const work = one.series.operation === 'acquire' ? one.series : backlog
@@ -361,7 +366,6 @@ function ofHang(one: Degradation, books: Books): FindingPart[] {
   const open = workflow === undefined ? series : ({ kind: 'run', name: workflow } as const)
   return [
     part('piling', faults.delayed(open), piling),
-    ...ofBacklog(one, books),
     ...(isRunning ? ofChildren('children', running, faults.delayed) : []),
     ...(isRunning ? [part('own', faults.delayed(series), 1)] : []),
   ]

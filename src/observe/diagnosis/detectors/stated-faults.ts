@@ -10,6 +10,7 @@ import {
   type Fault,
   type Finding,
   faults,
+  suspected,
 } from '../../../core/telemetry/index.ts'
 import {
   jobWaitReason,
@@ -21,7 +22,7 @@ import { answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import { rateOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { accountOfTime, changeOf, hasChildren } from '../accounts/time.ts'
-import { casesOf, explainedCasesOf } from './affected-cases.ts'
+import { casesOf, explainedCasesOf, pilingSince } from './affected-cases.ts'
 import {
   affectedValues,
   blockingCommandOf,
@@ -35,7 +36,7 @@ import {
   weightsOf,
 } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
-import { DELAYS_PER_OPERATION, type Places } from './node-shares.ts'
+import { DELAYS_PER_OPERATION, type Places, part, suspectsAt } from './node-shares.ts'
 import { shareOfChild, sharesOf } from './shares.ts'
 
 export interface FaultContext extends Places {
@@ -58,6 +59,8 @@ interface Links {
 const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */
 const STOPPED_DELAY_MS = 10_000
+/** A statement is taken to need at most this long to skip one dead row. */
+const DEAD_ROW_MS = 0.001
 
 export function statedFaults(
   degradation: Degradation,
@@ -76,8 +79,8 @@ export function statedFaults(
     const { nodes } = context
     const stalls = nodes.map((id) => ({ effect: faults.loopStalled(id), share: 1 / nodes.length }))
     const links = (kind === 'database' ? ofDatabase : ofResource)(degradation, context)
-    const cases = kind === 'database' && casesInDatabase(degradation)
-    return { ...links, ...explains, ...cases, delayMs, parts: delayMs === undefined ? [] : stalls }
+    const cases = kind === 'database' && casesInDatabase(degradation, context)
+    return { ...links, ...explains, delayMs, parts: delayMs === undefined ? [] : stalls, ...cases }
   }
   const shares = sharesOf(degradation, context)
   const loops = loopOf(degradation) !== undefined
@@ -91,14 +94,23 @@ export function statedFaults(
   ]
   return {
     causes: links.flatMap(({ causes }) => causes),
-    effects: links.flatMap(({ effects }) => effects),
+    effects: [
+      ...links.flatMap(({ effects }) => effects),
+      ...(hasChild ? [] : suspectsAt(context.nodes, degradation)),
+    ],
     parts: [...shares, ...(hasChild ? [] : besideOtherWork(degradation, context))],
     delayMs: neededDelayMs(degradation),
     cases: casesOf(degradation),
-    explainsCases: explainedCasesOf(degradation),
+    explainsCases: { ...explainedCasesOf(degradation), blockedMs: blockedMsOf(degradation) },
     ...(kind === 'storage' && explains),
     ...(degradation.symptom === 'loads' && { explainsCases: missesOf(degradation) }),
   }
+}
+
+/** A request waits only for the rest of a blocking command, so the command can be longer. */
+function blockedMsOf(degradation: Degradation): number | undefined {
+  if (blockingCommandOf(degradation) === undefined) return undefined
+  return DELAYS_PER_OPERATION * (delayMsOf(degradation) ?? 0)
 }
 
 /** A namespace explains the hit rate of a node's whole cache only if it has enough misses. */
@@ -109,14 +121,24 @@ function missesOf(degradation: Degradation): ExplainedCases {
   return { countAtAnyNode: largest * affectedPerSecond * CACHE_MISSES_SECONDS }
 }
 
-function casesInDatabase(degradation: Degradation): Pick<Finding, 'cases' | 'explainsCases'> {
+function casesInDatabase(
+  degradation: Degradation,
+  { clusterId }: Places,
+): Pick<Finding, 'cases' | 'delayMs' | 'explainsCases' | 'explainsMs' | 'parts'> {
   const { affectedPerSecond = 0, reading, series } = degradation
+  if (series.operation === 'transactions')
+    return { explainsCases: { since: pilingSince(degradation) } }
+  if (series.operation === 'dead_rows')
+    return {
+      explainsMs: DELAYS_PER_OPERATION * DEAD_ROW_MS * (reading?.cell.level ?? 0),
+      parts: [part('vacuum', faults.vacuumHeld(clusterId), 1)],
+    }
   if (series.operation === 'lock_waits') return { explainsCases: { open: reading?.cell.level } }
   // A statement that was merely slow has had a connection.
   if (series.operation === 'connections')
     return { explainsCases: { endings: ['refused', 'timeout', 'unavailable'] } }
   const delayMs = delayMsOf(degradation)
-  if (delayMs === undefined) return {}
+  if (delayMs === undefined) return reading ? {} : { delayMs: STUCK_DELAY_MS }
   return { cases: { ending: 'slow', open: (affectedPerSecond * delayMs) / 1000 } }
 }
 
@@ -367,7 +389,7 @@ function ofDatabase({ series }: Degradation, { clusterId, nodes }: FaultContext)
     case 'transactions':
       return { causes: [held], effects: [] }
     case 'dead_rows':
-      return { causes: [strained], effects: [held] }
+      return { causes: [strained], effects: [] }
     case 'lock_waits':
       return { causes: [strained, slow], effects: [faults.databaseUnusable(clusterId)] }
     case 'contention':
@@ -377,7 +399,10 @@ function ofDatabase({ series }: Degradation, { clusterId, nodes }: FaultContext)
     case 'connections':
       return { causes: [strained, refusing], effects: [] }
     default:
-      return { causes: [slow, ...nodes.map(faults.storageSlow)], effects: [...failing, strained] }
+      return {
+        causes: [slow, ...nodes.map(faults.storageSlow)],
+        effects: [...failing, strained, suspected(strained)],
+      }
   }
 }
 
@@ -387,7 +412,7 @@ function ofResource(degradation: Degradation, { nodes }: FaultContext): Links {
   if (symptom === 'time')
     return {
       causes: [...nodes.map(faults.loopStalled), ...blocking],
-      effects: nodes.map(faults.memoryShort),
+      effects: nodes.map((id) => suspected(faults.memoryShort(id))),
     }
   if (symptom !== 'memory')
     return { causes: [], effects: nodes.map((id) => faults.resourceShort(id, series.name)) }

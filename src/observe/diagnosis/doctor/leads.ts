@@ -2,9 +2,9 @@
  * Finds a lead for a problem whose cause may reach it on a path that is not measured. Statements
  * often run in the nodes' database, which says what has changed there, and a refused token is often
  * renewed in the background. Nothing links the two but the time, so a lead is stated beside the
- * problem, and never as its cause.
+ * problem, and never as its cause. The same holds for a fault of its node whose size is unknown.
  */
-import type { Finding } from '../../../core/telemetry/index.ts'
+import { type Finding, faultText, suspected } from '../../../core/telemetry/index.ts'
 
 const LEADS: ReadonlySet<string | undefined> = new Set(['contention', 'scanned_rows'])
 const CODES: ReadonlySet<string> = new Set([
@@ -20,8 +20,23 @@ const TOGETHER_SECONDS = 60
 /** Few access tokens are valid for more than a day. */
 const TOKEN_SECONDS_MAX = 86_400
 
-export function leadsAmong(findings: Iterable<Finding>): Finding[] {
-  return [...findings].filter((one) => LEADS.has(one.work?.operation) || failsInBackground(one))
+/** The findings that can be leads. */
+interface LeadCandidates {
+  readonly timed: readonly Finding[]
+  /** The key is the text of the effect with which a finding suspects them. */
+  readonly suspects: ReadonlyMap<string, Finding>
+}
+
+export function leadsAmong(findings: Iterable<Finding>): LeadCandidates {
+  const all = [...findings]
+  const suspects = all.flatMap((one) =>
+    (one.causes ?? []).map((fault) => [faultText(suspected(fault)), one] as const),
+  )
+  return { timed: all.filter(isTimed), suspects: new Map(suspects) }
+}
+
+function isTimed(lead: Finding): boolean {
+  return LEADS.has(lead.work?.operation) || failsInBackground(lead)
 }
 
 /** Whether requests to a service have begun to fail, and no measured work waits for them. */
@@ -30,7 +45,23 @@ function failsInBackground({ causes = [], code, minor, work }: Finding): boolean
   return code === 'work_failing' && work?.kind === 'dependency' && !minor && !hasCaller
 }
 
-export function leadFor(finding: Finding, leads: readonly Finding[]): Finding | undefined {
+export function leadFor(finding: Finding, leads: LeadCandidates): Finding | undefined {
+  return timedLeadFor(finding, leads.timed) ?? suspectFor(finding, leads)
+}
+
+function suspectFor(finding: Finding, { suspects }: LeadCandidates): Finding | undefined {
+  const { cases, effects = [], profile, waits } = finding
+  if (profile !== undefined || waits?.is_cause) return undefined
+  return effects
+    .flatMap((effect) => suspects.get(faultText(effect)) ?? [])
+    .find(({ explainsCases }) => {
+      // A fault that claims no kind of work is a lead for every kind.
+      const kinds = explainsCases?.kinds ?? []
+      return kinds.length === 0 || kinds.includes(cases?.kind ?? '')
+    })
+}
+
+function timedLeadFor(finding: Finding, leads: readonly Finding[]): Finding | undefined {
   const { afterChange, code, effects = [], profile, since = 0, work } = finding
   if (effects.some(({ fault }) => fault === 'token-refused'))
     return leads.find(
@@ -56,6 +87,7 @@ function mayHaveExpired(secondsWithoutRenewal: number): boolean {
 /** The detail of a lead is the end of its own chain of waits. */
 export function leadText(lead: Finding): string {
   const { detail = '', summary } = lead
+  if (!isTimed(lead)) return `This may be related: ${summary}`
   const when = failsInBackground(lead) ? 'In the background' : 'Since about the same time'
   return `${when}, ${summary} ${detail}`.trim()
 }

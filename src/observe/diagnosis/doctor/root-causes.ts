@@ -198,12 +198,14 @@ function joined(one: Finding, other: Finding): Finding {
   }
 }
 
-/** Each node counts its own operations, and one that states no rate lifts the limit. */
+/** Each node counts its own operations, and one that states no amount lifts the limit. */
 function explainedByBoth(a: Finding, b: Finding): Pick<Finding, 'explainsCases'> {
-  const [one, other] = [a.explainsCases?.perSecond, b.explainsCases?.perSecond]
-  if (one === undefined) return {}
-  const perSecond = other === undefined ? undefined : one + other
-  return { explainsCases: { ...a.explainsCases, perSecond } }
+  if (a.explainsCases === undefined) return {}
+  const sum = (amount: 'open' | 'perSecond') => {
+    const [one, other] = [a.explainsCases?.[amount], b.explainsCases?.[amount]]
+    return one === undefined || other === undefined ? undefined : one + other
+  }
+  return { explainsCases: { ...a.explainsCases, open: sum('open'), perSecond: sum('perSecond') } }
 }
 
 function worse(a: Severity, b: Severity): Severity {

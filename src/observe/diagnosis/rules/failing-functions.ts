@@ -173,10 +173,10 @@ export const hangingFunctions = rule({
   work: ({ name }) => callsOf(name),
   causes: (one) => (isRare(one) ? [] : [faults.callsFailing(one.name)]),
   cases: timeoutsOf,
-  // While no call ends, the hang has every call of its node.
+  // A hang has only the calls of its own node, and each of those is open or has timed out.
   explainsCases: ({ expired, open }) => ({
     ...DELAYED_CASES,
-    perSecond: open ? undefined : casesPerSecond(expired?.count ?? 0),
+    perSecond: casesPerSecond((open?.calls ?? 0) + (expired?.count ?? 0)),
   }),
   // Timeouts that are too few to explain the slow calls are the slowest of those.
   parts: (one) =>

@@ -49,7 +49,8 @@ export const memoryShort = rule({
   command: commands.workShow(HEAP),
   work: HEAP,
   wantsProfile: 'heap',
-  explainsCases: DELAYED_CASES,
+  // The time spent on garbage collection is unknown, so for measured work this is only a lead.
+  explainsCases: { ...DELAYED_CASES, kinds: [] },
   effects: ({ node_id }) => [faults.memoryLeaking(node_id)],
   many: 'nodes have nearly used up their memory',
   // When little memory is left, garbage collection takes most of the time. Callers notice the
