@@ -179,13 +179,9 @@ export class ReplicaApp {
         oldestMs: 1000 * heldSeconds,
         labels: reports,
       }),
-      level(
-        'dead_rows',
-        this.#random.int(5_000) + Math.round(5_000 * this.#plan.size * heldSeconds),
-        {
-          labels: { key: 'message' },
-        },
-      ),
+      level('dead_rows', this.#random.int(5_000) + 2_000 * heldSeconds, {
+        labels: { key: 'message' },
+      }),
     ]
   }
 

@@ -159,13 +159,6 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
     link: ['work_failing mails', 'work_stuck mails'],
     rows: (step) => behindKeys(step, isCause ? 0 : 9),
   }),
-  'dead rows and slow statements': (isCause) => ({
-    link: ['database_strained', 'work_slower PostgreSQL'],
-    rows: (step) => [
-      deadRows(step && (isCause ? 900_000 : 40_000)),
-      statements(slower(step, 3_000)),
-    ],
-  }),
   'an old transaction and dead rows': (isCause) => ({
     link: ['transactions', 'dead_rows'].map(
       (level) => `database_strained PostgreSQL\nshop database ${level}`,

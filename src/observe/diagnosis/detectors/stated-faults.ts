@@ -59,8 +59,6 @@ interface Links {
 const STUCK_DELAY_MS = 1_000
 /** A stop is noticed only after several intervals without work. */
 const STOPPED_DELAY_MS = 10_000
-/** A statement is taken to need at most this long to skip one dead row. */
-const DEAD_ROW_MS = 0.001
 
 export function statedFaults(
   degradation: Degradation,
@@ -124,21 +122,20 @@ function missesOf(degradation: Degradation): ExplainedCases {
 function casesInDatabase(
   degradation: Degradation,
   { clusterId }: Places,
-): Pick<Finding, 'cases' | 'delayMs' | 'explainsCases' | 'explainsMs' | 'parts'> {
+): Pick<Finding, 'cases' | 'explainsCases' | 'parts'> {
   const { affectedPerSecond = 0, reading, series } = degradation
   if (series.operation === 'transactions')
     return { explainsCases: { since: pilingSince(degradation) } }
+  // These rows are in the nodes' own tables, so they lie on the path of the measured statements.
+  // Their delay has no bound, because slow statements also wait for each other.
   if (series.operation === 'dead_rows')
-    return {
-      explainsMs: DELAYS_PER_OPERATION * DEAD_ROW_MS * (reading?.cell.level ?? 0),
-      parts: [part('vacuum', faults.vacuumHeld(clusterId), 1)],
-    }
+    return { parts: [part('vacuum', faults.vacuumHeld(clusterId), 1)] }
   if (series.operation === 'lock_waits') return { explainsCases: { open: reading?.cell.level } }
   // A statement that was merely slow has had a connection.
   if (series.operation === 'connections')
     return { explainsCases: { endings: ['refused', 'timeout', 'unavailable'] } }
   const delayMs = delayMsOf(degradation)
-  if (delayMs === undefined) return reading ? {} : { delayMs: STUCK_DELAY_MS }
+  if (delayMs === undefined) return {}
   return { cases: { ending: 'slow', open: (affectedPerSecond * delayMs) / 1000 } }
 }
 
