@@ -200,6 +200,22 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
       ],
     }
   },
+  'a function that hangs and its open calls': (isCause) => {
+    const hanging = [{ name: 'quote', calls: isCause ? 140 : 3, since: ONSET, usual_ms: 9 }]
+    return {
+      link: ['function_timed_out', 'work_stuck quote'],
+      ruled: hangingFunctions.examine(examined({ hanging, process: { stalls: [] } })),
+      rows: (step) => [calls(timed(200, 9)), open('call', 'quote', 10 * step, step)],
+    }
+  },
+  'a paused limit and waiting runs': (isCause) => {
+    const paused_limits = [{ name: 'llm', since: ONSET, until: NOW, queues: ['workflow.order'] }]
+    return {
+      link: ['limit_paused', 'work_stuck order'],
+      ruled: limitPaused.examine(examined({ paused_limits })),
+      rows: (step) => runsWaiting(isCause ? "limit 'llm'" : 'a worker', step),
+    }
+  },
   'open calls and refused calls': (isCause) => ({
     link: ['work_stuck quote', 'work_lost quote'],
     rows: (step) => [

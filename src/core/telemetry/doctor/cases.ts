@@ -35,7 +35,7 @@ export interface Cases extends CaseAmounts {
   readonly ending?: Ending | undefined
   /** How many of them the finding's node has counted. */
   readonly count?: number | undefined
-  /** The signal, limit or child for which they wait, as in `reason`. It is empty for none. */
+  /** The signal, limit, child or worker for which they wait, as in `reason`, or empty for none. */
   readonly wait?: string | undefined
   /** The step of a workflow in which they have failed. */
   readonly step?: string | undefined

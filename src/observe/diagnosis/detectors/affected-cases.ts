@@ -21,8 +21,8 @@ const APPLICATION_KINDS: ReadonlySet<string> = new Set([
   'step',
   'dependency',
 ])
-/** Work that waits for anything else, such as a worker, may be behind any other work. */
-const NAMED_WAIT = /^(?:signal|request|limit|workflow|job of queue) '/
+/** Work that waits for anything else, such as a slot, may be behind any other work. */
+const NAMED_WAIT = /^(?:signal|request|limit|workflow|job of queue) '|^a worker$/
 /** A line that grows slowly is noticed up to this long after it began to. */
 const PILING_SECONDS_MAX = 600
 

@@ -177,6 +177,7 @@ export const hangingFunctions = rule({
   explainsCases: ({ expired, open }) => ({
     ...DELAYED_CASES,
     perSecond: casesPerSecond((open?.calls ?? 0) + (expired?.count ?? 0)),
+    open: (open?.calls ?? 0) + (expired?.count ?? 0),
   }),
   // Timeouts that are too few to explain the slow calls are the slowest of those.
   parts: (one) =>
