@@ -64,7 +64,7 @@ const BY_SYMPTOM: Readonly<Record<Symptom, Advice>> = {
   ),
   surged: acceptable(
     'work_surged',
-    'If you did not expect more traffic, check its source for a loop, a request for each item of a list, or retries without a delay.',
+    'If you did not expect more traffic, check its source for a loop, a request for each item of a list, or retries without a delay. If it comes from outside, as from a crawler, set a rate limit.',
   ),
   expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
   dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
