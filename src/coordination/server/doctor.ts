@@ -2,6 +2,8 @@
 
 import { foldIds } from '../../core/base/index.ts'
 import {
+  BLOCKING_LOCK_MS,
+  BLOCKING_LOCKS_MAX,
   commands,
   doctorOf,
   type Examination,
@@ -13,7 +15,6 @@ import {
   subjects,
 } from '../../core/telemetry/index.ts'
 import { reachOf } from './default-group/doctor.ts'
-import { BLOCKING_MAX, BLOCKING_MS } from './locks/lock-meters.ts'
 
 const { flag, listOf, number, optional, record, text, time } = factsOf
 
@@ -309,7 +310,7 @@ export const raftDoctor = doctorOf(nodeFacts, [
     command: ({ name }) => shellCommand('mpreg explain lock', name),
     stuck: ({ name }) => ({ kind: 'lock', name: foldIds(name) }),
     explainsCases: ({ open }) =>
-      open === undefined ? undefined : { open, perSecond: (1000 * open) / BLOCKING_MS },
+      open === undefined ? undefined : { open, perSecond: (1000 * open) / BLOCKING_LOCK_MS },
     causes: ({ name, open }) => [
       faults.lockKept(foldIds(name)),
       // One lock of many reaches the callers only through the finding about all their requests.
@@ -329,6 +330,6 @@ function waitingBehind(
   locks: NonNullable<CoordinationFacts['blocking_locks']>,
 ): number | undefined {
   const alike = locks.filter((lock) => foldIds(lock.name) === foldIds(name))
-  if (foldIds(name) === name || locks.length >= BLOCKING_MAX) return undefined
+  if (foldIds(name) === name || locks.length >= BLOCKING_LOCKS_MAX) return undefined
   return alike.reduce((sum, { waiting }) => sum + waiting, 0)
 }

@@ -1,6 +1,8 @@
 /** Records how long locks are waited for and held. Only the leader sees all of that. */
 import { type Clock, foldIds } from '../../../core/base/index.ts'
 import {
+  BLOCKING_LOCK_MS,
+  BLOCKING_LOCKS_MAX,
   type OpenWork,
   openLevels,
   type WaitReport,
@@ -23,9 +25,6 @@ export interface BlockingLock {
   /** The functions and handlers that wait for it, as `KIND:NAME`. */
   readonly callers: readonly string[]
 }
-
-export const BLOCKING_MS = 10_000
-export const BLOCKING_MAX = 10
 
 interface MeasuredPlace {
   readonly name: string
@@ -116,7 +115,9 @@ export class LockMeters {
    */
   blocking(): BlockingLock[] {
     const nowMs = this.#clock.monotonic()
-    const lasting = this.#places.values().filter(({ sinceMs }) => nowMs - sinceMs >= BLOCKING_MS)
+    const lasting = this.#places
+      .values()
+      .filter(({ sinceMs }) => nowMs - sinceMs >= BLOCKING_LOCK_MS)
     return [...Map.groupBy(lasting, ({ name }) => name)]
       .flatMap(([name, places]) => {
         const held = places.find(({ isHeld }) => isHeld)
@@ -128,11 +129,11 @@ export class LockMeters {
           program: held.labels.program,
           since: this.#clock.wall() - (nowMs - held.sinceMs) / 1000,
           waiting: waiting.length,
-          callers: [...callers].slice(0, BLOCKING_MAX),
+          callers: [...callers].slice(0, BLOCKING_LOCKS_MAX),
         }
       })
       .sort((a, b) => b.waiting - a.waiting)
-      .slice(0, BLOCKING_MAX)
+      .slice(0, BLOCKING_LOCKS_MAX)
   }
 
   clear(): void {

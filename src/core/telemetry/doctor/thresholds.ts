@@ -227,3 +227,8 @@ export const HEAP_LEFT_SECONDS = 60
 
 /** A node cannot tell a hung step from a long one, and the call of a model can take minutes. */
 export const LONG_STEP_SECONDS = 900
+
+/** A lock is reported once it has kept a request waiting for this long. */
+export const BLOCKING_LOCK_MS = 10_000
+/** A node reports at most this many such locks. */
+export const BLOCKING_LOCKS_MAX = 10
