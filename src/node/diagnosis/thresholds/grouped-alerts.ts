@@ -17,14 +17,13 @@ import {
   severityRank,
 } from '../../../core/telemetry/index.ts'
 import type { Alert } from '../../../core/wire/index.ts'
-import type { Alerts, Notifier } from '../../../observe/diagnosis/index.ts'
-import type { NodeProblems } from '../fabric-problems/node-problems.ts'
+import type { Alerts, Notifier, ProblemBook } from '../../../observe/diagnosis/index.ts'
 
 interface GroupedAlertsDeps {
   readonly clock: Pick<Clock, 'monotonic'>
   readonly alerts: Pick<Alerts, 'live'>
   readonly notifier: Pick<Notifier, 'handle' | 'reachesAllOf'>
-  readonly problems: Pick<NodeProblems, 'faultIdsOf' | 'problemOf'>
+  readonly problems: Pick<ProblemBook, 'faultIdsOf' | 'problemOf'>
   isSilenced(alert: AlertHistoryRecord): boolean
 }
 
