@@ -10,7 +10,7 @@ import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { buildRelease, RELEASES, type Release } from './releases.ts'
+import { buildAllReleases, RELEASES, type Release } from './releases.ts'
 
 const PATIENCE = { timeout: 200_000, interval: 50 }
 const COMMANDS = fileURLToPath(new URL('./commands.ts', import.meta.url))
@@ -23,9 +23,9 @@ interface Cluster {
   readonly newer: string
 }
 
-const CLUSTERS = RELEASES.map((version): Cluster => {
-  const id = `v${version.replaceAll('.', '-')}`
-  return { id, release: buildRelease(version), older: `${id}-old`, newer: `${id}-new` }
+const CLUSTERS = (await buildAllReleases()).map((release): Cluster => {
+  const id = `v${release.version.replaceAll('.', '-')}`
+  return { id, release, older: `${id}-old`, newer: `${id}-new` }
 })
 /** Presence and the merging of queues came with 0.3.0. */
 const BEFORE_0_3 = CLUSTERS.filter(({ release }) => semver.lt(release.version, '0.3.0'))

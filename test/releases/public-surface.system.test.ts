@@ -10,10 +10,12 @@ import { root } from '../../scripts/bootstrap.mjs'
 import type { Finished } from '../support/command-thread.ts'
 import { mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
-import { buildRelease, RELEASES, type Release } from './releases.ts'
+import { buildAllReleases, buildRelease, RELEASES, type Release } from './releases.ts'
 
 const COMPLETION = ['completion', 'bash']
 const ENTRIES = ['index', 'client/index', 'client-node', 'testing', 'transport', 'ledger']
+
+await buildAllReleases()
 
 describe.for(RELEASES)('what %s offered still exists', (version) => {
   const release = buildRelease(version)

@@ -14,6 +14,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { root } from '../../scripts/bootstrap.mjs'
 
@@ -51,6 +52,16 @@ export function buildRelease(version: string): Release {
     folder,
     module: (name) => pathToFileURL(path.join(folder, 'dist', name)).href,
   }
+}
+
+/** Lets timers run between the builds, because a worker that stays silent is taken to hang. */
+export async function buildAllReleases(): Promise<Release[]> {
+  const releases: Release[] = []
+  for (const version of RELEASES) {
+    releases.push(buildRelease(version))
+    await sleep(1)
+  }
+  return releases
 }
 
 /**
