@@ -35,5 +35,7 @@ it('an application sees the same of its sockets with and without a node, and exi
   const { measured, plain, requests } = JSON.parse(stdout)
   expect(measured).toEqual(plain)
   expect(plain.flat()).toEqual(expect.arrayContaining(['uncaught ECONNRESET', 'onread 6']))
-  expect(requests).toBeGreaterThan(scripts.length)
+  // Each answer to a write ends a request. A connection without any counts as one.
+  const answers = scripts.map(({ steps }) => steps.join().match(/write.*?receive/g)?.length ?? 1)
+  expect(requests).toBeGreaterThanOrEqual(answers.reduce((sum, count) => sum + count))
 }, 120_000)
