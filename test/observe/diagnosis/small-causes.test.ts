@@ -119,6 +119,21 @@ function timingOut(count: number) {
   return hangingFunctions.examine(examined({ functions: [{ name: 'quote' }] }, refusal))
 }
 
+function hangingCalls(count: number) {
+  const hanging = [{ name: 'quote', calls: count, since: ONSET, usual_ms: 9 }]
+  return hangingFunctions.examine(examined({ hanging, process: { stalls: [] } }))
+}
+
+function pausedLimit() {
+  const paused_limits = [{ name: 'llm', since: ONSET, until: NOW, queues: ['workflow.order'] }]
+  return limitPaused.examine(examined({ paused_limits }))
+}
+
+function crashLoop(): Finding {
+  const causes = [faults.nodeRestarting(NAMES.nodeId), faults.nodeUnavailable(NAMES.nodeId)]
+  return { ...shortage('heap'), code: 'node_restarting', causes, explainsCases: undefined }
+}
+
 function ofQueue(name: string, trouble: object) {
   const queue = { name, waiting: 0, waiting_max: 9, in_flight: 1, dead_letters: 3, consumers: 1 }
   return queueRules.flatMap((one) => one.examine(examined({ queues: [{ ...queue, ...trouble }] })))
@@ -181,41 +196,59 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
     ruled: dead(3, 'failed'),
     rows: (step) => [mails(failed(step && 80, `${isCause ? '' : 'login '}failed (message m-1)`))],
   }),
-  'a function that hangs and its slow calls': (isCause) => {
-    const hanging = [{ name: 'quote', calls: isCause ? 900 : 3, since: ONSET, usual_ms: 9 }]
-    return {
-      link: ['function_timed_out', 'work_slower quote'],
-      ruled: hangingFunctions.examine(examined({ hanging, process: { stalls: [] } })),
-      rows: (step) => [calls(slower(step))],
-    }
-  },
-  'a paused limit and slow runs': (isCause) => {
-    const paused_limits = [{ name: 'llm', since: ONSET, until: NOW, queues: ['workflow.order'] }]
-    return {
-      link: ['limit_paused', 'work_slower order'],
-      ruled: limitPaused.examine(examined({ paused_limits })),
-      rows: (step) => [
-        row('run', 'order', slower(step, 3_000)),
-        open('run', 'order', step && (isCause ? 60 : 1), 0.3, { reason: "limit 'llm'" }),
-      ],
-    }
-  },
-  'a function that hangs and its open calls': (isCause) => {
-    const hanging = [{ name: 'quote', calls: isCause ? 140 : 3, since: ONSET, usual_ms: 9 }]
-    return {
-      link: ['function_timed_out', 'work_stuck quote'],
-      ruled: hangingFunctions.examine(examined({ hanging, process: { stalls: [] } })),
-      rows: (step) => [calls(timed(200, 9)), open('call', 'quote', 10 * step, step)],
-    }
-  },
-  'a paused limit and waiting runs': (isCause) => {
-    const paused_limits = [{ name: 'llm', since: ONSET, until: NOW, queues: ['workflow.order'] }]
-    return {
-      link: ['limit_paused', 'work_stuck order'],
-      ruled: limitPaused.examine(examined({ paused_limits })),
-      rows: (step) => runsWaiting(isCause ? "limit 'llm'" : 'a worker', step),
-    }
-  },
+  'a function that hangs and its slow calls': (isCause) => ({
+    link: ['function_timed_out', 'work_slower quote'],
+    ruled: hangingCalls(isCause ? 900 : 3),
+    rows: (step) => [calls(slower(step))],
+  }),
+  'a paused limit and slow runs': (isCause) => ({
+    link: ['limit_paused', 'work_slower order'],
+    ruled: pausedLimit(),
+    rows: (step) => [
+      row('run', 'order', slower(step, 3_000)),
+      open('run', 'order', step && (isCause ? 60 : 1), 0.3, { reason: "limit 'llm'" }),
+    ],
+  }),
+  'a function that hangs and its open calls': (isCause) => ({
+    link: ['function_timed_out', 'work_stuck quote'],
+    ruled: hangingCalls(isCause ? 140 : 3),
+    rows: (step) => [calls(timed(200, 9)), open('call', 'quote', 10 * step, step)],
+  }),
+  'a paused limit and waiting runs': (isCause) => ({
+    link: ['limit_paused', 'work_stuck order'],
+    ruled: pausedLimit(),
+    rows: (step) => runsWaiting(isCause ? "limit 'llm'" : 'a worker', step),
+  }),
+  'a paused limit and runs that no longer end': (isCause) => ({
+    link: ['limit_paused', 'work_stopped order'],
+    ruled: pausedLimit(),
+    rows: (step) =>
+      step
+        ? [open('run', 'order', isCause ? 4 : 0, 0.1, { reason: "limit 'llm'" })]
+        : [row('run', 'order', timed(200, 200))],
+  }),
+  'a paused limit and failing deliveries': (isCause) => ({
+    link: ['limit_paused', 'work_failing workflow.order'],
+    ruled: pausedLimit(),
+    rows: (step) => [deliveries(failed(step && 90, isCause ? 'HTTP 429' : 'timed out'))],
+  }),
+  'a function that hangs and calls that stop': (isCause) => ({
+    link: ['function_timed_out', 'work_stopped quote'],
+    ruled: hangingCalls(isCause ? 20 : 3),
+    rows: (step) => (step ? [] : [calls(timed(200, 1_000))]),
+  }),
+  'a node that keeps crashing and timeouts that it has recorded': (isCause) => ({
+    link: ['node_restarting', 'work_failing'],
+    ruled: [crashLoop()],
+    rows: (step) => [(isCause ? mails : queries)(failed(step && 90, 'timed out'))],
+  }),
+  'dead rows and failing statements': (isCause) => ({
+    link: ['database_strained', 'work_failing'],
+    rows: (step) => [
+      deadRows(step && 900_000),
+      statements(failed(step && 90, isCause ? 'statement timeout' : 'permission denied')),
+    ],
+  }),
   'open calls and refused calls': (isCause) => ({
     link: ['work_stuck quote', 'work_lost quote'],
     rows: (step) => [
@@ -434,7 +467,6 @@ describe.each(Object.entries(PAIRS))('%s', (_, pair) => {
 const [memory] = memoryShort.examine(
   examined({ process: { heap_kept_bytes: 81, heap_limit_bytes: 100 } }),
 ) as [Finding]
-const restarts = { ...shortage('heap'), causes: [faults.nodeRestarting(NAMES.nodeId)] }
 
 it.each<[string, Finding, (step: number) => WorkRow]>([
   [
@@ -443,7 +475,7 @@ it.each<[string, Finding, (step: number) => WorkRow]>([
     (step) => work('resource', 'event_loop')(slower(step)),
   ],
   ['short memory for timeouts', memory, (step) => calls(failed(step && 90, 'timed out'))],
-  ['restarts for slow work', restarts, (step) => mails(slower(step))],
+  ['restarts for slow work', crashLoop(), (step) => mails(slower(step))],
   ['a full pool for slow work', shortage('database_pool'), (step) => mails(slower(step))],
 ])('offers %s only as a lead', (_, suspect, rowAt) => {
   const bench = afterHealthyMinute([rowAt(0)])

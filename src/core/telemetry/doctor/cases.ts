@@ -82,7 +82,7 @@ const UNANSWERED_PHRASE =
 const UNAVAILABLE_CODE =
   /\b(?:E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH|ADDRNOTAVAIL|AI_AGAIN|NOTFOUND|BUSY|[MN]FILE|NOSPC|NOMEM|NOBUFS)|SQLITE_FULL|429|503|529)\b|(?:Rpc|Storage|NotStored|NodeLost|NodeStopped|NoMajority|NotLeader|NoQueueNode|CommandNotFound|QueueNotFound|Unknown|Full|TooManyPending|RateLimit)Error/
 const UNAVAILABLE_PHRASE =
-  /unavailable|unreachable|overloaded|\b(?:too many|rate.limit|quota|is full|database system is|terminating connection|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
+  /unavailable|unreachable|overloaded|\b(?:too many|connection slots|rate.limit|quota|is full|database system is|terminating connection|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
 
 export function endingOf(error: string): Ending {
   if (error.includes(CONSUMER_SILENT) || error.includes(CONSUMER_DISCONNECTED)) return 'timeout'

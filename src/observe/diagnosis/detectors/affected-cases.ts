@@ -7,9 +7,10 @@ import {
   WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import { OPEN_WORK } from '../../../core/wire/index.ts'
+import { accountOfRunning } from '../accounts/children.ts'
 import { accountOfLoad, GROWTH_MIN, rateOf, stagesOf } from '../accounts/load.ts'
-import { openIn, type Sheet } from '../accounts/sheet.ts'
-import { accountOfTime } from '../accounts/time.ts'
+import { type Books, openIn, type Sheet } from '../accounts/sheet.ts'
+import { accountOfTime, changeOf, growthOf } from '../accounts/time.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf, weightsOf } from './degradation.ts'
 import { lostSecondsOf } from './harm.ts'
 
@@ -37,22 +38,43 @@ export function casesOf(degradation: Degradation): Cases {
     books ? rateOf(books, operation).now : 0,
   )
   return {
-    wait: waitOfSlowWork(degradation),
+    wait: waitOf(degradation),
     ...outcomeOf(degradation),
     kind: kind === 'admission' ? name : kind,
     error,
     perSecond: perSecond / Math.max(1, atNodes),
-    open: reading && addedOpenOf(degradation),
+    open: reading ? addedOpenOf(degradation) : heldToStop(degradation),
   }
 }
 
 /** A run records its waits. Steps and deliveries have none, because a waiting run is suspended. */
-function waitOfSlowWork(degradation: Degradation): string | undefined {
+function waitOf(degradation: Degradation): string | undefined {
   const { books, series } = degradation
-  if (effectOf(degradation) !== 'slow' || books === undefined) return undefined
+  const effect = effectOf(degradation)
+  const isUnfinished = effect === 'stopped' || outcomeOf(degradation).ending === 'timeout'
+  if ((effect !== 'slow' && !isUnfinished) || books === undefined) return undefined
   if (series.kind !== 'run') return ''
+  if (isUnfinished) return waitOfMostAdded(books) ?? ''
   const [largest] = accountOfTime(books, series.operation)?.terms ?? []
   return largest?.is === 'wait' && largest.share >= 0.5 ? largest.reason : ''
+}
+
+/** Returns the wait in which at least half of the added open runs are. */
+function waitOfMostAdded(books: Books): string | undefined {
+  const reasons = new Set(books.now.lines.map(({ line }) => line.part))
+  const added = [...reasons].flatMap((reason) => {
+    const runs = growthOf(changeOf(books, (sheet) => openIn(sheet, (one) => one === reason)))
+    return runs > 0 ? { reason, runs } : []
+  })
+  const total = added.reduce((sum, { runs }) => sum + runs, 0)
+  return added.find(({ runs }) => runs >= total / 2)?.reason
+}
+
+/** Callers that wait for each answer stop once as many operations hang as used to be running. */
+function heldToStop(degradation: Degradation): number | undefined {
+  const { books, series } = degradation
+  if (effectOf(degradation) !== 'stopped' || books === undefined) return undefined
+  return accountOfRunning(books, series.operation).amount.before
 }
 
 /** Returns the cases for a cause that must hold up half of this share of the unfinished work. */

@@ -8,7 +8,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { accountOfTime, restOf } from '../accounts/time.ts'
 import { casesOf, openCasesOf } from './affected-cases.ts'
-import { type Degradation, type Effect, weightsOf } from './degradation.ts'
+import { type Degradation, type Effect, hasTimedOut, weightsOf } from './degradation.ts'
 import { delayMsOf } from './harm.ts'
 
 export interface Places {
@@ -73,6 +73,10 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
 
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
 function shortagesFor(one: Degradation, effect: Effect): Record<string, (nodeId: string) => Fault> {
+  // A node that has recorded a timeout or a failed request was there, but may have been cut off.
+  const hasWaited = one.series.kind === 'dependency' || hasTimedOut(one)
+  if (effect === 'failing' && hasWaited && isInOneProcess(one))
+    return { limits: faults.limitReached, cuts: faults.nodeCutOff }
   if (effect !== 'slow') return { limits: faults.limitReached, losses: faults.nodeUnavailable }
   // Slow operations have ended too, so their node was there, and has refused them nothing.
   return isInOneProcess(one) ? {} : { cuts: faults.nodeCutOff }

@@ -7,6 +7,7 @@ import {
   CACHE_MISSES_SECONDS,
   DELAYED_CASES,
   type ExplainedCases,
+  endingOf,
   type Fault,
   type Finding,
   faults,
@@ -123,19 +124,23 @@ function casesInDatabase(
   degradation: Degradation,
   { clusterId }: Places,
 ): Pick<Finding, 'cases' | 'explainsCases' | 'parts'> {
-  const { affectedPerSecond = 0, reading, series } = degradation
+  const { affectedPerSecond = 0, error, reading, series } = degradation
   if (series.operation === 'transactions')
     return { explainsCases: { since: pilingSince(degradation) } }
   // These rows are in the nodes' own tables, so they lie on the path of the measured statements.
   // Their delay has no bound, because slow statements also wait for each other.
   if (series.operation === 'dead_rows')
-    return { parts: [part('vacuum', faults.vacuumHeld(clusterId), 1)] }
+    return {
+      explainsCases: DELAYED_CASES,
+      parts: [part('vacuum', faults.vacuumHeld(clusterId), 1)],
+    }
   if (series.operation === 'lock_waits') return { explainsCases: { open: reading?.cell.level } }
   // A statement that was merely slow has had a connection.
   if (series.operation === 'connections')
     return { explainsCases: { endings: ['refused', 'timeout', 'unavailable'] } }
   const delayMs = delayMsOf(degradation)
-  if (delayMs === undefined) return {}
+  if (delayMs === undefined)
+    return error === undefined ? {} : { cases: { ending: endingOf(error) } }
   return { cases: { ending: 'slow', open: (affectedPerSecond * delayMs) / 1000 } }
 }
 
