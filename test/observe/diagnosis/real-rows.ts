@@ -133,7 +133,7 @@ export const REAL_FAULTS: readonly FaultRow[] = [
     prepare: (fabric) => sendTo(fabric, 'mails'),
     inject: (fabric) => fabric.end('eu-pay-1'),
     repair: (fabric) => fabric.start('eu-pay-1'),
-    says: /eu-pay-1.*gone/,
+    says: /eu-pay-1.*has been down/,
     shows: /vanished/,
   },
   {
@@ -147,7 +147,7 @@ export const REAL_FAULTS: readonly FaultRow[] = [
     },
     inject: (fabric) => fabric.end('eu-pay-1'),
     repair: (fabric) => fabric.start('eu-pay-1'),
-    says: /eu-pay-1.*gone/,
+    says: /eu-pay-1.*has been down/,
     shows: /vanished/,
   },
   {
@@ -162,7 +162,7 @@ export const REAL_FAULTS: readonly FaultRow[] = [
     settingsOf: (_, urlOf) => ({ coordination_members: Object.keys(WEB).map(urlOf) }),
     inject: (fabric) => fabric.end('eu-pay-1'),
     repair: (fabric) => fabric.start('eu-pay-1'),
-    says: /eu-pay-1.*gone/,
+    says: /eu-pay-1.*has been down/,
     shows: /vanished/,
   },
   {
