@@ -18,6 +18,7 @@ import {
   jobWaitReason,
   queueRefusal,
   WAIT_FOR_ORDER_KEY,
+  WAIT_FOR_TIMER,
   type WorkCell,
   type WorkKind,
   type WorkLabels,
@@ -97,11 +98,11 @@ const behindKeys = (step: number, hanging: number) => [
   open('message', 'mails', step && hanging, step, { reason: 'their handler' }),
 ]
 
-function shortage(resource: string, name?: string): Finding {
+function shortage(resource: string, name?: string, limit = 9): Finding {
   const reading = {
     resource,
     used: 9,
-    limit: 9,
+    limit,
     ...(name && { name, users: [{ program: name, used: 9 }] }),
   }
   return findingOfShortage({ reading, since: ONSET }, { ...NAMES, nodeName: 'api-1' })
@@ -224,8 +225,39 @@ const PAIRS: Record<string, (isCause: boolean) => Pair> = {
     ruled: pausedLimit(),
     rows: (step) =>
       step
-        ? [open('run', 'order', isCause ? 4 : 0, 0.1, { reason: "limit 'llm'" })]
+        ? [
+            open('run', 'order', isCause ? 4 : 0, 0.1, { reason: "limit 'llm'" }),
+            open('run', 'order', 30, 0.1, { reason: WAIT_FOR_TIMER }),
+          ]
         : [row('run', 'order', timed(200, 200))],
+  }),
+  'a paused limit and a step that stops': (isCause) => ({
+    link: ['limit_paused', 'work_stopped order/pay'],
+    ruled: pausedLimit(),
+    rows: (step) => [
+      ...runsWaiting(isCause ? "limit 'llm'" : 'a worker', step),
+      ...(step ? [] : [payments(timed(80, 2))]),
+    ],
+  }),
+  'a hang and the calls that stop on one node of four': (isCause) => ({
+    link: ['function_timed_out', 'work_stopped quote'],
+    ruled: hangingCalls(isCause ? 20 : 3),
+    rows: (step) =>
+      ['api-1', 'api-2', 'api-3', 'api-4']
+        .slice(step && 1)
+        .map((node) => work('call', 'quote', { node, program: node })(timed(200, 1_000))),
+  }),
+  'few descriptors and failing requests': (isCause) => ({
+    link: ['limit_near', 'work_failing db'],
+    ruled: [shortage('file_descriptors', undefined, 10)],
+    rows: (step) => [queries(failed(step && 90, isCause ? 'connect EMFILE' : 'timed out'))],
+  }),
+  'dead rows and a failing storage': (isCause) => ({
+    link: ['database_strained', 'work_failing'],
+    rows: (step) => [
+      deadRows(step && 900_000),
+      work('storage', 'queues')(failed(step && 90, isCause ? 'timed out' : 'permission denied')),
+    ],
   }),
   'a paused limit and failing deliveries': (isCause) => ({
     link: ['limit_paused', 'work_failing workflow.order'],

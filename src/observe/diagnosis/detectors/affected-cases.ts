@@ -9,8 +9,9 @@ import {
 import { OPEN_WORK } from '../../../core/wire/index.ts'
 import { accountOfRunning } from '../accounts/children.ts'
 import { accountOfLoad, GROWTH_MIN, rateOf, stagesOf } from '../accounts/load.ts'
-import { type Books, openIn, type Sheet } from '../accounts/sheet.ts'
-import { accountOfTime, changeOf, growthOf } from '../accounts/time.ts'
+import { openWaitsIn } from '../accounts/open-waits.ts'
+import { type Books, openIn, per, type Sheet } from '../accounts/sheet.ts'
+import { accountOfTime, growthOf } from '../accounts/time.ts'
 import { type Degradation, effectOf, hasTimedOut, loopOf, weightsOf } from './degradation.ts'
 import { lostSecondsOf } from './harm.ts'
 
@@ -61,11 +62,9 @@ function waitOf(degradation: Degradation): string | undefined {
 
 /** Returns the wait in which at least half of the added open runs are. */
 function waitOfMostAdded(books: Books): string | undefined {
-  const reasons = new Set(books.now.lines.map(({ line }) => line.part))
-  const added = [...reasons].flatMap((reason) => {
-    const runs = growthOf(changeOf(books, (sheet) => openIn(sheet, (one) => one === reason)))
-    return runs > 0 ? { reason, runs } : []
-  })
+  const added = openWaitsIn(books)
+    .map(({ amount, reason }) => ({ reason, runs: growthOf(amount) }))
+    .filter(({ runs }) => runs > 0)
   const total = added.reduce((sum, { runs }) => sum + runs, 0)
   return added.find(({ runs }) => runs >= total / 2)?.reason
 }
@@ -74,7 +73,10 @@ function waitOfMostAdded(books: Books): string | undefined {
 function heldToStop(degradation: Degradation): number | undefined {
   const { books, series } = degradation
   if (effectOf(degradation) !== 'stopped' || books === undefined) return undefined
-  return accountOfRunning(books, series.operation).amount.before
+  // The books cover the whole subject, of which only one node or sender may have stopped.
+  const rate = rateOf(books, series.operation)
+  const missingShare = Math.max(0, per(-growthOf(rate), rate.before))
+  return missingShare * accountOfRunning(books, series.operation).amount.before
 }
 
 /** Returns the cases for a cause that must hold up half of this share of the unfinished work. */

@@ -74,12 +74,20 @@ export function byNodes(one: Degradation, effect: Effect, places: Places): Findi
 /** Returns the ways in which a node that is lost, or at a limit, can have harmed this work. */
 function shortagesFor(one: Degradation, effect: Effect): Record<string, (nodeId: string) => Fault> {
   // A node that has recorded a timeout or a failed request was there, but may have been cut off.
-  const hasWaited = one.series.kind === 'dependency' || hasTimedOut(one)
-  if (effect === 'failing' && hasWaited && isInOneProcess(one))
+  if (effect === 'failing' && hasFailedOutside(one))
     return { limits: faults.limitReached, cuts: faults.nodeCutOff }
   if (effect !== 'slow') return { limits: faults.limitReached, losses: faults.nodeUnavailable }
   // Slow operations have ended too, so their node was there, and has refused them nothing.
   return isInOneProcess(one) ? {} : { cuts: faults.nodeCutOff }
+}
+
+/** Whether the work has waited in vain for something that is no part of the fabric. */
+function hasFailedOutside(one: Degradation): boolean {
+  const { books, error = '', series } = one
+  // Without a descriptor, the request has never left the node.
+  if (series.kind === 'dependency') return !/\bE[MN]FILE\b/.test(error)
+  const usesFabric = books?.now.lines.some(({ line }) => line.isChild && line.kind !== 'dependency')
+  return hasTimedOut(one) && isInOneProcess(one) && !usesFabric
 }
 
 function isInOneProcess({ isNested, series }: Degradation): boolean {

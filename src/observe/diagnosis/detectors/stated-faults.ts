@@ -200,12 +200,16 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
     ],
     effects: [
       ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
-      ...when(isStorage, faults.databaseStrained(clusterId)),
+      ...when(isStorage && !hasOwnError(degradation), faults.databaseStrained(clusterId)),
       ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
       ...when(isUnauthorized(degradation), faults.tokenRefused(clusterId)),
       ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
     ],
   }
+}
+
+function hasOwnError({ error, symptom }: Degradation): boolean {
+  return symptom === 'failures' && error !== undefined && endingOf(error) === 'error'
 }
 
 function isUnauthorized({ error = '', series, symptom }: Degradation): boolean {
@@ -303,7 +307,8 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
   const { clusterId, hasSurged, nodes } = context
   const { kind, name } = series
   const effect = effectOf(degradation)
-  const isScoped = scope !== undefined && scope.label !== 'node'
+  // A caller that has stopped may be waiting for calls that hang, but has not made them hang.
+  const isScoped = scope !== undefined && scope.label !== 'node' && effect !== 'stopped'
   const isTraced = hasChild || hasSurged || change !== undefined || isScoped
   const state = effect === 'failing' ? 'failing' : 'slow'
   const isTrouble = effect !== 'surged' && effect !== 'larger' && effect !== 'other'

@@ -1,5 +1,5 @@
 /** Puts each kind of account into the one shape that the document has for all of them. */
-import { OPEN_WORK, WAIT_FOR_TIMER, type WorkRow } from '../../../core/wire/index.ts'
+import { WAIT_FOR_TIMER, type WorkRow } from '../../../core/wire/index.ts'
 import { type AnswerTerm, answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import {
   accountOfFailures,
@@ -9,8 +9,9 @@ import {
 } from '../accounts/children.ts'
 import { lineKey } from '../accounts/entries.ts'
 import { heldIn, holdersIn } from '../accounts/load.ts'
-import { type Books, linesIn, openIn, per } from '../accounts/sheet.ts'
-import { accountOfTime, type Change, changeOf, growthOf } from '../accounts/time.ts'
+import { openWaitsIn } from '../accounts/open-waits.ts'
+import { type Books, per } from '../accounts/sheet.ts'
+import { accountOfTime, type Change, growthOf } from '../accounts/time.ts'
 import { type Comparison, type Lead, type Link, shownWork, type Term } from './comparison.ts'
 import { amountOf } from './effects.ts'
 
@@ -96,12 +97,10 @@ function childLink(lead: Lead, { amount, terms }: ChildAccount, answer?: AnswerT
 }
 
 function waitsIn(books: Books): Part[] {
-  return linesIn(books, ({ isChild, operation }) => !isChild && operation === OPEN_WORK)
-    .filter(({ part }) => part !== WAIT_FOR_TIMER)
-    .map(({ part }) => ({
-      ...(part === undefined ? { is: 'rest' } : { is: 'wait', name: part }),
-      amount: changeOf(books, (sheet) => openIn(sheet, (reason) => reason === part)),
-    }))
+  return openWaitsIn(books).map(({ amount, reason }) => ({
+    ...(reason === undefined ? { is: 'rest' } : { is: 'wait', name: reason }),
+    amount,
+  }))
 }
 
 function sendersOf(comparison: Comparison, { work }: Lead): Part[] {
