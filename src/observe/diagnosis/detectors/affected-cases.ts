@@ -44,7 +44,7 @@ export function casesOf(degradation: Degradation): Cases {
     kind: kind === 'admission' ? name : kind,
     error,
     perSecond: perSecond / Math.max(1, atNodes),
-    open: reading ? addedOpenOf(degradation) : heldToStop(degradation),
+    open: reading ? addedOpenOf(degradation) : lostConcurrencyOf(degradation),
   }
 }
 
@@ -70,7 +70,7 @@ function waitOfMostAdded(books: Books): string | undefined {
 }
 
 /** Callers that wait for each answer stop once as many operations hang as used to be running. */
-function heldToStop(degradation: Degradation): number | undefined {
+function lostConcurrencyOf(degradation: Degradation): number | undefined {
   const { books, series } = degradation
   if (effectOf(degradation) !== 'stopped' || books === undefined) return undefined
   // The books cover the whole subject, of which only one node or sender may have stopped.

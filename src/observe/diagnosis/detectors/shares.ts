@@ -366,14 +366,14 @@ function ofHang(one: Degradation, books: Books): FindingPart[] {
   const open = workflow === undefined ? series : ({ kind: 'run', name: workflow } as const)
   return [
     part('piling', faults.delayed(open), piling),
-    ...(series.kind === 'step' ? [ofRunsBefore(series, -growthOf(ended), books)] : []),
+    ...(series.kind === 'step' ? [ofHeldRuns(series, -growthOf(ended), books)] : []),
     ...(isRunning ? ofChildren('children', running, faults.delayed) : []),
     ...(isRunning ? [part('own', faults.delayed(series), 1)] : []),
   ]
 }
 
 /** A step stops if the runs that would have reached it are held up. */
-function ofRunsBefore({ name }: Series, missingPerSecond: number, { now }: Books): FindingPart {
+function ofHeldRuns({ name }: Series, missingPerSecond: number, { now }: Books): FindingPart {
   const runs = { kind: 'run', name: workflowOfQueue(queueOfStep(name)) ?? '' } as const
   const cases = { open: missingPerSecond * now.seconds, perSecond: missingPerSecond }
   return part('held runs', faults.delayed(runs), 1, cases)
