@@ -1,8 +1,8 @@
 /**
- * A connection that sends each request as an HTTP request of its own, to the routes of
- * `createHandler`. Calls, and the long polls that follow jobs, need nothing else.
+ * A connection that sends each call as an HTTP request of its own, to the routes of
+ * `createHandler`. The long polls that follow jobs share their requests.
  */
-import { createRealEnv, silentLog } from '../base/index.ts'
+import { createLiteEnv, silentLog } from '../base/index.ts'
 import {
   AccessDeniedError,
   CLOSE_REFUSED,
@@ -12,7 +12,17 @@ import {
   type DialOptions,
   TransportConnectionError,
 } from '../transport/browser.ts'
-import { InvalidOptionError, RPC_CODES } from '../wire/browser.ts'
+import {
+  CALL_INTERRUPTED,
+  InvalidOptionError,
+  isPollFrame,
+  POLL_BATCH_ROLE,
+  type PollAnswers,
+  type PollBatch,
+  type PollFrame,
+  RPC_CODES,
+  withPollWait,
+} from '../wire/browser.ts'
 import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { HEARTBEAT_PREFIX } from './heartbeat.ts'
 import { HttpPolls } from './http-polls.ts'
@@ -20,10 +30,18 @@ import type { ClientOptions, Dial } from './options.ts'
 
 type Token = ClientOptions['authToken']
 
+interface Reply {
+  readonly status: number
+  readonly text: string
+}
+
 /** These frames end something that cannot have begun on this connection. */
 const ENDINGS = /^\{"role":"(?:pubsub-unsubscribe|rpc-cancel|rpc-taken)"/
 const CLOSE_ABNORMAL = 1006
 const CONNECT_TIMEOUT_MS = 30_000
+const PROBE_TIMEOUT_MS = 5_000
+/** A node before release 0.7.0 takes no batch, and is asked about each job at this interval. */
+const UNBATCHED_INTERVAL_MS = 1_000
 /** With these statuses, the handler says that it has not begun a request. */
 const NOT_BEGUN: Readonly<Record<number, number>> = {
   400: 400,
@@ -56,9 +74,13 @@ class HttpConnection implements Connection {
   readonly identity = { method: 'none' } as const
   readonly bufferedBytes = 0
   readonly #token: Token
-  readonly #polls = new HttpPolls(createRealEnv({ log: silentLog }))
+  readonly #env = createLiteEnv({ log: silentLog })
+  readonly #polls = new HttpPolls(this.#env, (...batch) => this.#sendPolls(...batch))
   readonly #closing = new AbortController()
   #handlers: ConnectionHandlers | undefined
+  #openCalls = 0
+  /** Requests that fail together share one probe. */
+  #probing: Promise<void> | undefined
   /** Whether cookies also go to another origin. */
   #credentials: 'include' | 'same-origin'
 
@@ -75,9 +97,8 @@ class HttpConnection implements Connection {
   /** Checks the address and the login with a heartbeat. */
   async open({ connectTimeoutMs = CONNECT_TIMEOUT_MS, signal }: DialOptions): Promise<void> {
     const limits = [AbortSignal.timeout(connectTimeoutMs), ...(signal ? [signal] : [])]
-    const heartbeat = encodeCall(`${HEARTBEAT_PREFIX}open`, 'echo', [null], NO_TARGET)
-    const post = () => this.#post(heartbeat, AbortSignal.any(limits))
-    const { status, text } = await post().catch(async (error: unknown) => {
+    const post = () => this.#heartbeat(limits)
+    const reply = await post().catch(async (error: unknown) => {
       // A server that admits every origin takes no cookies, and the browser hides its answer then.
       if (this.#credentials !== 'include') throw error
       this.#credentials = 'same-origin'
@@ -89,8 +110,7 @@ class HttpConnection implements Connection {
         return answer
       })
     })
-    // A page that a server sends for every path has the status 200 too.
-    if (status !== 200 || !text.startsWith('{')) throw this.#errorOf(status, text)
+    if (!isAnswer(reply)) throw this.#errorOf(reply)
   }
 
   attach(handlers: ConnectionHandlers): void {
@@ -122,26 +142,81 @@ class HttpConnection implements Connection {
     queueMicrotask(() => this.#handlers?.close(info))
   }
 
-  /** A request whose fate is unknown ends the connection, as it would on a socket. */
+  /** A request whose fate is unknown fails alone, with the error that a lost socket would give. */
   async #exchange(frame: string): Promise<void> {
-    const { signal: closed } = this.#closing
-    let answer: string | undefined
+    const poll = longPollIn(frame)
+    let answer: string
     try {
-      const { status, text } = await this.#polls.send(frame, (body, signal) =>
-        this.#post(body, signal ? AbortSignal.any([closed, signal]) : closed),
-      )
-      answer = status === 200 ? text : refusalOf(frame, status, text)
-      if (answer === undefined) throw this.#errorOf(status, text)
+      answer = await (poll === undefined ? this.#call(frame) : this.#polls.add(poll))
     } catch (error) {
-      const { message, reason = message, status } = error as AccessDeniedError
-      const isRefused = error instanceof AccessDeniedError
-      const code = isRefused ? CLOSE_REFUSED + status : CLOSE_ABNORMAL
-      this.#end({ code, reason, error: error as Error })
+      if (error instanceof AccessDeniedError)
+        return this.#end({
+          code: CLOSE_REFUSED + error.status,
+          reason: error.reason ?? error.message,
+          error,
+        })
+      this.#probing ??= this.#probe(error as Error)
+      await this.#probing
+      const details = `the answer was lost: ${(error as Error).message}`
+      answer = errorFrame(frame, RPC_CODES.executionFailed, CALL_INTERRUPTED, details)
     }
-    if (answer !== undefined && this.isOpen) this.#handlers?.message(answer)
+    if (this.isOpen) this.#handlers?.message(answer)
   }
 
-  async #post(body: string, signal: AbortSignal): Promise<{ status: number; text: string }> {
+  /**
+   * Ends the connection if the server answers no heartbeat either. New calls then wait for the
+   * reconnect. While a call is open, the connection stays, because its answer may still come.
+   */
+  async #probe(error: Error): Promise<void> {
+    const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS)
+    const isUp = await this.#heartbeat([limit]).then(isAnswer, () => false)
+    this.#probing = undefined
+    if (!isUp && this.#openCalls === 0)
+      this.#end({ code: CLOSE_ABNORMAL, reason: error.message, error })
+  }
+
+  #heartbeat(limits: readonly AbortSignal[]): Promise<Reply> {
+    return this.#post(encodeCall(`${HEARTBEAT_PREFIX}open`, 'echo', [null], NO_TARGET), limits)
+  }
+
+  async #call(frame: string): Promise<string> {
+    this.#openCalls++
+    const reply = await this.#post(frame).finally(() => this.#openCalls--)
+    return isAnswer(reply) ? reply.text : this.#refusalOf(frame, reply)
+  }
+
+  async #sendPolls(
+    polls: readonly PollFrame[],
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<PollAnswers['answers']> {
+    const batch: PollBatch = { role: POLL_BATCH_ROLE, wait_ms: waitMs, polls }
+    const reply = await this.#post(JSON.stringify(batch), [signal])
+    if (isAnswer(reply)) return (JSON.parse(reply.text) as PollAnswers).answers
+    const frames = polls.map((poll) => JSON.stringify(withPollWait(poll, 0)))
+    if (reply.status !== 400 && reply.status !== 413)
+      return frames.map((frame) => this.#refusalOf(frame, reply))
+    // The batch was refused for its form or its size, which says nothing about each poll.
+    await new Promise<void>((resolve) => this.#env.timers.after(UNBATCHED_INTERVAL_MS, resolve))
+    signal.throwIfAborted()
+    return Promise.all(frames.map((frame) => this.#call(frame)))
+  }
+
+  /**
+   * Returns the answer for a request that was refused before it began.
+   * @throws If the login is refused, or if the request may have begun.
+   */
+  #refusalOf(frame: string, reply: Reply): string {
+    const error = this.#errorOf(reply)
+    // A proxy passes on no request that it finds too large.
+    const message = messageIn(reply.text) ?? (reply.status === 413 ? error.message : undefined)
+    const code = NOT_BEGUN[reply.status]
+    if (code === undefined || message === undefined) throw error
+    return errorFrame(frame, code, message, null)
+  }
+
+  async #post(body: string, limits: readonly AbortSignal[] = []): Promise<Reply> {
+    const signal = AbortSignal.any([this.#closing.signal, ...limits])
     const source = this.#token
     const post = async (needsNew: boolean): Promise<Response> => {
       const token = typeof source === 'function' ? await source({ needsNew }) : source
@@ -160,13 +235,15 @@ class HttpConnection implements Connection {
       }
       return { status: response.status, text: await response.text() }
     } catch (cause) {
-      throw new TransportConnectionError(`POST ${this.remote} failed: ${Object(cause).message}`, {
-        cause,
-      })
+      const what = `POST ${this.remote} failed: ${Object(cause).message}`
+      // This is how `fetch` reports every failure of the network.
+      const advice =
+        cause instanceof TypeError ? '. Check that the server is running and reachable' : ''
+      throw new TransportConnectionError(what + advice, { cause })
     }
   }
 
-  #errorOf(status: number, text: string): Error {
+  #errorOf({ status, text }: Reply): Error {
     const reason = messageIn(text)
     const what = `POST ${this.remote} was answered with ${status}`
     if (reason === undefined)
@@ -177,15 +254,20 @@ class HttpConnection implements Connection {
   }
 }
 
-/** Returns the answer for a request that the handler has refused without beginning it. */
-function refusalOf(frame: string, status: number, text: string): string | undefined {
-  const [code, message] = [NOT_BEGUN[status], messageIn(text)]
-  if (code === undefined || message === undefined) return undefined
-  return JSON.stringify({
-    r: null,
-    error: { code, message, details: null },
-    u: JSON.parse(frame).u,
-  })
+/** A page that a server sends for every path has the status 200 too. */
+function isAnswer({ status, text }: Reply): boolean {
+  return status === 200 && text.startsWith('{')
+}
+
+function longPollIn(frame: string): PollFrame | undefined {
+  const request: unknown = frame.includes('"wait_seconds"') && JSON.parse(frame)
+  return isPollFrame(request) && Number(request.cmds[0].kwargs.wait_seconds) > 0
+    ? request
+    : undefined
+}
+
+function errorFrame(frame: string, code: number, message: string, details: string | null): string {
+  return JSON.stringify({ r: null, error: { code, message, details }, u: JSON.parse(frame).u })
 }
 
 /** Returns undefined if the text is not an error of the handler, such as the page of a proxy. */

@@ -1,70 +1,139 @@
 /**
- * Limits the long polls that a page has open. A browser opens six connections to a server of
- * HTTP/1.1, which all its tabs share, and a poll stays open after its component has gone.
+ * Sends the long polls of a browser in shared requests. A browser opens only six connections to a
+ * server of HTTP/1.1, and the server checks a login for each request.
+ *
+ * A request ends with its first answers, and its other polls are sent again. The polls therefore
+ * travel in lanes, each with at most one open request, so that a fast stream does not make the node
+ * read all idle jobs again for each chunk.
  */
 import type { Env } from '../base/index.ts'
+import { POLLS_PER_BATCH, type PollAnswers, type PollFrame } from '../wire/browser.ts'
 
-const POLLS: readonly unknown[] = ['queue_job_output', 'queue_job_status']
-const OPEN_MAX = 3
-/** A poll that may not stay open waits this long in the page, and then asks without waiting. */
-const PAUSE_MS = 1_000
-/** The server checks a login for each request, so a fast stream is read in fewer, larger pages. */
+/** Resolves with the answer to each poll that has one. */
+export type SendPolls = (
+  frames: readonly PollFrame[],
+  waitMs: number,
+  signal: AbortSignal,
+) => Promise<PollAnswers['answers']>
+
+/**
+ * A poll is `active` at first, and `idle` after a while without an answer. Once its wait is over it
+ * is `due`, and the node answers it immediately.
+ */
+const LANES = ['active', 'idle', 'due'] as const
+type Lane = (typeof LANES)[number]
+
+interface Poll extends PromiseWithResolvers<string> {
+  readonly frame: PollFrame
+  /** The arguments as text. They recur in the next poll if this one has brought no change. */
+  readonly key: string
+  readonly sinceMs: number
+  readonly untilMs: number
+  lane: Lane
+}
+
+const ACTIVE_MS = 2_000
+/** A fast stream is read in fewer, larger pages. */
 const SPACING_MS = 25
+/** A hidden tab asks at this interval, because all tabs share the browser's connections. */
+const HIDDEN_SPACING_MS = 1_000
+/** A request that fails sooner than this was not ended by a time limit. */
+const HOST_LIMIT_MS_MIN = 1_000
+/** What looked like a limit may have been a deploy, so a longer wait is tried after this time. */
+const HOST_LIMIT_KEPT_MS = 300_000
 
 export class HttpPolls {
   readonly #env: Pick<Env, 'clock' | 'timers'>
-  /** The oldest comes first, and is the most likely to have no reader any more. */
-  readonly #open = new Set<AbortController>()
-  #nextMs = 0
+  readonly #send: SendPolls
+  /** The client's limit on pending requests bounds this set. */
+  readonly #polls = new Set<Poll>()
+  readonly #requests = new Map<Lane, { polls: Poll[]; stop: AbortController }>()
+  #dueKeys = new Set<string>()
+  /** The longest wait that the host is believed to allow. */
+  #limit = { waitMs: 0, untilMs: Number.NEGATIVE_INFINITY }
+  #isScheduled = false
 
-  constructor(env: Pick<Env, 'clock' | 'timers'>) {
+  constructor(env: Pick<Env, 'clock' | 'timers'>, send: SendPolls) {
     this.#env = env
+    this.#send = send
   }
 
-  /** Sends any request. Only a long poll is delayed or replaced. */
-  async send<T>(
-    frame: string,
-    post: (body: string, signal?: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    const instant = withoutWait(frame)
-    if (instant === undefined) return post(frame)
+  /** Resolves with the poll's response frame, or rejects with the error of its request. */
+  add(frame: PollFrame): Promise<string> {
+    const [{ kwargs }] = frame.cmds
+    const key = JSON.stringify(kwargs)
+    const sinceMs = this.#env.clock.monotonic()
+    const untilMs = sinceMs + Number(kwargs.wait_seconds) * 1000
+    const lane = this.#dueKeys.has(key) ? 'idle' : 'active'
+    const poll: Poll = { ...Promise.withResolvers(), frame, key, sinceMs, untilMs, lane }
+    this.#polls.add(poll)
+    this.#schedule()
+    return poll.promise
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#polls.size === 0) return
+    this.#isScheduled = true
+    this.#env.timers.after(isHidden() ? HIDDEN_SPACING_MS : SPACING_MS, () => {
+      this.#isScheduled = false
+      this.#assignLanes()
+      for (const lane of LANES) void this.#serve(lane)
+    })
+  }
+
+  /** All polls become due together, so that their successors begin in one request. */
+  #assignLanes(): void {
     const nowMs = this.#env.clock.monotonic()
-    const delayMs = this.#nextMs - nowMs
-    this.#nextMs = Math.min(Math.max(this.#nextMs, nowMs) + SPACING_MS, nowMs + PAUSE_MS)
-    if (delayMs > 0) await this.#pause(delayMs)
-    const answer = isHidden()
-      ? undefined
-      : await this.#unlessDisplaced((signal) => post(frame, signal))
-    return answer ?? this.#pause(PAUSE_MS).then(() => post(instant))
+    const waiting = [...this.#polls].filter(({ lane }) => lane !== 'due')
+    const areDue = isHidden() || waiting.some(({ untilMs }) => untilMs <= nowMs)
+    if (areDue) this.#dueKeys = new Set(waiting.map(({ key }) => key))
+    for (const poll of waiting)
+      if (areDue) poll.lane = 'due'
+      else if (nowMs - poll.sinceMs >= ACTIVE_MS) poll.lane = 'idle'
   }
 
-  async #unlessDisplaced<T>(poll: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> {
-    const own = new AbortController()
-    for (const oldest of [...this.#open.add(own)].slice(0, -OPEN_MAX)) oldest.abort()
+  /** Replaces the request of a lane, unless it has the lane's polls already. It never rejects. */
+  async #serve(lane: Lane): Promise<void> {
+    const polls = [...this.#polls].filter((poll) => poll.lane === lane).slice(0, POLLS_PER_BATCH)
+    const open = this.#requests.get(lane)
+    if (polls.length > 0 && polls.every((poll) => open?.polls.includes(poll))) return
+    open?.stop.abort()
+    this.#requests.delete(lane)
+    if (polls.length === 0) return
+    const stop = new AbortController()
+    const sentMs = this.#env.clock.monotonic()
+    const waitMs = lane === 'due' ? 0 : this.#waitMsOf(polls, sentMs)
+    this.#requests.set(lane, { polls, stop })
     try {
-      return await poll(own.signal)
+      const frames = polls.map(({ frame }) => frame)
+      const answers = await this.#send(frames, waitMs, stop.signal)
+      for (const [at, poll] of polls.entries()) {
+        const answer = answers[at]
+        if (answer && this.#polls.delete(poll)) poll.resolve(answer)
+      }
     } catch (error) {
-      if (own.signal.aborted) return undefined
-      throw error
-    } finally {
-      this.#open.delete(own)
+      if (stop.signal.aborted) return
+      this.#failed(polls, error, Math.min(waitMs, this.#env.clock.monotonic() - sentMs))
     }
+    if (!stop.signal.aborted) this.#requests.delete(lane)
+    this.#schedule()
   }
 
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#env.timers.after(ms, resolve))
+  /** If the host seems to have ended the request, its polls are repeated with a shorter wait. */
+  #failed(polls: readonly Poll[], error: unknown, waitedMs: number): void {
+    const untilMs = this.#env.clock.monotonic() + HOST_LIMIT_KEPT_MS
+    if (waitedMs >= HOST_LIMIT_MS_MIN) this.#limit = { waitMs: 0.75 * waitedMs, untilMs }
+    else for (const poll of polls) if (this.#polls.delete(poll)) poll.reject(error)
+  }
+
+  #waitMsOf(polls: readonly Poll[], nowMs: number): number {
+    const waits = polls.map(({ untilMs }) => untilMs - nowMs)
+    if (polls[0]?.lane === 'active') waits.push(ACTIVE_MS)
+    if (nowMs < this.#limit.untilMs) waits.push(this.#limit.waitMs)
+    return Math.max(1, Math.min(...waits))
   }
 }
 
 function isHidden(): boolean {
   return (globalThis as { document?: { hidden?: boolean } }).document?.hidden === true
-}
-
-/** Returns the same request without its wait, or undefined if it is no long poll. */
-function withoutWait(frame: string): string | undefined {
-  const request = frame.includes('"wait_seconds"') ? JSON.parse(frame) : undefined
-  const [{ fun, kwargs }] = request?.cmds ?? [{}]
-  if (!POLLS.includes(fun) || !(kwargs?.wait_seconds > 0)) return undefined
-  kwargs.wait_seconds = 0
-  return JSON.stringify(request)
 }

@@ -80,6 +80,15 @@ export {
   scanPlainResult,
 } from './rpc/plain-call.ts'
 export {
+  isPollFrame,
+  POLL_BATCH_ROLE,
+  POLLS_PER_BATCH,
+  type PollAnswers,
+  type PollBatch,
+  type PollFrame,
+  withPollWait,
+} from './rpc/poll-batch.ts'
+export {
   answeredError,
   messageWithCause,
   NODE_STOPPING,

@@ -101,24 +101,70 @@ describe('a client over HTTP', () => {
     expect(await result).toBe('imported')
   })
 
-  it('keeps at most three polls open for long, and still follows all runs', async () => {
-    const { handler, logIn, node } = await start()
-    const polls = { brief: 0, long: 0 }
+  it('follows thirty runs and their output with one open request', async () => {
+    const { connections, handler, logIn, node } = await start()
+    let sizes: number[] = []
     const host = await serve(async (request) => {
-      const body = await request.clone().text()
-      if (body.includes('"wait_seconds":0}')) polls.brief++
-      if (!body.includes('"wait_seconds":20')) return handler(request)
-      polls.long++
-      return handler(request).finally(() => polls.long--)
+      const { polls = [] } = (await request.clone().json()) as { polls?: unknown[] }
+      sizes = [polls.length, ...sizes]
+      return handler(request)
     })
     const client = await logIn(undefined, { url: `http://${host}/mpreg` })
     const runs = await Promise.all(
-      [1, 2, 3, 4, 5].map(() => client.workflows.start('import', null)),
+      Array.from({ length: 30 }, () => client.workflows.start('import', null)),
     )
     const outputs = runs.map((run) => collect(run.output()))
-    await until(() => polls.long === 3 && polls.brief >= 4)
+    const results = runs.map((run) => run.result())
+    await until(() => sizes[0] === 31 && connections() === 1)
     for (const { id } of runs) await node.workflows.get('import', id).signal('go', null)
-    expect((await Promise.all(outputs)).map(({ length }) => length)).toEqual([3, 3, 3, 3, 3])
+    expect((await Promise.all(outputs)).flat()).toHaveLength(90)
+    expect(await Promise.all(results)).toEqual(runs.map(() => 'imported'))
+  })
+
+  it('follows a run through a node that takes no batch of polls', async () => {
+    const { handler, logIn, run } = await start()
+    const host = await serve(async (request) => {
+      const body = (await request.text()).replace('"role":"polls"', '"role":"unheard-of"')
+      return handler(
+        new Request(request.url, { method: 'POST', headers: [...request.headers], body }),
+      )
+    })
+    const client = await logIn(undefined, { url: `http://${host}/mpreg` })
+    await run.signal('go', null)
+    expect(await client.workflows.get('import', run.id).result()).toBe('imported')
+  })
+
+  it.for([200, 403, 413, 429, 500, 502, 504])(
+    'loses only the call that a proxy answers with its own page and the status %i',
+    async (status) => {
+      const { handler, logIn, node } = await start()
+      const saved = Promise.withResolvers<string>()
+      node.register('app.save', () => saved.promise)
+      const host = await serve(async (request) =>
+        (await request.clone().text()).includes('app.me')
+          ? new Response('<h1>No</h1>', { status })
+          : handler(request),
+      )
+      const client = await logIn(undefined, { url: `http://${host}/mpreg` })
+      const saving = client.call('app.save')
+      await expect(client.call('app.me')).rejects.toMatchObject(
+        status === 413 ? { rpcCode: 413 } : { code: 'connection_lost', mayHaveRun: true },
+      )
+      saved.resolve('saved')
+      expect([await saving, client.state, client.stats().reconnects]).toEqual([
+        'saved',
+        'connected',
+        0,
+      ])
+    },
+  )
+
+  it('is disconnected when the server is down, and says what to check', async () => {
+    const { logIn, server } = await start()
+    const client = await logIn()
+    server.close().closeAllConnections()
+    await expect(client.call('app.me')).rejects.toThrow('Check that the server is running')
+    await until(() => client.state === 'disconnected')
   })
 
   it('gets a typed error for a call that is too large, and stays connected', async () => {
@@ -245,6 +291,10 @@ describe('the routes', () => {
     ['[]', 400],
     [{ role: 'rpc' }, 400],
     [{ role: 'pubsub-publish' }, 400],
+    [{ role: 'polls', wait_ms: 0, polls: [] }, 400],
+    [{ role: 'polls', wait_ms: 0, polls: [HEARTBEAT] }, 400],
+    [{ role: 'polls', wait_ms: 0, polls: [null] }, 400],
+    [{ role: 'polls' }, 400],
   ])('answer the body %j with %i', async (body, status) => {
     expect((await post(`${(await start()).url}/rpc`, body, BEARER)).status).toBe(status)
   })

@@ -5,6 +5,8 @@ import { LinkedList } from '../../../core/base/index.ts'
 import {
   decodeRpcRequest,
   encodeRpcError,
+  POLL_BATCH_ROLE,
+  POLL_FUNCTIONS,
   parseFrame,
   RPC_CODES,
   RpcError,
@@ -14,9 +16,11 @@ import { type RunningFabric, serveUserRequest } from '../../host/index.ts'
 import { GatewayError, refusedAccess } from './gateway-answers.ts'
 import type { HttpVisitor } from './http-visitors.ts'
 import { holdAsConnection, type OpenRequest } from './open-request.ts'
+import { type DecodedBatch, decodeBatch, firstAnswers } from './poll-batches.ts'
 
 const REQUESTS_MAX = 10_000
-const POLLS: ReadonlySet<string | undefined> = new Set(['queue_job_output', 'queue_job_status'])
+
+type Work = Pick<DecodedBatch, 'cost' | 'requests'>
 
 export class HttpCalls {
   readonly #running: RunningFabric
@@ -34,16 +38,39 @@ export class HttpCalls {
   }
 
   /**
-   * Resolves with the answer that the same frame would get on a WebSocket.
+   * Resolves with the answer that the same frame would get on a WebSocket, or with the first
+   * answers to a batch of polls.
    * @throws {FrameError} If the text is no request.
    * @throws {GatewayError} If the request has not begun, because a limit is reached.
    */
   async execute(text: string, visitor: HttpVisitor, left: AbortSignal): Promise<string> {
     const frame = parseFrame(text)
+    const { env, users } = this.#running.host
+    const answer = async (request: RpcRequest, ended: AbortSignal): Promise<string> =>
+      users.errors.frame(await this.#answer(request, visitor, ended))
+    if (frame.role === POLL_BATCH_ROLE) {
+      const batch = decodeBatch(frame)
+      return this.#whileOpen(batch, visitor, left, async (ended) => {
+        // Node.js warns about a signal that has many listeners, so each poll gets its own.
+        const answers = batch.requests.map((one) => answer(one, AbortSignal.any([ended])))
+        return JSON.stringify(await firstAnswers(env.timers, answers, batch.waitMs))
+      })
+    }
     if (frame.role !== 'rpc')
       throw new GatewayError(400, 'invalid_body', 'only calls and jobs work without a WebSocket')
     const request = decodeRpcRequest(frame, text)
-    const gone = POLLS.has(request.cmds[0]?.fun) ? AbortSignal.any([left, this.#draining]) : left
+    const work = { requests: [request], cost: request.cmds.length - 1 }
+    return this.#whileOpen(work, visitor, left, (ended) => answer(request, ended))
+  }
+
+  /** Admits the work of one HTTP request, and drops what is left of it when `run` has ended. */
+  async #whileOpen(
+    work: Work,
+    visitor: HttpVisitor,
+    left: AbortSignal,
+    run: (ended: AbortSignal) => Promise<string>,
+  ): Promise<string> {
+    const gone = work.requests.every(isPoll) ? AbortSignal.any([left, this.#draining]) : left
     if (this.#open >= REQUESTS_MAX || gone.aborted)
       throw new GatewayError(503, 'overloaded', 'the node takes no more requests now: try again')
     const ending = new AbortController()
@@ -52,8 +79,8 @@ export class HttpCalls {
     this.#open++
     try {
       const login = loginOf(visitor.identity)
-      if (login !== undefined) this.#admit(login, request, open)
-      return this.#running.host.users.errors.frame(await this.#answer(request, visitor, open.ended))
+      if (login !== undefined) this.#admit(login, work, open)
+      return await run(open.ended)
     } finally {
       this.#open--
       gone.removeEventListener('abort', open.end)
@@ -62,13 +89,13 @@ export class HttpCalls {
   }
 
   /** The login has counted as one request already. It may have ended while the body arrived. */
-  #admit(login: AdmittedLogin, { cmds }: RpcRequest, open: OpenRequest): void {
+  #admit(login: AdmittedLogin, { cost, requests }: Work, open: OpenRequest): void {
     const { users } = this.#running.host
     const ended = users.endOf(login)
     if (ended !== undefined) throw refusedAccess(ended)
-    const limited = cmds.length > 1 ? users.rateRefusal(login, cmds.length - 1) : undefined
+    const limited = cost > 0 ? users.rateRefusal(login, cost) : undefined
     if (limited !== undefined) throw refusedAccess({ status: 429, reason: limited })
-    if (POLLS.has(cmds[0]?.fun)) holdAsConnection(users, login, open)
+    if (requests.every(isPoll)) holdAsConnection(users, login, open)
   }
 
   #answer(request: RpcRequest, { caller, identity }: HttpVisitor, ended: AbortSignal) {
@@ -79,7 +106,7 @@ export class HttpCalls {
       requests.abandon(source)
       // A poll can be repeated. A call may have run, so its caller must learn that it was lost.
       const message = 'the request was ended before its answer'
-      if (POLLS.has(request.cmds[0]?.fun))
+      if (isPoll(request))
         respond(encodeRpcError(request.u, { code: RPC_CODES.overloaded, message, details: null }))
       else reject(new GatewayError(502, 'bad_gateway', message))
     })
@@ -95,4 +122,8 @@ export class HttpCalls {
     }
     return promise
   }
+}
+
+function isPoll({ cmds }: RpcRequest): boolean {
+  return POLL_FUNCTIONS.includes(cmds[0]?.fun)
 }

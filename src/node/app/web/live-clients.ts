@@ -8,14 +8,13 @@ import {
   type SocketNetwork,
   type Upgrades,
 } from '../../../core/transport/index.ts'
+import { POLL_FUNCTIONS } from '../../../core/wire/index.ts'
 import type { NodeHost, RunningFabric } from '../../host/index.ts'
 import { connectionLimits } from '../../host/index.ts'
 
 /** How long a closing server waits for the calls of a client. */
 const CALLS_END_MS = 5_000
 const POLL_INTERVAL_MS = 20
-/** These long polls change nothing, and a client repeats them at its next node. */
-const FOLLOWING: readonly string[] = ['queue_job_output', 'queue_job_status']
 
 export class LiveClients {
   readonly #host: NodeHost
@@ -82,7 +81,7 @@ export class LiveClients {
       if (!this.has(connection.id)) continue
       const calls = this.#host.executor.requests(inFlight).flatMap(({ cmds }) => cmds)
       const isIdle =
-        calls.every(({ fun }) => FOLLOWING.includes(fun)) && machineCalls?.hasDeferred !== true
+        calls.every(({ fun }) => POLL_FUNCTIONS.includes(fun)) && machineCalls?.hasDeferred !== true
       // This close reason tells a client that its unanswered calls have not run, so it may send
       // them elsewhere.
       if (isIdle) connection.close(CLOSE_GOING_AWAY, SHUTDOWN_REASON)
