@@ -11,7 +11,7 @@ const TEXTS = {
   'step is refused': (why: string) =>
     `the queue has refused to store a step (${why}): remove the cause`,
   'sleep needs a time': (given: string) =>
-    `sleep takes a name and then milliseconds or a Date, as in sleep('pause', 5000), got ${given}`,
+    `sleep takes a name and then milliseconds or a Date, as in sleep('pause', 5000), got ${given}. For a stored time, pass { until } with Unix milliseconds or a string such as '2030-01-31T09:00:00Z'`,
   'race needs an object of functions': () =>
     "race takes an object with a function for each branch, as in race({ paid: (branch) => branch.waitFor('paid') })",
   'step needs a name': (limit: number) =>

@@ -49,6 +49,10 @@ const TEXTS = {
     `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
   'shield ignores its argument': () =>
     'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
+  'sleeps for a timestamp': ({ step }) =>
+    `step '${step}' sleeps for decades, because its number of milliseconds looks like a timestamp. To sleep until that time, write run.sleep('${step}', { until: time })`,
+  'waits for a timestamp': ({ step }) =>
+    `the wait '${step}' times out only after decades, because its timeoutMs looks like a timestamp. Subtract the time that run.now returns`,
 } satisfies Record<string, (facts: AdviceFacts) => string>
 
 export type AdviceTopic = keyof typeof TEXTS

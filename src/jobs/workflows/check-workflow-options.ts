@@ -64,7 +64,10 @@ const RULES = {
     },
     timeoutMs: is.positiveMilliseconds,
     abortGraceMs: is.milliseconds,
-    limit: is.object,
+    limit: {
+      holds: (value) => is.object.holds(value) && !Array.isArray(value),
+      wanted: 'an object that describes one limit (for two limits, run one step inside another)',
+    },
   } satisfies OptionRules<StepOptions>,
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,

@@ -24,11 +24,13 @@ import type { GateOptions } from './limit-gate.ts'
 import { NEVER, type OpenStep, type StepInit } from './open-step.ts'
 import { outerAttemptOf } from './outer-attempt.ts'
 import { ResumableStep } from './resumable-step.ts'
+import { readSleepTime } from './sleep-time.ts'
 import { NowStep, SleepStep, UuidStep } from './time-steps.ts'
 import { WaitStep } from './wait-step.ts'
 import type {
   ChildOptions,
   Continuation,
+  SleepTime,
   Step,
   StepJobOptions,
   StepOptions,
@@ -118,9 +120,8 @@ export class BranchRun {
     )
   }
 
-  readonly sleep = (name: string, until: number | Date) => {
-    if (!Number.isFinite(until instanceof Date ? until.getTime() : until))
-      throw new InvalidOptionError(problemText('sleep needs a time', String(until)))
+  readonly sleep = (name: string, time: SleepTime) => {
+    const until = readSleepTime(time)
     return this.#begin(name, 'sleep', (init) => new SleepStep(init, until))
   }
 

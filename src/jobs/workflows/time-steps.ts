@@ -1,6 +1,7 @@
 /** The steps that depend only on the storage's clock or on chance. */
 import type { StepRecord } from '../wire/browser.ts'
 import { OpenStep, type StepInit, type StepMove } from './open-step.ts'
+import { looksLikeTimestamp } from './sleep-time.ts'
 
 /** The step needs the storage's time, so a read is due at once. */
 export const NEEDS_TIME: StepMove = { to: 'pause', until: 0 }
@@ -10,7 +11,7 @@ export class SleepStep extends OpenStep {
 
   constructor(init: StepInit, until: number | Date) {
     super(init)
-    this.#until = until instanceof Date ? new Date(until) : until
+    this.#until = until
   }
 
   nextMove(waiting: StepRecord | undefined): StepMove {
@@ -30,6 +31,8 @@ export class SleepStep extends OpenStep {
     const until = this.#until
     const now = until instanceof Date ? this.host.store.now() : this.time()
     if (now === undefined) return NEEDS_TIME
+    if (typeof until === 'number' && looksLikeTimestamp(until, now))
+      this.host.deps.adviseOnce('sleeps for a timestamp', { step: this.name })
     const wake_at = until instanceof Date ? until.getTime() / 1000 : now + until / 1000
     return { to: 'record', change: { state: 'waiting', started_at: now, wake_at } }
   }

@@ -5,6 +5,7 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
+
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
@@ -17,6 +18,7 @@ import {
   type StepMove,
   type StepWait,
 } from './open-step.ts'
+import { looksLikeTimestamp } from './sleep-time.ts'
 import { NEEDS_TIME } from './time-steps.ts'
 
 export interface WaitInit {
@@ -144,6 +146,8 @@ export class WaitStep extends OpenStep {
     const { timeoutMs } = this.#init
     const started_at = timeoutMs === NEVER ? this.host.store.now() : this.time()
     if (started_at === undefined) return NEEDS_TIME
+    if (looksLikeTimestamp(timeoutMs, started_at))
+      this.host.deps.adviseOnce('waits for a timestamp', { step: this.name })
     const wake_at = timeoutMs === NEVER ? undefined : started_at + timeoutMs / 1000
     const { kind, names } = this.awaited
     const signal_names = kind === 'signal' ? names.slice(0, RUN_WAIT_NAMES_MAX) : undefined

@@ -199,8 +199,8 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
     input: WorkflowInput<A, C, 'input'>,
     options?: ChildOptions,
   ): Promise<StepResult<WorkflowResult<A, C>, A, Exact>>
-  /** Waits without a worker, for a number of milliseconds or until a date. */
-  sleep(name: string, until: number | Date): Promise<void>
+  /** Waits without a worker, for a number of milliseconds or until a time. */
+  sleep(name: string, time: SleepTime): Promise<void>
   /** Waits for the oldest of several signals, and uses only that one. */
   waitFor<S extends SignalName<A, W>>(
     signals: readonly S[],
@@ -386,3 +386,9 @@ export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
 export type ExactWorkflows<D> = [D] extends [NonNullable<DefaultsName>]
   ? Pick<UntypedWorkflowMethods<true>, 'workflow'>
   : unknown
+
+/**
+ * A number is a duration in milliseconds. `until` takes a time as a run stores it: in Unix
+ * milliseconds, as from `run.now`, or as an ISO 8601 string with an offset, as a `Date` becomes.
+ */
+export type SleepTime = number | Date | { readonly until: Date | number | string }
