@@ -121,6 +121,7 @@ export type {
   JobOwner,
   JobStatus,
   JobWaitOptions,
+  JobWatchOptions,
   SubmitOptions,
 } from './jobs/client/job-api.ts'
 export {
@@ -179,6 +180,7 @@ export type {
   Continuation,
   EndedRun,
   RunContext,
+  SleepTime,
   Step,
   StepJobOptions,
   StepOptions,

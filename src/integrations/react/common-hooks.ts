@@ -1,9 +1,10 @@
 /** The provider and the hooks that work on the full client and on the lite one. */
 import { createContext, createElement, type ReactNode, useContext, useMemo } from 'react'
-import type { Contract, Message } from '../../client.ts'
+import type { Contract, JobStatus, Message } from '../../client.ts'
 import { lendPosition, POSITION } from '../../core/client/topics/backlog-position.ts'
 import type { SubscriptionRequest } from '../../core/client/topics/subscription.ts'
 import { InvalidOptionError, workflowQueue } from '../../core/wire/browser.ts'
+import { isOpenJob } from '../../jobs/wire/browser.ts'
 import type {
   Connection,
   JobView,
@@ -111,7 +112,15 @@ function useJob(
 ): JobView<unknown> {
   const key = id === null || id === undefined ? undefined : JSON.stringify([queue, id])
   return useLive(provided, key, JOB, async ({ client, signal, update }) => {
-    for await (const status of client.job(queue, id as string).watch({ signal }))
-      update(() => ({ status }))
+    for await (const status of client.job(queue, id as string).watch({ pastEnd: true, signal }))
+      update(({ status: shown }) => ({
+        status: isPruned(shown, status) ? shown : status,
+        error: undefined,
+      }))
   })
+}
+
+/** An outcome stays on the page when its queue no longer keeps it. */
+function isPruned(shown: JobStatus | undefined, { state }: JobStatus): boolean {
+  return state === 'unknown' && shown !== undefined && !isOpenJob(shown.state)
 }

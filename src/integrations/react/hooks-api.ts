@@ -123,17 +123,17 @@ export interface Hooks<A> {
     topic: TopicName<A> | null | undefined,
     options?: PresenceOptions<T>,
   ) => PresenceView<T>
-  /** Follows a job's state, progress and result until it ends. */
+  /** Follows the state, progress and result of each job that has this id, now or later. */
   readonly useJob: <Q extends QueueName<A>>(
     queue: Q,
     id: string | null | undefined,
   ) => JobView<JobResult<A, Q>, JobProgress<A, Q>>
-  /** Follows the state, progress and result of a workflow's run until it ends. */
+  /** Follows the state, progress and result of each run that has this id, now or later. */
   readonly useWorkflow: <W extends WorkflowName<A>>(
     name: W,
     id: string | null | undefined,
   ) => JobView<WorkflowResult<A, W>, WorkflowProgress<A, W>>
-  /** Follows the output of a job until it ends. The queue of a run is `workflow.NAME`. */
+  /** Follows the output of each job that has this id. The queue of a run is `workflow.NAME`. */
   readonly useOutput: <Q extends QueueName<A> | `workflow.${WorkflowName<A>}`>(
     queue: Q,
     id: string | null | undefined,

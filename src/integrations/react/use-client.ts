@@ -1,7 +1,7 @@
 /** Owns the connection of a provider. */
 import { useEffect, useMemo, useState } from 'react'
 import type { Client, ClientOptions, Job } from '../../client.ts'
-import { backOff, createRealEnv, type Env, silentLog } from '../../core/base/index.ts'
+import { backOff, createLiteEnv, type Env, silentLog } from '../../core/base/index.ts'
 import { dialOverHttp } from '../../core/client/http-connection.ts'
 import type { Dial } from '../../core/client/options.ts'
 import { dialNativeWebSocket, InvalidUrlError } from '../../core/transport/browser.ts'
@@ -63,7 +63,7 @@ export function useClient<C extends HookClient>(open: Open<C>, options: Options)
 }
 
 function envOf({ env }: ClientOptions): Env {
-  return env ?? createRealEnv({ log: silentLog })
+  return env ?? createLiteEnv({ log: silentLog })
 }
 
 const FROM_FUNCTION = Symbol('token from a function')

@@ -1,7 +1,7 @@
 /** Validates the options of a job's handle. A page that only follows jobs needs no others. */
 import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import { checkByRules, type Rules } from '../../core/client/check-options.ts'
-import type { JobCancelOptions, JobWaitOptions } from './job-api.ts'
+import type { JobCancelOptions, JobWaitOptions, JobWatchOptions } from './job-api.ts'
 
 const RULES = {
   cancel: { force: is.flag } satisfies OptionRules<JobCancelOptions>,
@@ -10,6 +10,7 @@ const RULES = {
     timeoutMs: is.milliseconds,
   } satisfies OptionRules<JobWaitOptions>,
   progress: { signal: is.abortSignal },
+  watch: { signal: is.abortSignal, pastEnd: is.flag } satisfies OptionRules<JobWatchOptions>,
   output: {
     after: {
       holds: (value) => Number.isSafeInteger(value) && (value as number) >= 0,

@@ -135,7 +135,7 @@ export interface Job<Result = unknown, Chunk = unknown, Report = string> extends
    * Yields the job's status now and after each change, until the job ends. A slow reader gets the
    * latest status and skips those in between. The loop survives reconnects.
    */
-  watch(options?: Pick<JobWaitOptions, 'signal'>): AsyncIterableIterator<JobStatus<Result, Report>>
+  watch(options?: JobWatchOptions): AsyncIterableIterator<JobStatus<Result, Report>>
   /**
    * Yields the chunks that the job has written and those that it writes from now on, and then how
    * it has ended. The loop survives reconnects, and throws `JobNotFoundError` for an unknown job.
@@ -169,4 +169,12 @@ export interface JobListing {
    * to consume. Resolves with undefined if the queue does not know the job.
    */
   details(queue: string, id: string): Promise<JobDetails<unknown> | undefined>
+}
+
+export interface JobWatchOptions extends Pick<JobWaitOptions, 'signal'> {
+  /**
+   * Follows the id and not one job: the loop goes on while the job is unknown and after it has
+   * ended, and yields the status of a retry or of the next job with that id.
+   */
+  readonly pastEnd?: boolean | undefined
 }

@@ -5,7 +5,7 @@
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
 import { copyValue, MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
-import { isOpenJob, type JobReport } from '../wire/browser.ts'
+import { isOpenJob, type JobReport, PAST_VERSION } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 
 export type CallForJobs<More = unknown> = (
@@ -28,6 +28,8 @@ export interface JobListener {
    * the queue's node is unreachable, and the wait continues.
    */
   readonly wasSeen: boolean
+  /** Whether the listener stays when the job has ended or is unknown, for the next job of its id. */
+  readonly pastEnd?: boolean | undefined
   onReport(report: JobReport<unknown>): void
   /** Called when the job cannot be watched any longer. */
   onError(error: unknown): void
@@ -46,12 +48,17 @@ interface Follower {
  * for a queue that it does not know.
  */
 export const POLL_TIMEOUT_MS = 35_000
+/** A job for whose successor no node can wait is polled at this interval. */
+const PAUSE_MS = 5_000
 
 export class JobFollowers {
   readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
   readonly #call: CallForJobs<{ readonly timeoutMs: number }>
   /** The long polls by queue name. A queue has an entry as long as one of its jobs is watched. */
   readonly #polls = new Map<string, LongPolls<Follower>>()
+  /** The followers that are left out of the polls until the pause ends, each with its queue. */
+  readonly #paused = new Map<Follower, string>()
+  #cancelPause: Cancel | undefined
   /** Whether the last poll failed on a node. A run of such failures is logged only once. */
   #isFailing = false
 
@@ -69,6 +76,14 @@ export class JobFollowers {
    */
   follow({ id, queue }: JobId, listener: JobListener): Cancel {
     const follower = { id, listener, wasSeen: listener.wasSeen, version: '' }
+    this.#add(queue, follower)
+    return () => {
+      this.#remove(queue, follower)
+      if (this.#paused.delete(follower) && this.#paused.size === 0) this.#cancelPause?.()
+    }
+  }
+
+  #add(queue: string, follower: Follower): void {
     const polls =
       this.#polls.get(queue) ??
       new LongPolls<Follower>(this.#env, (followers, waitMs) =>
@@ -76,7 +91,18 @@ export class JobFollowers {
       )
     this.#polls.set(queue, polls)
     polls.add(follower)
-    return () => void this.#remove(queue, follower)
+  }
+
+  /**
+   * A node answers immediately if the job is hidden from the user, if several queues have its
+   * name, or if the node runs an earlier release. The other jobs then go on in a poll that waits.
+   */
+  #pause(queue: string, follower: Follower): void {
+    if (!this.#remove(queue, follower) || this.#paused.set(follower, queue).size > 1) return
+    this.#cancelPause = this.#env.timers.after(PAUSE_MS, () => {
+      for (const [paused, itsQueue] of this.#paused) this.#add(itsQueue, paused)
+      this.#paused.clear()
+    })
   }
 
   /** @returns False if the follower had already been removed. */
@@ -104,7 +130,9 @@ export class JobFollowers {
       for (const follower of followers) {
         // Callers that wait for the same job must not see each other's changes to its result.
         const report = byId.get(follower.id)
-        this.#deliverReport(queue, follower, isShared ? copyValue(report) : report)
+        if (follower.version !== PAST_VERSION + report?.version)
+          this.#deliverReport(queue, follower, isShared ? copyValue(report) : report)
+        else if (kwargs.versions[follower.id] !== '') this.#pause(queue, follower)
       }
     } catch (error) {
       for (const follower of followers)
@@ -128,8 +156,8 @@ export class JobFollowers {
     const { listener } = follower
     const isOpen = isOpenJob(report.state)
     follower.wasSeen = true
-    follower.version = report.version
-    if (!isOpen) this.#remove(queue, follower)
+    follower.version = isOpen ? report.version : PAST_VERSION + report.version
+    if (!isOpen && !listener.pastEnd) this.#remove(queue, follower)
     if (!isOpen || listener.wantsChanges) listener.onReport(report)
   }
 }
@@ -143,6 +171,10 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
   for (const { id, listener, version, wasSeen } of followers)
     if (listener.wantsChanges || !wasSeen)
       versions.set(id, (versions.get(id) ?? version) === version ? version : '')
+  // A follower that only waits for the end needs it even if another one has seen it.
+  if (versions.size > 0)
+    for (const { id, listener } of followers)
+      if (!listener.pastEnd && versions.get(id)?.startsWith(PAST_VERSION)) versions.set(id, '')
   return Object.fromEntries(versions)
 }
 

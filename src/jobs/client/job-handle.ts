@@ -25,9 +25,10 @@ import type {
   JobOwner,
   JobStatus,
   JobWaitOptions,
+  JobWatchOptions,
 } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
-import { type CallForJobs, JobFollowers } from './job-followers.ts'
+import { type CallForJobs, JobFollowers, type JobListener } from './job-followers.ts'
 import type { OutputEvent, OutputOptions } from './output/output-api.ts'
 import { readOutput } from './output/read-output.ts'
 import { progressIn } from './progress-text.ts'
@@ -120,7 +121,7 @@ class JobHandle<R> implements Job<R> {
 
   async #awaitResult({ signal, timeoutMs }: JobWaitOptions): Promise<R> {
     const end = Promise.withResolvers<JobReport<unknown>>()
-    const stop = this.#follow(false, end.resolve, end.reject)
+    const stop = this.#follow({ wantsChanges: false, onReport: end.resolve, onError: end.reject })
     const cancelTimer =
       timeoutMs === undefined
         ? undefined
@@ -165,6 +166,7 @@ class JobHandle<R> implements Job<R> {
   async *progress<P = string>(
     options: Pick<JobWaitOptions, 'signal'> = {},
   ): AsyncIterableIterator<P> {
+    checkHandleOptions('progress', options)
     let seen = 0
     for await (const { progress, progress_count: count } of this.#reports(options)) {
       // The count starts over when the queue's node restarts.
@@ -174,7 +176,8 @@ class JobHandle<R> implements Job<R> {
     }
   }
 
-  async *watch(options: Pick<JobWaitOptions, 'signal'> = {}): AsyncIterableIterator<JobStatus<R>> {
+  async *watch(options: JobWatchOptions = {}): AsyncIterableIterator<JobStatus<R>> {
+    checkHandleOptions('watch', options)
     for await (const report of this.#reports(options)) yield this.#statusOf(report)
   }
 
@@ -183,29 +186,29 @@ class JobHandle<R> implements Job<R> {
     return readOutput(this.#jobs, this, options)
   }
 
-  async *#reports(options: Pick<JobWaitOptions, 'signal'>): AsyncGenerator<JobReport<unknown>> {
-    checkHandleOptions('progress', options)
+  async *#reports({ pastEnd, signal }: JobWatchOptions): AsyncGenerator<JobReport<unknown>> {
     /** Only the latest report is kept, because it includes the most recent progress texts. */
     let latest: JobReport<unknown> | undefined
     let failure: { readonly error: unknown } | undefined
     let changed = Promise.withResolvers<void>()
     const onReport = (report: JobReport<unknown>): void => {
-      if (latest !== undefined && differOnlyInSignals(latest, report)) return
+      if (latest !== undefined && isUnchanged(latest, report)) return
       latest = report
       changed.resolve()
     }
-    const stop = this.#follow(true, onReport, (error) => {
+    const onError = (error: unknown): void => {
       failure = { error }
       changed.resolve()
-    })
+    }
+    const stop = this.#follow({ wantsChanges: true, pastEnd, onReport, onError })
     try {
       for (;;) {
-        await unlessAborted(changed.promise, options.signal)
+        await unlessAborted(changed.promise, signal)
         changed = Promise.withResolvers()
         if (failure !== undefined) throw failure.error
         const report = latest as JobReport<unknown>
         yield report
-        if (!isOpenJob(report.state)) return
+        if (!pastEnd && !isOpenJob(report.state)) return
       }
     } finally {
       stop()
@@ -229,13 +232,8 @@ class JobHandle<R> implements Job<R> {
     return (answer as { readonly retried: boolean }).retried
   }
 
-  #follow(
-    wantsChanges: boolean,
-    onReport: (report: JobReport<unknown>) => void,
-    onError: (error: unknown) => void,
-  ): Cancel {
-    const listener = { wantsChanges, wasSeen: this.#wasSeen, onReport, onError }
-    return this.#jobs.followers.follow(this, listener)
+  #follow(listener: Omit<JobListener, 'wasSeen'>): Cancel {
+    return this.#jobs.followers.follow(this, { ...listener, wasSeen: this.#wasSeen })
   }
 
   #timedOut(timeoutMs: number): Error {
@@ -245,10 +243,11 @@ class JobHandle<R> implements Job<R> {
   }
 }
 
-function differOnlyInSignals(a: JobReport<unknown>, b: JobReport<unknown>): boolean {
+/** An open job is also reported when it gets a signal, and when a poll over HTTP ends. */
+function isUnchanged(a: JobReport<unknown>, b: JobReport<unknown>): boolean {
   const isSame =
     a.state === b.state && a.attempts === b.attempts && a.progress_count === b.progress_count
-  return isSame && a.signal_count !== b.signal_count
+  return isSame && isOpenJob(a.state)
 }
 
 /** @throws {InvalidOptionError} If the queue name or the job id is invalid. */

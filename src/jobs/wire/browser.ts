@@ -55,6 +55,7 @@ export {
   type JobState,
   jobWaiterHeaders,
   type ListedJob,
+  PAST_VERSION,
 } from './jobs.ts'
 
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './queue.ts'

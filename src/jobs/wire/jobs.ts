@@ -87,6 +87,13 @@ export function isOpenJob(state: JobState): boolean {
   return (OPEN_STATES as readonly JobState[]).includes(state)
 }
 
+/**
+ * The report of an ended or unknown job ends every poll. A caller that has seen it, and waits for
+ * the next job with that id, puts this prefix before its version. Nodes before release 0.7.0 take
+ * that for another version, and answer immediately.
+ */
+export const PAST_VERSION = 'past '
+
 export interface JobReference {
   readonly queue_name: string
   readonly job_id: string

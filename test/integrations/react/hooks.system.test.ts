@@ -258,6 +258,28 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     expect(network.sockets).toEqual([])
   })
 
+  it.for([{ hooks: 'full' }, { url: '/routes', transport: 'http', hooks: 'lite' }] as Props[])(
+    'follow an id before its run exists, and go on to each later run (%j)',
+    async (props) => {
+      const { node, render, shows } = await open(props)
+      await node.workflow('review', async (run) => {
+        const verdict = await run.waitFor('verdict')
+        await run.step('say', ({ output }) => output.write(verdict))
+        return verdict === 'unsure' ? run.waitFor('verdict', { step: 'again' }) : verdict
+      }).ready
+      const send = (value: string) =>
+        node.workflows.startOrSignal('review', null, { id: 'shared', signal: 'verdict', value })
+      await render({ ...props, run: 'shared' })
+      await shows({ run: { state: 'unknown' } })
+      for (const result of ['fine', 'poor']) {
+        await send(result)
+        await shows({ run: { result }, output: [result, 'completed'], errors: [] })
+      }
+      await send('unsure')
+      await shows({ run: { state: 'suspended' }, output: ['unsure', null] })
+    },
+  )
+
   it.for(BOTH)("follow a workflow's run while it waits and until it ends (%s)", async (hooks) => {
     const { node, render, shows } = await open({ hooks })
     node.workflow('review', (run) => run.waitFor('verdict'))

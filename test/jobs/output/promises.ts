@@ -46,6 +46,39 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     expect(await all(job)).toEqual(['try 2', '(completed)'])
   })
 
+  it('follows an id before its first run, and tells each later run from an equal one', async () => {
+    const flow = await define((run) => run.waitFor('go'))
+    const handle = sender.workflows.get(flow.name, 'ada')
+    const statuses = handle.watch({ pastEnd: true })
+    expect((await statuses.next()).value.state).toBe('unknown')
+    for (const value of [1, 2, 3]) {
+      await worker.workflows.startOrSignal(flow.name, null, { id: 'ada', signal: 'go', value })
+      expect(await handle.result()).toBe(value)
+      while ((await statuses.next()).value.result !== value);
+    }
+    await statuses.return?.()
+  })
+
+  it('keeps a poll waiting past the end of a job, until an equal run has ended', async () => {
+    const flow = await define((run) => run.waitFor('go'))
+    const runOnce = async () => {
+      await (
+        await worker.workflows.startOrSignal(flow.name, null, { id: 'a', signal: 'go', value: 1 })
+      ).result()
+    }
+    const poll = async (wait_seconds: number, version = '') => {
+      const versions = { a: `past ${version}` }
+      const kwargs = { queue_name: flow.queue, job_ids: ['a'], wait_seconds, versions }
+      return ((await sender.callWith({ kwargs }, 'queue_job_status')) as { version: string }[])[0]
+    }
+    for (const _ of ['unknown', 'completed']) {
+      const { version } = (await poll(0)) ?? {}
+      expect([await poll(0, version), await poll(0.05, version)]).toEqual([undefined, undefined])
+      await runOnce()
+      expect(await poll(20, version)).toMatchObject({ state: 'completed' })
+    }
+  })
+
   it('resumes after each offset, and writes nothing in a replay', async () => {
     const flow = await define(async (run) => {
       await run.step('ask', ({ output }) => void ['a', 'b'].map(output.write))

@@ -2,6 +2,7 @@
  * The functions for jobs: submit a job, query or await its outcome, cancel it, complete it with
  * a result, and fork a run.
  */
+
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { type Call, originOf, ownCall } from '../../../core/rpc/index.ts'
 import { encodeJson } from '../../../core/wire/index.ts'
@@ -19,6 +20,7 @@ import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
+import { isSeenEnd } from '../jobs/job-reports.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
@@ -178,7 +180,11 @@ function statusFunction(
       bytesMax: access.bytesFor(call, bytes),
     }
     try {
-      return await jobs.search.status(queueName, isLocal, call, request)
+      const reports = await jobs.search.status(queueName, isLocal, call, request)
+      // In the answer to a wait, an end that the caller has seen says that no node could wait.
+      return isLocal || waitSeconds > 0
+        ? reports
+        : reports.filter((one) => !isSeenEnd(one, request))
     } catch (error) {
       const why = await whyMissing(error, { anywhere, jobs }, input, call)
       return why === undefined ? [] : ids.map((id) => jobReport(id, 'unknown', { error: why }))

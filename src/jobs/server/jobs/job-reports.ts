@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../../core/base/index.ts'
 import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
-import { isOpenJob, type JobReport } from '../../wire/index.ts'
+import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
 import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -146,12 +146,18 @@ export class JobReports {
 }
 
 /** Whether a report ends the wait of a request. */
-export function endsWait(
-  { job_id: id, state, version }: JobReport,
-  request: StatusRequest,
+export function endsWait(report: JobReport, request: StatusRequest): boolean {
+  const { job_id: id, state, version } = report
+  if (!isOpenJob(state)) return !isSeenEnd(report, request)
+  return Object.hasOwn(request.versions, id) && request.versions[id] !== version
+}
+
+/** Whether the caller has seen this end of a job, and waits for the next job with its id. */
+export function isSeenEnd(
+  { job_id: id, version }: JobReport,
+  { versions }: StatusRequest,
 ): boolean {
-  const { versions } = request
-  return !isOpenJob(state) || (Object.hasOwn(versions, id) && versions[id] !== version)
+  return versions[id] === PAST_VERSION + version
 }
 
 /** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */

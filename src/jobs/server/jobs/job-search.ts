@@ -29,6 +29,7 @@ import {
   type CopyReport,
   endsWait,
   fitting,
+  isSeenEnd,
   type JobReports,
   type StatusRequest,
 } from './job-reports.ts'
@@ -201,7 +202,9 @@ export class JobSearch {
     const certain = all.filter(({ report }) => failure === undefined || report.state !== 'unknown')
     if (certain.length < (request.waitMs === 0 ? all.length : 1)) throw failure
     const reports = certain.map(({ report }) => report)
-    const awaited = request.waitMs === 0 ? reports : reports.filter((one) => endsWait(one, request))
+    // The next job of an id may begin in any of the queues, so its caller has to ask again later.
+    const isAwaited = (one: JobReport): boolean => endsWait(one, request) || isSeenEnd(one, request)
+    const awaited = request.waitMs === 0 ? reports : reports.filter(isAwaited)
     if (awaited.length > 0) return fitting(awaited, request.bytesMax)
     const waits = Map.groupBy(certain, ({ holder }) => holder)
     const over = new AbortController()

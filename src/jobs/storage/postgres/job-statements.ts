@@ -11,6 +11,8 @@ export interface PostgresJob {
   readonly state: string
   /** A value that changes whenever the state, the attempts, the progress or the signals change. */
   readonly version: string
+  /** When the job has ended, in Unix milliseconds. */
+  readonly sinceMs: number | null
   readonly attempts: number
   /** A JSON list of strings. */
   readonly progress: string
@@ -114,6 +116,7 @@ export const readJobs = statement<
   PostgresJob & { readonly place: number }
 >(`
   SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
+         ${milliseconds('j.ended')} AS "sinceMs",
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
          j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason, j.after,
          CASE WHEN j.after IS NOT NULL THEN (

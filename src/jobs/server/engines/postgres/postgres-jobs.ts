@@ -60,6 +60,9 @@ export interface PostgresJobsQueue extends PostgresStepsQueue {
   readonly slots: SlotStore
 }
 
+/** The version of a watched id that has no job. */
+const MISSING = 'missing'
+
 export class PostgresJobs implements JobStore, SignalledJobs {
   readonly steps: PostgresSteps
   readonly signals: PostgresSignals
@@ -391,9 +394,10 @@ export class PostgresJobs implements JobStore, SignalledJobs {
         this.#versions = new Map()
         for (const [at, id] of ids.entries()) {
           const job = jobs[at]
-          const version = job === 'unchanged' ? before.get(id) : job?.version
+          const version = job === 'unchanged' ? before.get(id) : (job?.version ?? MISSING)
           if (version !== undefined) this.#versions.set(id, version)
-          if (job !== 'unchanged') this.#watchers.notify(id, job && reportOf(id, job))
+          if (job !== 'unchanged' && version !== before.get(id))
+            this.#watchers.notify(id, job && reportOf(id, job))
         }
       }
     } catch {

@@ -13,6 +13,7 @@ import type { Cancel } from '../../../../core/base/index.ts'
 import { ownerOfJob, RawJson } from '../../../../core/wire/index.ts'
 import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../storage/index.ts'
 import {
+  isOpenJob,
   JOB_HEADER,
   type JobReference,
   type JobReport,
@@ -208,6 +209,8 @@ export function jobOptions(given: QueueSendOptions, header = '[]'): QueueSendOpt
 
 /** What a store knows of a job besides its state. */
 export interface JobFacts {
+  /** When an ended job has ended, in Unix milliseconds. */
+  readonly sinceMs?: number | null | undefined
   readonly attempts?: number | undefined
   readonly progress?: readonly string[] | undefined
   readonly progressCount?: number | undefined
@@ -236,10 +239,12 @@ function whyUnknown(id: string, error: string | null | undefined): string {
 export function jobReport(id: string, state: JobState, facts: JobFacts = {}): JobReport {
   const { attempts = 0, error, progress = [], progressCount = 0, result, waitsFor = [] } = facts
   const signals = state === 'running' ? (facts.signals ?? 0) : 0
+  // The time tells an end from an equal end of an earlier job with this id.
+  const mark = isOpenJob(state) ? signals : Math.floor(facts.sinceMs ?? 0)
   return {
     job_id: id,
     state,
-    version: `${state} ${attempts} ${progressCount}${signals > 0 ? ` ${signals}` : ''}`,
+    version: `${state} ${attempts} ${progressCount}${mark > 0 ? ` ${mark}` : ''}`,
     attempts,
     progress,
     progress_count: progressCount,
