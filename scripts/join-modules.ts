@@ -64,6 +64,8 @@ const INCLUDED: Readonly<Record<string, string>> = {
   zod: 'LICENSE',
 }
 
+const OPEN_TELEMETRY_API = '@opentelemetry/api'
+
 const OUTPUT = {
   format: 'esm',
   comments: false,
@@ -161,7 +163,9 @@ export const { ${exports.join(', ')} } = entry;
   return [commonJs(checked), [fileName, name === NESTJS ? importingCommonJs(checked) : wrapper]]
 }
 
-function isExternal(id: string): boolean {
+function isExternal(id: string, importer?: string): boolean {
+  // Not every package manager installs this peer dependency, and `mpreg mcp` traces nothing.
+  if (id === OPEN_TELEMETRY_API && importer?.includes('@modelcontextprotocol')) return false
   if (id.startsWith('.') || path.isAbsolute(id))
     return path.basename(id) === path.basename(VERSION_CHECK)
   return !Object.keys(INCLUDED).some((name) => id === name || id.startsWith(`${name}/`))
@@ -169,7 +173,12 @@ function isExternal(id: string): boolean {
 
 function copyLicences(dist: string): void {
   // The files of the SDK of the Model Context Protocol contain a copy of content-type.
-  const copied = { ...INCLUDED, 'content-type': 'LICENSE', jose: 'LICENSE.md' }
+  const copied = {
+    ...INCLUDED,
+    [OPEN_TELEMETRY_API]: 'LICENSE',
+    'content-type': 'LICENSE',
+    jose: 'LICENSE.md',
+  }
   for (const [name, licence] of Object.entries(copied)) {
     const copy = path.join(dist, 'vendor', `${name.replace('/', '-')}.LICENSE`)
     cpSync(path.join(root, 'node_modules', name, licence), copy)

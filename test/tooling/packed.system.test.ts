@@ -55,6 +55,14 @@ Object.defineProperty(process, 'version', { value: 'v20.20.2' })
 Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })
 `)}`
 
+/** Hides the peer dependencies, which Yarn does not install. */
+const WITHOUT_PEERS = `--import=data:text/javascript,${encodeURIComponent(`
+const isPeer = (name) => /^(@opentelemetry|@nestjs|ai$|react$)/.test(name)
+process.getBuiltinModule('node:module').registerHooks({
+  resolve: (name, context, next) => next(isPeer(name) ? 'not-installed' : name, context),
+})
+`)}`
+
 const REFUSED = {
   code: 1,
   stdout: '',
@@ -200,7 +208,11 @@ describe('the packed package', () => {
   })
 
   it('serves its manual to a coding agent, with the SDK that it contains', async () => {
-    const agent = await connectAgent([], {}, path.join(project.folder, command))
+    const agent = await connectAgent(
+      [],
+      { NODE_OPTIONS: WITHOUT_PEERS },
+      path.join(project.folder, command),
+    )
     try {
       const { text } = await agent.call('search_manual', { query: 'dead letters' })
       expect(text).toContain('(docs/build/queues.md)')

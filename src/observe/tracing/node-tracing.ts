@@ -12,6 +12,7 @@ import {
   createTracer,
   type SpanRecorder,
 } from '../../core/telemetry/index.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
 import { chooseExport } from './export-choice.ts'
 import type { Otlp } from './otlp.ts'
 
@@ -31,6 +32,12 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
   let loading: Promise<void> | undefined
 
   async function openCollector(endpoint: string): Promise<void> {
+    await import('@opentelemetry/api').catch((cause: unknown) => {
+      throw new InvalidOptionError(
+        'sending traces to a collector needs the package @opentelemetry/api: add it to your dependencies',
+        { cause },
+      )
+    })
     const { createOtlp } = await import('./otlp.ts')
     otlp = createOtlp(env, {
       endpoint,

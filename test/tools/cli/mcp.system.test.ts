@@ -82,6 +82,15 @@ async function auditedReasons(): Promise<string> {
 }
 
 describe('mpreg mcp', { timeout: 120_000 }, () => {
+  it.for([null, '', ' '])('takes %j for an optional argument as absent', async (blank) => {
+    const { tools } = await admin.client.listTools()
+    const { properties = {} } = tools.find(({ name }) => name === 'jobs')?.inputSchema ?? {}
+    const blanks = Object.fromEntries(Object.keys(properties).map((name) => [name, blank]))
+    expect(blanks).toHaveProperty('state')
+    expect((await admin.call('jobs', { ...blanks, workflow: 'order' })).text).toContain('order-1')
+    expect((await admin.call('preview_action', { ...PAUSE, reason: blank })).isError).toBe(true)
+  })
+
   it('marks the only tool that changes something', async () => {
     const { tools } = await admin.client.listTools()
     expect(tools.map(({ name }) => name)).toEqual([

@@ -1,6 +1,8 @@
 /** Offers the tools to a client of the Model Context Protocol. */
+
 import { McpServer } from '@modelcontextprotocol/server'
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
+import * as z from 'zod/v4'
 import { firstLine } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { actionTools } from './action-tools.ts'
@@ -39,7 +41,8 @@ function register(
   { answer, name, ...declaration }: Tool,
   findNode: FindNode,
 ): void {
-  server.registerTool(name, declaration, async (input, { mcpReq }) => {
+  const inputSchema = z.preprocess(withoutBlanks, declaration.inputSchema)
+  server.registerTool(name, { ...declaration, inputSchema }, async (input, { mcpReq }) => {
     try {
       const text = await answer(input, { findNode, signal: mcpReq.signal })
       return { content: [{ type: 'text', text }] }
@@ -47,4 +50,16 @@ function register(
       return { content: [{ type: 'text', text: failureText(error) }], isError: true }
     }
   })
+}
+
+/** Many models fill in every argument, and give null or an empty text for those that they omit. */
+function withoutBlanks(given: unknown): unknown {
+  if (Array.isArray(given)) return given.filter(isGiven)
+  if (typeof given !== 'object' || given === null) return given
+  const entries = Object.entries(given).filter(([, value]) => isGiven(value))
+  return Object.fromEntries(entries.map(([name, value]) => [name, withoutBlanks(value)]))
+}
+
+function isGiven(value: unknown): boolean {
+  return value !== null && !(typeof value === 'string' && value.trim() === '')
 }
