@@ -21,6 +21,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import { createMistakePrinter } from './tools/testing/index.ts'
 import './core/platform/node-version.ts'
 import { type Api, type Client, type Contract, connectWith } from './client.ts'
 import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
@@ -216,6 +217,7 @@ export async function createTestFabric(options: TestFabricOptions): Promise<unkn
   const { contract, nodes: topology, settings, start = true } = options
   const deps: FabricDeps<Client> = {
     connect: (dial, given) => connectWith(dial, { ...given, contract }),
+    logged: options.log === undefined ? createMistakePrinter() : undefined,
   }
   if (typeof topology === 'number')
     return createFabric<Client>(deps, { ...options, nodes: topology })

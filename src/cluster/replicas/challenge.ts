@@ -14,6 +14,7 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto'
 import type { Env } from '../../core/base/index.ts'
 import type { RegisteredReplica } from '../../core/storage/index.ts'
+import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
   type Connection,
@@ -35,6 +36,7 @@ const LISTENER_PROOF = /^([0-9A-F]{16})\.([\w-]{32})\.([\w-]{86})$/
 const ID_BYTES = 8
 const NONCE_BYTES = 24
 const ANSWER_MS = 5_000
+const WARNING_INTERVAL_MS = 600_000
 
 /** Returns the replica that a handshake claims to come from. Nothing is proved yet. */
 export function claimIn(headers: Readonly<Record<string, string>>): Party | undefined {
@@ -45,13 +47,15 @@ export function claimIn(headers: Readonly<Record<string, string>>): Party | unde
 export class Challenge {
   readonly id: string
   readonly publicKey: string
-  readonly #env: Pick<Env, 'random' | 'timers'>
+  readonly #env: Env
   readonly #clusterId: string
   readonly #privateKey: KeyObject
+  readonly #warnings: OncePer
 
-  constructor(env: Pick<Env, 'random' | 'timers'>, clusterId: string) {
+  constructor(env: Env, clusterId: string) {
     const { privateKey, publicKey } = generateKeyPairSync('ed25519')
     this.#env = env
+    this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
     this.#clusterId = clusterId
     this.#privateKey = privateKey
     this.id = Buffer.from(env.random.bytes(ID_BYTES)).toString('hex').toUpperCase()
@@ -79,23 +83,39 @@ export class Challenge {
       isSigned(this.#transcript('listener', dialler, listener), signature, registered)
     if (isProved && connection.send(this.#sign('dialler', dialler, listener))) return connection
     connection.close(CLOSE_POLICY_VIOLATION, 'not the registered replica')
+    const why =
+      answer === undefined
+        ? `: it gave no answer within ${ANSWER_MS / 1000} s, so check whether it is overloaded`
+        : ''
     throw new TransportConnectionError(
-      `${connection.remote} has not proved that it is the replica which registered that address`,
+      `${connection.remote} has not proved that it is the replica which registered that address${why}`,
     )
   }
 
   /**
    * Challenges a connection that claims to come from a replica.
    * @param done Called before any further message is delivered, so that it can attach its handlers.
+   *   It is not called if no answer comes, because that says nothing about the dialler's key.
    */
   answer(connection: Connection, dialler: Party & Keyed, done: (isProved: boolean) => void): void {
     const listener = this.#party()
-    this.#receiveOne(connection, (signature = '') => {
+    this.#receiveOne(connection, (signature) => {
+      if (signature === undefined) return this.#giveUp(connection)
       const isProved = isSigned(this.#transcript('dialler', dialler, listener), signature, dialler)
       if (!isProved) connection.close(CLOSE_POLICY_VIOLATION, 'not a registered replica')
       done(isProved)
     })
     connection.send(`${listener.id}.${listener.nonce}.${this.#sign('listener', dialler, listener)}`)
+  }
+
+  #giveUp(connection: Connection): void {
+    connection.close(CLOSE_POLICY_VIOLATION, 'no answer to the challenge')
+    const text = `the replica at ${connection.remote} has not finished its handshake, and will try again`
+    this.#warnings.log('unanswered', (more) =>
+      this.#env.log
+        .scope('server')
+        .warn(`${text}${more}. If this recurs, read its log, and check whether it is overloaded`),
+    )
   }
 
   /** Calls `receive` once: with the next message, or with undefined if none arrives in time. */

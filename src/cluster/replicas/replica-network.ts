@@ -42,6 +42,11 @@ const UNKNOWN_REPLICA: AccessRefused = {
   status: 401,
   reason: 'This replica is not registered in the database of this node',
 }
+const WRONG_KEY: AccessRefused = {
+  status: 401,
+  reason:
+    'The replica has not answered its challenge with the key that it has registered: check that both have the same database and cluster_id',
+}
 const REMOTE_CLIENT: AccessRefused = {
   status: 401,
   reason: 'Credential required: a node with database_url admits other hosts only with auth_tokens',
@@ -68,9 +73,8 @@ export class ReplicaNetwork implements Network {
       if (claim === undefined) return accept(connection)
       this.#deps.challenge.answer(connection, claim, (isProved) => {
         if (isProved) return accept(connection)
-        const refused = { ...UNKNOWN_REPLICA, reason: 'The replica has not answered its challenge' }
         const remoteAddress = remote.replace(/:\d+$/, '')
-        this.#deps.onRefused(refused, { remoteAddress, headers, path: '/' })
+        this.#deps.onRefused(WRONG_KEY, { remoteAddress, headers, path: '/' })
       })
     })
   }

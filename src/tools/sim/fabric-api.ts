@@ -33,6 +33,8 @@ export interface FabricDeps<C extends SimClient = SimClient> {
     dial: (url: string, options: DialOptions) => Promise<Connection>,
     options: SimClientOptions,
   ) => Promise<C>
+  /** Receives each log record of a node, in JSON. */
+  readonly logged?: ((node: string, record: string) => void) | undefined
 }
 
 export interface FabricOptions {

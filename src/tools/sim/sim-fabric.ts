@@ -217,7 +217,10 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
         env: incarnation.env,
         network: this.network.of(incarnation),
         ...(this.#options.monitored && { machine: place.machine }),
-        logSink: (record) => incarnation.log(record),
+        logSink: (record) => {
+          incarnation.log(record)
+          this.#deps.logged?.(place.host.name, record)
+        },
       })
       for (const [name, { options, target }] of place.functions)
         node.register(name, target, options)

@@ -5,6 +5,7 @@
  */
 
 export { freePorts } from './free-ports.ts'
+export { createMistakePrinter } from './mistake-printer.ts'
 export { createSocketFabric, type SocketFabric, type SocketFabricOptions } from './socket-fabric.ts'
 export { bridgedTo, clusters, line, ring, star, type Topology } from './topology.ts'
 export type {

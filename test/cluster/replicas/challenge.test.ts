@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Challenge } from '../../../src/cluster/replicas/challenge.ts'
 import { ReplicaNetwork } from '../../../src/cluster/replicas/replica-network.ts'
-import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import { createRealEnv, createVirtualEnv, silentLog } from '../../../src/core/base/index.ts'
 import { resolveSettings, type SettingsInput } from '../../../src/core/settings/index.ts'
 import type { RegisteredReplica } from '../../../src/core/storage/index.ts'
 import {
@@ -76,6 +76,15 @@ describe('the challenge', () => {
     ada.entry.publicKey = new Challenge(env, 'shop').publicKey
     await ada.network.dial(bob.url)
     expect(await bob.refused).toMatch(/has not answered its challenge/)
+  })
+
+  it('does not take a dialler that is too slow for one with a wrong key', async () => {
+    const virtual = createVirtualEnv({ seed: 1 })
+    const [close, done] = [vi.fn(), vi.fn()]
+    const silent = { attach() {}, send: () => true, close } as never
+    new Challenge(virtual, 'shop').answer(silent, { id: 'a', nonce: 'b', publicKey: 'c' }, done)
+    await virtual.advance(5_000)
+    expect([close.mock.calls.length, done.mock.calls.length]).toEqual([1, 0])
   })
 
   it('refuses a listener that does not hold the registered key', async () => {

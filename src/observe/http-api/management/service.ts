@@ -281,10 +281,13 @@ class ManagementService {
       permission !== ACKNOWLEDGE &&
       views.commands.some((command) => command.permission === permission)
     const role = permission === 'administer' ? 'admin' : 'operator'
+    const token = this.#actors.canSignIn
+      ? `, or a token with the role ${role}`
+      : ', and this node has none. Start it with MPREG_NODE_MONITORING_TOKEN, and give commands the same value as MPREG_MONITORING_TOKEN'
     const how =
       isOrder && !changesEnabled
         ? 'the setting mgmt_enabled'
-        : `the node's monitoring_token, or a token with the role ${role}`
+        : `the node's monitoring_token${token}`
     const why = `${actor.name} may not do this (${permission}): it needs ${how}`
     denied?.(actor.name, why)
     throw new RequestRefusal(403, why)

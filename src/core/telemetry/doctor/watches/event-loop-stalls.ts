@@ -13,6 +13,7 @@
  * wait.
  */
 import type { Env } from '../../../base/index.ts'
+import { logOncePer } from '../../once-per.ts'
 import type { Stall } from '../facts/node-facts.ts'
 
 export type StallWatch = ReturnType<typeof createStallWatch>
@@ -28,6 +29,8 @@ const DELAYS_KEPT_MS = 60_000
 /** Delays of at least this length are recorded as stalls. It equals the probe timeout. */
 const STALL_NOTED_MS = 500
 const STALLS_KEPT = 32
+/** A busy host stalls again and again. Within this time, each size of stall is logged once. */
+const WARNING_INTERVAL_MS = 600_000
 /**
  * Reading the CPU wait costs more than the rest of a tick, so it is read only once per this many
  * ticks, and on every late tick.
@@ -56,6 +59,7 @@ export function createStallWatch(
   loopIdleMs: () => number | undefined = () => undefined,
 ) {
   const log = root.scope('core.timer')
+  const warnings = logOncePer({ clock, intervalMs: WARNING_INTERVAL_MS })
   let idleMs = loopIdleMs()
   let lookedMs = clock.monotonic()
   let usualMs = 0
@@ -100,8 +104,11 @@ export function createStallWatch(
         ? undefined
         : Math.min(ms, waitedMs - waitedBeforeMs)
     const cause = waited === undefined ? '' : `; it waited ${Math.round(waited)} ms for a processor`
-    log.warn(
-      `timers ran ${Math.round(ms)} ms late: the event loop stood still, and with it everything this node does${cause}`,
+    // A stall that is ten times as long is a different matter, and must not be hidden.
+    warnings.log(`${Math.floor(Math.log10(ms / STALL_NOTED_MS))}`, (more) =>
+      log.warn(
+        `timers ran ${Math.round(ms)} ms late: the event loop stood still, and with it everything this node does${cause}${more}. If this recurs, run mpreg doctor`,
+      ),
     )
     stalls.push({ at: clock.wall(), ms, ...(waited !== undefined && { cpu_wait_ms: waited }) })
     if (stalls.length > STALLS_KEPT) stalls.shift()

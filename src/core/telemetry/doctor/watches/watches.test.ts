@@ -15,8 +15,23 @@ describe('the stall watch', () => {
     function block(ms: number): void {
       late += ms
     }
-    return { env, watch: createStallWatch({ ...env, clock }, cpuWaitMs), block }
+    const warnings: string[] = []
+    const log = { scope: () => ({ warn: (text: string) => warnings.push(text) }) } as never
+    return { env, watch: createStallWatch({ ...env, clock, log }, cpuWaitMs), block, warnings }
   }
+
+  it('logs repeated stalls once, but hides neither their number nor a much longer one', async () => {
+    const { block, env, warnings, watch } = heldUp()
+    for (const ms of [600, 900, 2_000, 700, 8_000, 600]) {
+      block(ms)
+      await env.advance(5_000)
+    }
+    expect([warnings.length, watch.stalls().length]).toEqual([2, 6])
+    await env.advance(600_000)
+    block(600)
+    await env.advance(1_000)
+    expect(warnings[2]).toContain('4 more')
+  })
 
   it('knows nothing before its first tick, and then how late timers run', async () => {
     const { block, env, watch } = heldUp()
