@@ -21,7 +21,6 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
-import { createMistakePrinter } from './tools/testing/index.ts'
 import './core/platform/node-version.ts'
 import { type Api, type Client, type Contract, connectWith } from './client.ts'
 import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
@@ -63,6 +62,7 @@ import type {
   TypedTestFabric,
 } from './tools/testing/index.ts'
 import {
+  createMistakePrinter,
   createSocketFabric as createUntypedSocketFabric,
   type SocketFabric,
   type SocketFabricOptions,

@@ -33,6 +33,8 @@ type Keyed = Pick<RegisteredReplica, 'publicKey'>
 const SCHEME = 'mpreg-replica'
 const TOKEN = /^Bearer mpreg-replica\.([0-9A-F]{16})\.([\w-]{32})$/
 const LISTENER_PROOF = /^([0-9A-F]{16})\.([\w-]{32})\.([\w-]{86})$/
+const WRONG_LISTENER = 'not the registered replica'
+const UNANSWERED = 'no answer to the challenge'
 const ID_BYTES = 8
 const NONCE_BYTES = 24
 const ANSWER_MS = 5_000
@@ -82,10 +84,10 @@ export class Challenge {
       registered !== undefined &&
       isSigned(this.#transcript('listener', dialler, listener), signature, registered)
     if (isProved && connection.send(this.#sign('dialler', dialler, listener))) return connection
-    connection.close(CLOSE_POLICY_VIOLATION, 'not the registered replica')
+    connection.close(CLOSE_POLICY_VIOLATION, answer === undefined ? UNANSWERED : WRONG_LISTENER)
     const why =
       answer === undefined
-        ? `: it gave no answer within ${ANSWER_MS / 1000} s, so check whether it is overloaded`
+        ? ': it gave no answer, so check whether it is stopping or overloaded'
         : ''
     throw new TransportConnectionError(
       `${connection.remote} has not proved that it is the replica which registered that address${why}`,
@@ -109,7 +111,7 @@ export class Challenge {
   }
 
   #giveUp(connection: Connection): void {
-    connection.close(CLOSE_POLICY_VIOLATION, 'no answer to the challenge')
+    connection.close(CLOSE_POLICY_VIOLATION, UNANSWERED)
     const text = `the replica at ${connection.remote} has not finished its handshake, and will try again`
     this.#warnings.log('unanswered', (more) =>
       this.#env.log
@@ -118,7 +120,10 @@ export class Challenge {
     )
   }
 
-  /** Calls `receive` once: with the next message, or with undefined if none arrives in time. */
+  /**
+   * Calls `receive` once: with the next message, or with undefined if none arrives in time. A
+   * malformed message and the rejection of this side's proof count as an empty message.
+   */
   #receiveOne(connection: Connection, receive: (text: string | undefined) => void): void {
     let isOpen = true
     const end = (text?: string): void => {
@@ -128,7 +133,11 @@ export class Challenge {
       receive(text)
     }
     const cancel = this.#env.timers.after(ANSWER_MS, () => end())
-    connection.attach({ message: end, malformed: () => end(), close: () => end() })
+    connection.attach({
+      message: end,
+      malformed: () => end(''),
+      close: ({ reason }) => end(reason === WRONG_LISTENER ? '' : undefined),
+    })
   }
 
   #party(): Party {

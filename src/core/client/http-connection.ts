@@ -40,7 +40,7 @@ const ENDINGS = /^\{"role":"(?:pubsub-unsubscribe|rpc-cancel|rpc-taken)"/
 const CLOSE_ABNORMAL = 1006
 const CONNECT_TIMEOUT_MS = 30_000
 const PROBE_TIMEOUT_MS = 5_000
-/** A node before release 0.7.0 takes no batch, and is asked about each job at this interval. */
+/** A node before release 0.7.0 takes no batch, and is asked about several jobs at this interval. */
 const UNBATCHED_INTERVAL_MS = 1_000
 /** With these statuses, the handler says that it has not begun a request. */
 const NOT_BEGUN: Readonly<Record<number, number>> = {
@@ -169,7 +169,10 @@ class HttpConnection implements Connection {
    */
   async #probe(error: Error): Promise<void> {
     const limit = AbortSignal.timeout(PROBE_TIMEOUT_MS)
-    const isUp = await this.#heartbeat([limit]).then(isAnswer, () => false)
+    const isUp = await this.#heartbeat([limit]).then(
+      (reply) => isAnswer(reply) || reply.status === 429,
+      () => false,
+    )
     this.#probing = undefined
     if (!isUp && this.#openCalls === 0)
       this.#end({ code: CLOSE_ABNORMAL, reason: error.message, error })
@@ -179,9 +182,9 @@ class HttpConnection implements Connection {
     return this.#post(encodeCall(`${HEARTBEAT_PREFIX}open`, 'echo', [null], NO_TARGET), limits)
   }
 
-  async #call(frame: string): Promise<string> {
+  async #call(frame: string, limits?: readonly AbortSignal[]): Promise<string> {
     this.#openCalls++
-    const reply = await this.#post(frame).finally(() => this.#openCalls--)
+    const reply = await this.#post(frame, limits).finally(() => this.#openCalls--)
     return isAnswer(reply) ? reply.text : this.#refusalOf(frame, reply)
   }
 
@@ -193,13 +196,14 @@ class HttpConnection implements Connection {
     const batch: PollBatch = { role: POLL_BATCH_ROLE, wait_ms: waitMs, polls }
     const reply = await this.#post(JSON.stringify(batch), [signal])
     if (isAnswer(reply)) return (JSON.parse(reply.text) as PollAnswers).answers
-    const frames = polls.map((poll) => JSON.stringify(withPollWait(poll, 0)))
+    const isAlone = polls.length === 1
+    const frames = polls.map((poll) => JSON.stringify(withPollWait(poll, isAlone ? waitMs : 0)))
     if (reply.status !== 400 && reply.status !== 413)
       return frames.map((frame) => this.#refusalOf(frame, reply))
     // The batch was refused for its form or its size, which says nothing about each poll.
-    await new Promise<void>((resolve) => this.#env.timers.after(UNBATCHED_INTERVAL_MS, resolve))
-    signal.throwIfAborted()
-    return Promise.all(frames.map((frame) => this.#call(frame)))
+    if (!isAlone)
+      await new Promise<void>((resolve) => this.#env.timers.after(UNBATCHED_INTERVAL_MS, resolve))
+    return Promise.all(frames.map((frame) => this.#call(frame, [signal])))
   }
 
   /**

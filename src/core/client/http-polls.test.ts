@@ -6,7 +6,7 @@ import { HttpPolls } from './http-polls.ts'
 const TRAVEL_MS = 20
 
 /** A page follows jobs, whose versions are numbers, behind a host that ends long requests. */
-function setUp(seed: number, hostLimitMs: number) {
+function setUp(seed: number, hostLimitMs: number, readMs: number[] = []) {
   const env = createVirtualEnv({ seed })
   const pause = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve))
   const [versions, shown] = [[] as number[], [] as number[]]
@@ -27,7 +27,11 @@ function setUp(seed: number, hostLimitMs: number) {
       for (let ms = TRAVEL_MS; ms < hostLimitMs; ms += TRAVEL_MS) {
         await pause(TRAVEL_MS)
         signal.throwIfAborted()
-        const answers = frames.map((frame) => answerOf(frame, waitMs === 0))
+        const answers = frames.map((frame) =>
+          ms < (readMs[frame.cmds[0].kwargs.job as number] ?? 0)
+            ? null
+            : answerOf(frame, waitMs === 0),
+        )
         if (ms >= waitMs || answers.some(Boolean)) return answers
       }
       seen.cuts++
@@ -54,7 +58,7 @@ it.for([3_000, 10_000, 15_000, 60_000])(
     while (versions.length < 30) {
       if (versions.length === 0 || env.random.int(2) === 0) void follow()
       else change(env.random.int(versions.length))
-      await env.advance(150)
+      await env.advance(400)
       expect(shown).toEqual(versions)
       await env.advance(env.random.int(3) * env.random.int(1_000))
     }
@@ -77,6 +81,24 @@ it('does not read the idle jobs again for each chunk of a stream', async () => {
     await env.advance(100)
   }
   expect(seen.reads).toBeLessThan(300 + 5 * 30)
+})
+
+it('shows a job that is slow to read beside a fast stream', async () => {
+  const { change, env, follow, shown } = setUp(1, 60_000, [0, 100])
+  env.timers.every(10, () => change(0))
+  void Promise.all([follow(), follow()])
+  await env.advance(400)
+  expect(shown[1]).toBe(0)
+})
+
+it('gives each job a turn if they do not fit one request', async () => {
+  const { change, env, follow, shown, versions } = setUp(1, 60_000)
+  for (let job = 0; job < 150; job++) void follow()
+  for (const job of [149, 0, 120, 60]) {
+    change(job)
+    await env.advance(4_000)
+    expect(shown).toEqual(versions)
+  }
 })
 
 it('fails the polls of a request that fails at once', async () => {

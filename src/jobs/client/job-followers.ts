@@ -28,7 +28,9 @@ export interface JobListener {
    * the queue's node is unreachable, and the wait continues.
    */
   readonly wasSeen: boolean
-  /** Whether the listener stays when the job has ended or is unknown, for the next job of its id. */
+  /**
+   * Whether the listener stays when the job has ended or is unknown, for the next job of its id.
+   */
   readonly pastEnd?: boolean | undefined
   onReport(report: JobReport<unknown>): void
   /** Called when the job cannot be watched any longer. */
@@ -71,7 +73,7 @@ export class JobFollowers {
   }
 
   /**
-   * Watches a job until it ends or `listener.onError` is called.
+   * Watches a job until `listener.onError` is called or, without `pastEnd`, until the job ends.
    * @returns A function that stops watching earlier.
    */
   follow({ id, queue }: JobId, listener: JobListener): Cancel {

@@ -5,7 +5,6 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
-
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'

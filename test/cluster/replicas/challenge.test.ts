@@ -92,6 +92,7 @@ describe('the challenge', () => {
     const [ada, bob] = [await startReplica(registry), await startReplica(registry)]
     bob.entry.publicKey = 'damaged'
     await expect(ada.network.dial(bob.url)).rejects.toThrow(/has not proved/)
+    expect(await bob.refused).toContain('cluster_id')
   })
 
   it('refuses a replica that answers at the address of another', async () => {

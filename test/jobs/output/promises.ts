@@ -79,6 +79,20 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     }
   })
 
+  it('gives the end of a job the same version in a poll and in a later read', async () => {
+    const done = Promise.withResolvers<void>()
+    const job = await submit(() => done.promise)
+    for await (const { state } of job.watch()) if (state === 'running') break
+    const ask = async (more = {}) => {
+      const kwargs = { queue_name: job.queue, job_ids: [job.id], ...more }
+      return ((await sender.callWith({ kwargs }, 'queue_job_status')) as { version: string }[])[0]
+        ?.version
+    }
+    const polled = ask({ wait_seconds: 20, versions: { [job.id]: await ask() } })
+    await ask().then(() => done.resolve())
+    expect(await polled).toBe(await ask())
+  })
+
   it('resumes after each offset, and writes nothing in a replay', async () => {
     const flow = await define(async (run) => {
       await run.step('ask', ({ output }) => void ['a', 'b'].map(output.write))

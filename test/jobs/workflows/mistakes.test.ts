@@ -1,64 +1,117 @@
-/** Common mistakes in a workflow are noticed, and their messages say what to write instead. */
-import { expect, it, onTestFinished, vi } from 'vitest'
-import type { RunContext } from '../../../src/index.ts'
-import { createTestFabric } from '../../../src/testing.ts'
+/** What a program is told when it starts, schedules or signals a workflow in the wrong way. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import { type Client, connect, createNode, defineContract } from '../../../src/index.ts'
 
-const HOUR_MS = 3_600_000
+const YEARLY = { cron: '0 0 1 1 *' }
+const contract = defineContract({
+  queues: { mails: z.string() },
+  workflows: {
+    order: { input: z.object({ no: z.number() }), signals: { paid: z.boolean() } },
+    open: { input: z.null() },
+    slow: { input: z.null(), signals: { no: z.number().refine(async (no) => no > 0) } },
+  },
+})
 
-async function begin(definition: (run: RunContext, dueMs: number) => unknown) {
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, settings: { defaults: '0.7' } })
-  onTestFinished(() => fabric[Symbol.dispose]())
-  fabric.node(0).workflow('sla', async (run) => definition(run, (await run.now('began')) + HOUR_MS))
-  const run = await fabric.settle(fabric.node(0).workflows.start('sla', null))
-  await fabric.advance(10_000)
-  const log = fabric
-    .records(0)
-    .map(({ message }) => message)
-    .join('\n')
-  return { fabric, log, status: () => fabric.settle(run.status()) }
+/** The client has no types, as in a JavaScript program. */
+async function startClient() {
+  const warnings: string[] = []
+  const scope = () => ({
+    ...silentLog.scope('client.api'),
+    warn: (line: string) => void warnings.push(line),
+  })
+  const env = createRealEnv({ log: { ...silentLog, scope } })
+  const server = await createNode({ port: 0, logLevel: 'CRITICAL' })
+  onTestFinished(() => server.stop())
+  await server.start()
+  const client = (await connect({ url: server.url, contract, env })) as unknown as Client
+  onTestFinished(() => client.close())
+  for (const name of ['order', 'open'])
+    await client.workflow(name, (run) => run.waitFor('payed')).ready
+  return { client, logged: (text: string) => warnings.filter((line) => line.includes(text)) }
 }
 
-it.for([
-  ['Unix milliseconds', (ms: number) => ms],
-  ['a date', (ms: number) => new Date(ms)],
-  ['a stored date', (ms: number) => new Date(ms).toJSON()],
-  ['a time with an offset', (ms: number) => new Date(ms + HOUR_MS).toJSON().replace('Z', '+01:00')],
-] as const)('a run sleeps until %s', async ([, timeOf]) => {
-  const { fabric, log, status } = await begin((run, ms) => run.sleep('due', { until: timeOf(ms) }))
-  await fabric.skip(HOUR_MS - 60_000)
-  expect((await status()).state).toBe('suspended')
-  await fabric.skip(120_000)
-  expect([(await status()).state, log]).toEqual([
-    'completed',
-    expect.not.stringContaining('decades'),
-  ])
+describe('a schedule', () => {
+  it('is stored with a warning if the contract refuses its input', async () => {
+    const { logged, client } = await startClient()
+    await client.workflows.schedule('order', 'good', { ...YEARLY, input: { no: 1 } })
+    await client.workflows.schedule('order', 'bad', { ...YEARLY, input: { no: 'one' } })
+    await client.declareQueue('mails')
+    await client.queues.schedule('mails', 'worse', { ...YEARLY, payload: 1 })
+    expect(logged('does not fit the contract')).toEqual([
+      expect.stringMatching(/schedule 'bad'.*payload\.no/),
+      expect.stringContaining("schedule 'worse'"),
+    ])
+    expect(await client.workflows.unschedule('order', 'bad')).toBe(true)
+  })
+
+  it('may have the options of a queue, as in release 0.5.0', async () => {
+    const { client } = await startClient()
+    const options = { ...YEARLY, input: null, orderKey: 'a', topic: 'b' }
+    expect(await client.workflows.schedule('open', 'yearly', options)).toHaveProperty('dueAt')
+  })
+
+  it('of an unknown workflow is refused like a start', async () => {
+    const { client } = await startClient()
+    await expect(client.workflows.schedule('oder', 'yearly', YEARLY)).rejects.toMatchObject({
+      code: 'workflow_not_found',
+    })
+    await expect(client.workflows.unschedule('oder', 'yearly')).rejects.toThrow(
+      "no worker has declared workflow 'oder'; did you mean 'order'?",
+    )
+  })
 })
 
-it.for([{ until: '2030-01-31T09:00' }, { until: '5000' }, { until: null }, '2030-01-31T09:00Z'])(
-  'a sleep for %j is refused',
-  async (time) => {
-    const { status } = await begin((run) => run.sleep('due', time as never))
-    expect((await status()).error).toContain('pass { until }')
-  },
-)
-
-it('warns of a timestamp in place of a duration, but not of a deliberate century', async () => {
-  expect((await begin((run, ms) => run.sleep('due', ms))).log).toContain("('due', { until: time })")
-  expect((await begin((run, timeoutMs) => run.waitFor('go', { timeoutMs }))).log).toContain(
-    'decades',
-  )
-  expect((await begin((run) => run.sleep('due', 876_000 * HOUR_MS))).log).not.toContain('decades')
+it('startOrSignal waits for an asynchronous schema', async () => {
+  const { client } = await startClient()
+  await client.workflow('slow', (run) => run.waitFor('no')).ready
+  const send = (value: number) =>
+    client.workflows.startOrSignal('slow', null, { id: 'a', signal: 'no', value })
+  await expect(send(-1)).rejects.toMatchObject({ code: 'schema_mismatch' })
+  expect(await (await send(7)).result()).toBe(7)
 })
 
-it('says how a step gets two limits', async () => {
-  const limit = [{ name: 'a' }, { name: 'b' }] as never
-  const { status } = await begin((run) => run.step('ask', () => 1, { limit }))
-  expect((await status()).error).toContain('run one step inside another')
+describe('a signal that the contract does not declare', () => {
+  it('is delivered, with one warning', async () => {
+    const { logged, client } = await startClient()
+    const run = await client.workflows.start('order', { no: 1 })
+    await run.signal('paid', true)
+    expect(logged('no signal')).toEqual([])
+    await Promise.all([run.signal('payed', 1), run.signal('payed', 1)])
+    expect(await run.result()).toBe(1)
+    expect(logged('no signal')).toEqual([expect.stringMatching(/'payed'.*'order'.*paid/)])
+  })
+
+  it('is refused by startOrSignal, unless the workflow declares no signals', async () => {
+    const { client } = await startClient()
+    const options = { id: 'a', signal: 'payed', value: 1 }
+    await expect(client.workflows.startOrSignal('order', { no: 1 }, options)).rejects.toMatchObject(
+      {
+        code: 'invalid_option',
+        message: expect.stringMatching(/'payed'.*'order'.*paid/),
+      },
+    )
+    expect(await (await client.workflows.startOrSignal('open', null, options)).result()).toBe(1)
+  })
 })
 
-it('prints the TypeError of a step in a test fabric once, and no other error', async () => {
-  using warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
-  await begin((run) => run.step('ask', () => Promise.reject(new Error('declined'))))
-  await begin((run) => run.step('ask', () => Reflect.get({}, 'fake').ask()))
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(/step 'ask' .* TypeError: Cannot read/)]])
+describe('the error for an option of the keys', () => {
+  it('names the option that a workflow needs for a fairKey', async () => {
+    const { client } = await startClient()
+    const remedy = /workflow 'open'.*fairKey.*queue: { maxOpenPerKey/
+    const key = { fairKey: 'acme' }
+    await expect(client.workflows.start('open', null, key)).rejects.toThrow(remedy)
+    await expect(client.workflows.schedule('open', 'a', { ...YEARLY, ...key })).rejects.toThrow(
+      remedy,
+    )
+  })
+
+  it('names the workflow, and the option as its program spells it', async () => {
+    const { client } = await startClient()
+    const worker = client.workflow('export', () => 1, { queue: { maxOpenPerKey: 0 }, onError() {} })
+    await expect(worker.ready).rejects.toThrow(
+      /workflow 'export': maxOpenPerKey must be a whole number from 1 .* null for no limit, got 0; correct/,
+    )
+  })
 })

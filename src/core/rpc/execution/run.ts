@@ -452,7 +452,8 @@ export abstract class RequestRun {
     this.#respond = undefined
     this.#release()
     const error = new Error(reason)
-    this.span?.fail(reason)
+    // It is normal for a caller to leave a long poll.
+    if (this.host.deps.meters?.examples.isLongPoll(this.request) !== true) this.span?.fail(reason)
     this.span?.end()
     this.#cutShort = 'dropped'
     this.#reportEnd(error)

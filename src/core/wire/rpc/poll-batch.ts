@@ -1,7 +1,8 @@
 /** One HTTP request that carries several long polls of a browser, and its response. */
 
 export const POLL_BATCH_ROLE = 'polls'
-export const POLLS_PER_BATCH = 500
+/** With the default limit on connections, one user cannot take all the watchers of a queue. */
+export const POLLS_PER_BATCH = 100
 
 /** These functions wait for a change and make none, so a request can be dropped and repeated. */
 export const POLL_FUNCTIONS: readonly unknown[] = ['queue_job_output', 'queue_job_status']

@@ -2,7 +2,6 @@
  * The functions for jobs: submit a job, query or await its outcome, cancel it, complete it with
  * a result, and fork a run.
  */
-
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { type Call, originOf, ownCall } from '../../../core/rpc/index.ts'
 import { encodeJson } from '../../../core/wire/index.ts'

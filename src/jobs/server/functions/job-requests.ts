@@ -74,8 +74,8 @@ export async function whyMissing(
   if (!(error instanceof QueueNotFoundError) || input.local_only || jobs.isStopping) throw error
   // A node that has just started learns of the queues of others within a moment.
   const limitMs = waitMsOf(call, QUEUE_WAIT_SECONDS_MAX)
-  if (input.wait_seconds > 0 && (await anywhere.isKnown(input.queue_name, limitMs)))
+  if (input.wait_seconds > 0 && (await anywhere.isKnown(input.queue_name, limitMs, call.signal)))
     return undefined
-  if (jobs.isStopping) throw error
+  if (jobs.isStopping || call.signal.aborted) throw error
   return error.message
 }

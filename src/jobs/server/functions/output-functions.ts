@@ -63,7 +63,7 @@ function readFunction(
     const bytesMax = access.bytesFor(call, bytes)
     const charactersMax = Math.min(PAGE_CHARACTERS, Math.ceil(bytesMax / BYTES_PER_CHARACTER))
     const read = (queue: Queue) =>
-      jobs.outputs.read(queue, id, { after, revision, waitMs, charactersMax })
+      jobs.outputs.read(queue, id, { after, revision, waitMs, charactersMax }, call.signal)
     const own = queues.get(name)
     if (own !== undefined && jobs.outputs.isRunning(own, id)) return read(own)
     try {

@@ -74,7 +74,9 @@ export class JobReports {
       request.waitMs === 0
         ? await this.now(queue, request.ids)
         : await this.#awaitChange(queue, request, signal)
-    let sent = fitting(reports, request.bytesMax)
+    // A result that the caller has already must not take the room of other reports.
+    const brief = reports.map((one) => (isSeenEnd(one, request) ? { ...one, result: null } : one))
+    let sent = fitting(brief, request.bytesMax)
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
@@ -134,7 +136,7 @@ export class JobReports {
         const awaited = reports.filter((report) => endsWait(report, request))
         if (awaited.length > 0 || isOver) return awaited
         await changed.promise
-        if (passed.size > 0) return [...passed.values()]
+        if (passed.size > 0) return await this.#withEndTimes(queue, [...passed.values()], request)
       }
       return []
     } finally {
@@ -142,6 +144,27 @@ export class JobReports {
       cancelTimer()
       signal.removeEventListener('abort', end)
     }
+  }
+
+  /**
+   * The notice of a completion has no time, so its version differs from the stored one. A caller
+   * that compares versions would take the two for different jobs.
+   */
+  async #withEndTimes(
+    queue: Queue,
+    passed: JobReport[],
+    { versions }: StatusRequest,
+  ): Promise<JobReport[]> {
+    if (!passed.some((one) => one.state === 'completed' && Object.hasOwn(versions, one.job_id)))
+      return passed
+    const stored = await this.now(
+      queue,
+      passed.map(({ job_id }) => job_id),
+    )
+    return passed.map((one, at) => {
+      const again = stored[at]
+      return again?.state === 'completed' && again.result?.text === one.result?.text ? again : one
+    })
   }
 }
 
@@ -157,7 +180,7 @@ export function isSeenEnd(
   { job_id: id, version }: JobReport,
   { versions }: StatusRequest,
 ): boolean {
-  return versions[id] === PAST_VERSION + version
+  return Object.hasOwn(versions, id) && versions[id] === PAST_VERSION + version
 }
 
 /** Returns as many of the first reports as fit in `bytesMax` bytes, but at least one. */

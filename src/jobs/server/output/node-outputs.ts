@@ -36,11 +36,16 @@ export class NodeOutputs {
     return this.#feeds.get(keyOf(queue, id))?.isRunning === true
   }
 
-  read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage> {
+  read(
+    queue: Queue,
+    id: string,
+    request: OutputRequest,
+    signal?: AbortSignal,
+  ): Promise<OutputPage> {
     const feed = this.#feedOf(queue, id)
     const isFirst = !feed.hasReaders && request.waitMs > 0
     if (isFirst && queue.shared !== undefined) this.#links?.ask([keyOf(queue, id)])
-    return feed.read(request)
+    return feed.read(request, signal)
   }
 
   /** Gives chunks to their live readers, on this node and on the others. */

@@ -71,7 +71,7 @@ export class OutputFeed {
   }
 
   /** Resolves as soon as there is anything new, or with an empty page when the wait is over. */
-  async read(request: OutputRequest): Promise<OutputPage> {
+  async read(request: OutputRequest, signal?: AbortSignal): Promise<OutputPage> {
     const { after, revision, waitMs } = request
     const deadlineMs = this.#clock.monotonic() + waitMs
     // An ended job may have been retried just now, and the reader may come from another replica.
@@ -80,7 +80,7 @@ export class OutputFeed {
     if (waitMs > 0) this.#unwatch ??= this.queue.jobs.watch([this.id], () => this.#jobChanged())
     this.#users++
     try {
-      while (!this.#isClosed) {
+      while (!this.#isClosed && signal?.aborted !== true) {
         this.#changed ??= Promise.withResolvers()
         const changed = this.#changed.promise
         if (this.#isStale || this.#refreshing !== undefined) await this.#refreshed()

@@ -72,12 +72,12 @@ export class FabricQueues {
    * Resolves with whether the queue exists on this node or another one.
    * @param waitMs How long to wait for the queue to be announced.
    */
-  async isKnown(name: string, waitMs: number): Promise<boolean> {
+  async isKnown(name: string, waitMs: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#registry.get(name) !== undefined) return true
     const { way } = this
     const { directory } = way.federation
     if (directory.announced(name).length === 0) await way.synced(name)
-    return directory.announced(name).length > 0 || directory.appears(name, waitMs)
+    return directory.announced(name).length > 0 || directory.appears(name, waitMs, signal)
   }
 
   /**

@@ -68,16 +68,19 @@ export class QueueDirectory {
    * waiting operation resumes when the node restarts.
    * @returns False if no node announced the queue in time.
    */
-  async appears(queue: string, withinMs: number): Promise<boolean> {
-    if (withinMs <= 0) return false
+  async appears(queue: string, withinMs: number, signal?: AbortSignal): Promise<boolean> {
+    if (withinMs <= 0 || signal?.aborted) return false
     const { promise, resolve } = Promise.withResolvers<boolean>()
     const stopObserving = this.#context.catalog.observe(({ delta }) => {
       const isIt = ({ cluster_id, queue_name }: QueueEntry) =>
         queue_name === queue && this.#allows(cluster_id)
       if (delta.queues.some(isIt)) resolve(true)
     })
-    const cancelTimer = this.#context.env.timers.after(withinMs, () => resolve(false))
+    const giveUp = (): void => resolve(false)
+    const cancelTimer = this.#context.env.timers.after(withinMs, giveUp)
+    signal?.addEventListener('abort', giveUp)
     const end = (): void => {
+      signal?.removeEventListener('abort', giveUp)
       stopObserving()
       cancelTimer()
     }

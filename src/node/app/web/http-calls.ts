@@ -76,13 +76,13 @@ export class HttpCalls {
     const ending = new AbortController()
     const open = { ended: ending.signal, end: () => ending.abort() }
     gone.addEventListener('abort', open.end)
-    this.#open++
+    this.#open += work.requests.length
     try {
       const login = loginOf(visitor.identity)
       if (login !== undefined) this.#admit(login, work, open)
       return await run(open.ended)
     } finally {
-      this.#open--
+      this.#open -= work.requests.length
       gone.removeEventListener('abort', open.end)
       open.end()
     }

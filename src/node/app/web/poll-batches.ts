@@ -22,10 +22,12 @@ export interface DecodedBatch {
 /** The polls outlast their batch, so that an idle one is dropped and not answered with nothing. */
 const OUTLAST_MS = 1_000
 /** How long the first answer waits for others, in a batch that waits and in one that does not. */
-const GATHER_MS = { waiting: 10, immediate: 1_000 }
+const GATHER_MS = { perWaitingPoll: 2, immediate: 1_000 }
 /** Hosts limit the size of a response. The answers that do not fit are requested again. */
 const CHARACTERS_MAX = 1_000_000
-/** A poll is repeated whenever another one of its batch is answered, so it costs less than a call. */
+/**
+ * A poll is repeated whenever another one of its batch is answered, so it costs less than a call.
+ */
 const POLLS_PER_REQUEST = 10
 
 /** @throws {FrameError} If the batch is malformed, or has a request that is no poll. */
@@ -63,7 +65,8 @@ export async function firstAnswers(
   const cancels: Cancel[] = waitMs > 0 ? [timers.after(waitMs, end)] : []
   try {
     await Promise.race([isOver, ...kept])
-    cancels.push(timers.after(waitMs > 0 ? GATHER_MS.waiting : GATHER_MS.immediate, end))
+    const gatherMs = waitMs > 0 ? pending.length * GATHER_MS.perWaitingPoll : GATHER_MS.immediate
+    cancels.push(timers.after(gatherMs, end))
     await Promise.race([isOver, Promise.all(kept)])
     return { answers: [...answers] }
   } finally {

@@ -281,13 +281,11 @@ class ManagementService {
       permission !== ACKNOWLEDGE &&
       views.commands.some((command) => command.permission === permission)
     const role = permission === 'administer' ? 'admin' : 'operator'
-    const token = this.#actors.canSignIn
-      ? `, or a token with the role ${role}`
-      : ', and this node has none. Start it with MPREG_NODE_MONITORING_TOKEN, and give commands the same value as MPREG_MONITORING_TOKEN'
+    const missing = this.#actors.canSignIn ? '' : '. This node has no token'
     const how =
       isOrder && !changesEnabled
         ? 'the setting mgmt_enabled'
-        : `the node's monitoring_token${token}`
+        : `the node's monitoring_token, or a token with the role ${role}${missing}. A node reads its token from MPREG_NODE_MONITORING_TOKEN, and a command from MPREG_MONITORING_TOKEN`
     const why = `${actor.name} may not do this (${permission}): it needs ${how}`
     denied?.(actor.name, why)
     throw new RequestRefusal(403, why)

@@ -1,5 +1,4 @@
 /** Offers the tools to a client of the Model Context Protocol. */
-
 import { McpServer } from '@modelcontextprotocol/server'
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
 import * as z from 'zod/v4'

@@ -107,7 +107,7 @@ export function createStallWatch(
     // A stall that is ten times as long is a different matter, and must not be hidden.
     warnings.log(`${Math.floor(Math.log10(ms / STALL_NOTED_MS))}`, (more) =>
       log.warn(
-        `timers ran ${Math.round(ms)} ms late: the event loop stood still, and with it everything this node does${cause}${more}. If this recurs, run mpreg doctor`,
+        `timers ran ${Math.round(ms)} ms late: the event loop was blocked, which delays all work of this node${cause}${more}. If this recurs, run mpreg doctor`,
       ),
     )
     stalls.push({ at: clock.wall(), ms, ...(waited !== undefined && { cpu_wait_ms: waited }) })
