@@ -1,11 +1,8 @@
 /**
  * Gives the rejections that no code handles to the work that caused them, so that they do not end
  * the process. Where there is no async context, as in browsers, they end nothing anyway.
- *
- * This wraps `process.emit`, because a listener would be wrong in two ways. Its mere presence would
- * keep all other rejections from ending the process, and the application's own listener, which
- * usually exits, would still be called.
  */
+import { type EmittingProcess, filterRejections } from './rejection-events.ts'
 
 export interface RejectionOwner {
   /** Without it, the owner only marks its async context, and rejections take their usual way. */
@@ -22,11 +19,10 @@ interface OwnerStorage {
   getStore(): RejectionOwner | undefined
 }
 
-interface NodeProcess {
+interface NodeProcess extends EmittingProcess {
   getBuiltinModule?(name: 'async_hooks'): {
     AsyncLocalStorage: { new (): OwnerStorage; snapshot(): InContext }
   }
-  emit(event: string, ...args: unknown[]): boolean
   listenerCount?(event: string): number
 }
 
@@ -57,25 +53,20 @@ export function currentContext(): InContext {
   return hooks?.AsyncLocalStorage.snapshot() ?? ((work) => work())
 }
 
-/** Node.js emits the event in the async context of the rejected promise. */
 function intercept(target: NodeProcess, storage: OwnerStorage): OwnerStorage {
-  const { emit } = target
   const reported = new WeakMap<object, RejectionOwner>()
-  function isOwned(event: string, [first, second]: readonly unknown[]): boolean {
-    if (event === 'rejectionHandled') {
-      const promise = first as Promise<unknown>
+  filterRejections(target, {
+    unhandled(reason, promise) {
+      const owner = storage.getStore()
+      if (!owner?.unhandled || typeof promise !== 'object' || promise === null) return false
+      reported.set(promise, owner)
+      owner.unhandled(promise as Promise<unknown>, reason)
+      return true
+    },
+    handled(promise: Promise<unknown>) {
       reported.get(promise)?.handled?.(promise)
       return reported.delete(promise)
-    }
-    const owner = event === 'unhandledRejection' ? storage.getStore() : undefined
-    if (!owner?.unhandled || typeof second !== 'object' || second === null) return false
-    reported.set(second, owner)
-    owner.unhandled(second as Promise<unknown>, first)
-    return true
-  }
-  function emitUnlessOwned(this: NodeProcess, event: string, ...args: unknown[]): boolean {
-    return isOwned(event, args) || emit.call(this, event, ...args)
-  }
-  target.emit = emitUnlessOwned
+    },
+  })
   return storage
 }

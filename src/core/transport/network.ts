@@ -15,7 +15,8 @@ import type {
   Network,
 } from './transport.ts'
 import { parseDialUrl } from './url.ts'
-import { dialOnBun, IS_BUN, refuseBun } from './websocket/bun.ts'
+import { dialOnBun, requireWsLibrary } from './websocket/bun.ts'
+import { IS_IMITATION } from './websocket/library.ts'
 import { dialWebSocket } from './websocket/websocket-dialer.ts'
 import {
   acceptUpgrades,
@@ -66,7 +67,7 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       listenOptions: ListenOptions,
       accept: (connection: Connection) => void,
     ): Promise<Listener> {
-      refuseBun()
+      requireWsLibrary()
       const { protocol } = listenOptions
       const open = protocol === 'ws' || protocol === 'wss' ? listenWebSocket : listenTcp
       const listener = await open(context, listenOptions, accept)
@@ -80,7 +81,7 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
     },
 
     upgrades(upgradeOptions, accept) {
-      refuseBun()
+      requireWsLibrary()
       return acceptUpgrades(context, upgradeOptions, accept)
     },
 
@@ -90,7 +91,7 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       if (log.debugOn)
         log.debug(`dialling transport=${target.scheme} host=${target.host} port=${target.port}`)
       const isWebSocket = target.scheme === 'ws' || target.scheme === 'wss'
-      if (isWebSocket && IS_BUN) return dialOnBun(url, dialOptions)
+      if (isWebSocket && IS_IMITATION) return dialOnBun(url, dialOptions)
       try {
         const connection = isWebSocket
           ? await dialWebSocket(context, target.url, dialOptions, onClosed)

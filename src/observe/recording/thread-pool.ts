@@ -5,6 +5,7 @@
 import { randomFill } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
+import { runtimeHas } from '../../core/platform/runtime.ts'
 
 /** Turns are counted, and not the time, because a blocked event loop would delay the task too. */
 const TURNS = 25
@@ -26,6 +27,7 @@ export class ThreadPoolProbe implements WaitSource {
   #full: { readonly sinceMs: number; readonly lastMs: number } | undefined
 
   async report(report: WaitReport): Promise<void> {
+    if (!runtimeHas('libuvThreadPool')) return
     const { nowMs } = report
     const isContinued = this.#full !== undefined && nowMs - this.#full.lastMs <= PAUSE_MS_MAX
     const sinceMs = (isContinued && this.#full?.sinceMs) || nowMs

@@ -1,12 +1,13 @@
 /** Loads an application's file with placeholders for its nodes, and collects its workflows. */
 import { realpathSync, statSync } from 'node:fs'
-import { createRequire, findPackageJSON } from 'node:module'
+import nodeModule, { createRequire } from 'node:module'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { describeThrown, setNodeSubstitute } from '../../core/base/index.ts'
 import { lineIn, type NodeOptions, WorkflowCode } from '../../jobs/replay/index.ts'
 import { CommandFailure, report } from './output/outcome.ts'
+import { IS_NODE } from '../../core/platform/runtime.ts'
 
 /** The code is complete once it has defined nothing for this long after its import. */
 const QUIET_MS = 200
@@ -35,7 +36,7 @@ export async function loadApplication(file: string): Promise<WorkflowCode> {
   })
   process.setSourceMapsEnabled(true)
   try {
-    await useTsxOf(absolute)
+    if (IS_NODE) await useTsxOf(absolute)
     await import(pathToFileURL(absolute).href)
     await Promise.all(setups)
   } catch (cause) {
@@ -125,7 +126,11 @@ function failureLines(what: string, cause: unknown): string[] {
 function refuseOtherCopy(file: string): void {
   let imported: string | undefined
   try {
-    imported = findPackageJSON('mpreg', pathToFileURL(realpathSync(file)))
+    const importer = pathToFileURL(realpathSync(file))
+    // Bun lacks `findPackageJSON`.
+    imported = IS_NODE
+      ? nodeModule.findPackageJSON('mpreg', importer)
+      : createRequire(importer).resolve('mpreg/package.json')
   } catch {
     return
   }

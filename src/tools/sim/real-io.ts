@@ -10,6 +10,7 @@
  */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { promiseHooks } from 'node:v8'
+import { runtimeHas } from '../../core/platform/runtime.ts'
 
 /** The host that owns the running step, including all of that step's promise continuations. */
 export interface StepOwner {
@@ -64,8 +65,12 @@ const hook = createHook({
   },
 })
 
-/** Starts detecting real I/O. Call the returned function to stop. */
+/**
+ * Starts detecting real I/O. Call the returned function to stop. On a runtime with incomplete hooks
+ * nothing is detected, and every step waits for its possible continuations.
+ */
 export function watchRealIo(): () => void {
+  if (!runtimeHas('asyncHooks')) return () => {}
   if (watchers++ === 0) {
     hook.enable()
     stopPromiseHooks = promiseHooks.createHook({

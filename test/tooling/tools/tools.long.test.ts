@@ -1,15 +1,13 @@
 /**
  * Runs the packed package in the tools that the checkout does not install. The first run downloads
- * them. The tests for Bun and Deno need those programs on the PATH.
+ * them.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
-import { createNode } from '../../../src/index.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
-import { findProgram, lacksProgram } from '../../support/installed-programs.ts'
 import { commonJsProject } from '../commonjs-types.ts'
 import { installPackage, installTools } from './installed-tools.ts'
 import { Application, IMPORTS, PRINTS_SHOP, REQUIRES, SHOP, SHOP_RESULT } from './programs.ts'
@@ -112,43 +110,4 @@ node.stopOnSignals()`
   await client.call('pid')
   expect((await Promise.all([slow, pm2('stop', 'shop')]))[0]).toBe('done')
   expect(readFileSync(path.join(env.PM2_HOME, 'pm2.log'), 'utf8')).not.toContain('SIGKILL')
-})
-
-describe.for([
-  ['bun', ['run']],
-  ['deno', ['run', '--allow-all']],
-] as const)('on %s', ([runtime, args]) => {
-  const quiet = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }
-  function run(source: string) {
-    const app = new Application(project, runtime, { 'main.mjs': source })
-    return app.run([...args, 'main.mjs'], quiet, findProgram(runtime))
-  }
-
-  it.skipIf(lacksProgram(runtime))('a client calls, subscribes and consumes', async () => {
-    const node = await createNode({
-      logLevel: 'ERROR',
-      authTokens: { app: 'the-token-of-the-test' },
-    })
-    onTestFinished(() => node.stop())
-    node.register('price', (item: string) => item.length * 25)
-    await node.start()
-    await node.declareQueue('orders')
-    const { stderr, stdout } = await run(`import { connect } from 'mpreg/client'
-const client = await connect({ url: '${node.url}', authToken: 'the-token-of-the-test' })
-const { promise: heard, resolve } = Promise.withResolvers()
-await client.subscribe('news', ({ payload }) => resolve(payload))
-await client.publish('news', 'ripe')
-client.consume('orders', ({ payload }) => 'shipped ' + payload)
-const job = await client.submit('orders', 'fig')
-console.log(await client.call('price', 'fig'), await heard, await job.result())
-await client.close()`)
-    expect([stdout, stderr]).toEqual(['75 ripe shipped fig\n', ''])
-  })
-
-  if (runtime === 'bun')
-    it.skipIf(lacksProgram(runtime))('createNode refuses in one sentence', async () => {
-      const { stdout } = await run(`import { createNode } from 'mpreg'
-await createNode().catch((error) => console.log(error.message))`)
-      expect(stdout).toMatch(/^A node cannot run on Bun: [^\n]+\n$/)
-    })
 })

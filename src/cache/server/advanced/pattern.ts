@@ -5,6 +5,7 @@
 import { runInThisContext } from 'node:vm'
 import { errorLine } from '../../../core/wire/index.ts'
 import { CacheInputError } from '../errors.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 /** The timeout of one match. The node serves no other request while a match runs. */
 const TIME_MAX_MS = 100
@@ -26,10 +27,14 @@ function cpuUsage(since?: NodeJS.CpuUsage): NodeJS.CpuUsage {
 /**
  * Returns a function that tests whether the expression, with the `u` flag, matches anywhere in a
  * string.
- * @throws {CacheInputError} If the expression is invalid. The returned function throws the same
- *   error if a match times out.
+ * @throws {CacheInputError} If the expression is invalid, or the runtime cannot interrupt a match.
+ *   The returned function throws the same error if a match times out.
  */
 export function compilePattern(source: string): (text: string) => boolean {
+  if (!runtimeHas('regExpTimeouts'))
+    throw new CacheInputError(
+      `the regular expression cannot be used: ${RUNTIME} cannot limit the time of a match. Send this request to a node on Node.js`,
+    )
   const run = (text: string, triesLeft = TRIES_MAX - 1): boolean => {
     const before = cpuUsage()
     try {

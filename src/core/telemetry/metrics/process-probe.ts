@@ -38,8 +38,8 @@ export interface ProcessReading {
 
 /** What the process used during one interval of the table of measurements. */
 export interface IntervalUsage {
-  /** An estimate of the heap without its garbage. */
-  readonly heapBytes: number
+  /** An estimate of the heap without its garbage, if the runtime reports its collections. */
+  readonly heapBytes: number | undefined
   /** The share of one core that the node's thread used. */
   readonly cpuPercent: number
   /** Samples of how long work that arrived at a random moment waited for the event loop. */

@@ -11,7 +11,8 @@
  * the gain. With a version that lacks one of them, the library reads all frames by itself.
  */
 import { Writable } from 'node:stream'
-import * as ws from 'ws'
+import type * as ws from 'ws'
+import { library } from './library.ts'
 import { applyMask } from './masking.ts'
 
 export interface MessageSink {
@@ -78,10 +79,10 @@ let isKnown: boolean | undefined
 
 function hasPrivateMembers(): boolean {
   try {
-    const { Receiver } = ws as unknown as { Receiver: new () => object }
+    const { Receiver } = library as unknown as { Receiver: new () => object }
     const receiver = new Receiver()
     // The library's server creates its sockets in this way. Such a socket connects to nothing.
-    const socket = new ws.WebSocket(null as never, undefined, {})
+    const socket = new library.WebSocket(null as never, undefined, {})
     return '_receiver' in socket && PRIVATE_MEMBERS.every((name) => name in receiver)
   } catch {
     return false

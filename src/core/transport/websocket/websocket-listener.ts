@@ -7,7 +7,8 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { type ServerOptions, WebSocketServer } from 'ws'
+import type { ServerOptions, WebSocketServer } from 'ws'
+import { library } from './library.ts'
 import { asOwnTraffic, hostForUrl } from '../../base/index.ts'
 import {
   CLOSE_TIMEOUT_MS,
@@ -113,7 +114,7 @@ export function acceptUpgrades(
     handleProtocols: (offered) => ADMITTING.find((name) => offered.has(name)) ?? false,
     WebSocket: OwnedWebSocket,
   }
-  const sockets = new WebSocketServer(serverOptions)
+  const sockets = new library.WebSocketServer(serverOptions)
   const refusingOptions: ServerOptions & WithCloseTimeout = {
     noServer: true,
     clientTracking: false,
@@ -121,7 +122,7 @@ export function acceptUpgrades(
     closeTimeout: REFUSAL_TIMEOUT_MS,
     handleProtocols: (offered) => REFUSING.find((name) => offered.has(name)) ?? false,
   }
-  const refusing = new WebSocketServer(refusingOptions)
+  const refusing = new library.WebSocketServer(refusingOptions)
   const accepting = { context, options, protocol, limits, connections, refusing, accept } as const
   return {
     connections,

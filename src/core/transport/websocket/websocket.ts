@@ -12,7 +12,8 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { Socket } from 'node:net'
-import { type RawData, WebSocket } from 'ws'
+import type { RawData, WebSocket } from 'ws'
+import { library } from './library.ts'
 import { SIZE_LIMIT_TEXT } from '../../wire/index.ts'
 import {
   CLOSE_ABNORMAL,
@@ -40,6 +41,8 @@ import { closeReason } from './close-reason.ts'
 import { limitPayload, readAheadOf, receiverOf } from './frame-reader.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
+const { OPEN } = library.WebSocket
+
 interface WebSocketInit extends ConnectionInit {
   readonly pingIntervalMs: number
   readonly pongTimeoutMs: number
@@ -49,7 +52,7 @@ interface WebSocketInit extends ConnectionInit {
  * A `ws` socket with a reference to our connection. This lets the event listeners be shared
  * functions instead of five closures per connection.
  */
-export class OwnedWebSocket extends WebSocket {
+export class OwnedWebSocket extends library.WebSocket {
   connection: WebSocketConnection | undefined = undefined
 
   /**
@@ -113,7 +116,7 @@ export class WebSocketConnection extends SocketConnection implements KeepAliveSu
    * message may follow one.
    */
   override get isOpen(): boolean {
-    return super.isOpen && this.#ws.readyState === WebSocket.OPEN
+    return super.isOpen && this.#ws.readyState === OPEN
   }
 
   receiveUpTo(bytesMax: number): void {

@@ -38,7 +38,7 @@ import {
   type SettingsInput,
 } from '../../../core/settings/index.ts'
 import { createDiagnostics, createLog } from '../../../core/telemetry/index.ts'
-import { refuseBun } from '../../../core/transport/index.ts'
+import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ExactWorkflows } from '../../../jobs/workflows/workflow-api.ts'
 import type { MetersDeps } from '../../../observe/recording/index.ts'
@@ -236,7 +236,7 @@ async function assemble(
   })
   const env: Env =
     deps.env === undefined
-      ? createRealEnv({ log: log.root, bind: AsyncLocalStorage.bind })
+      ? createRealEnv({ log: log.root, bind: (run) => AsyncLocalStorage.bind(run) })
       : { ...deps.env, log: log.root }
   const diagnostics = createDiagnostics({ environment: deps.environment ?? process.env, log })
   const createMeters = meters && ((given: MetersDeps) => new meters.Meters(given))
@@ -271,7 +271,7 @@ function checkDeps(deps: NodeDeps): void {
   const misplaced = LOGIN_OPTIONS.find((name) => memberAt(deps, name) !== undefined)
   if (misplaced !== undefined)
     throw new InvalidOptionError(`createNode has no option '${misplaced}': ${USERS_ADVICE}`)
-  if (network === undefined) refuseBun()
+  if (network === undefined) requireWsLibrary()
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   if (users !== undefined) checkOwnPortUsers(users)

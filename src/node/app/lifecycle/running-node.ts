@@ -132,6 +132,7 @@ import type { Node } from './node-api.ts'
 import { ProgramStop, type StopOptions } from './stop-on-signals.ts'
 import { supervisorOf } from './supervisor.ts'
 import { tokenHolders } from './token-holders.ts'
+import { loopIdleClock } from '../../../core/platform/runtime.ts'
 
 /** The maximum number of calls that may wait for a worker thread. */
 const WORKER_QUEUE_MAX = 1000
@@ -611,7 +612,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         monitoringUrl: () => this.#monitoringUrl,
         descriptors: isReal ? openDescriptors : undefined,
         cpuWaitMs: isReal ? cpuWaitMs : undefined,
-        loopIdleMs: isReal ? () => performance.eventLoopUtilization().idle : undefined,
+        loopIdleMs: isReal ? loopIdleClock() : undefined,
       })
       this.#fabric = running
       this.#brokenRoutes = new BrokenRoutes(running)

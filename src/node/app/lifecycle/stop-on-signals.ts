@@ -19,6 +19,7 @@ import { watchRequests } from '../../host/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
 import { closeWebServer, cutConnections, isStopStep, runStep, type StopStep } from './stop-steps.ts'
 import { supervisorOf } from './supervisor.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 export type { StopStep }
 
@@ -225,7 +226,8 @@ export class ProgramStop {
     const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
     // A process with a listening server never exits by itself, and would accept requests without
     // its node.
-    const hasServer = process.getActiveResourcesInfo().includes('TCPServerWrap')
+    const hasServer = runtimeHas('activeResources')
+ ? process.getActiveResourcesInfo().includes('TCPServerWrap') : watchRequests().hasListeningServer
     if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
       this.#exit()
       return
@@ -299,6 +301,7 @@ export class ProgramStop {
 }
 
 function openResources(): string {
+  if (!runtimeHas('activeResources')) return `unknown on ${RUNTIME}`
   return [...new Set(process.getActiveResourcesInfo())].join(', ')
 }
 

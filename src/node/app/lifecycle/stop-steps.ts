@@ -1,5 +1,6 @@
 /** The kinds of thing that `stopOnSignals` stops, and how each is stopped. */
-import { Server } from 'node:net'
+import type { Server } from 'node:net'
+import { isServer } from '../../../core/platform/is-server.ts'
 
 /**
  * A function, or an object with a `stop` or `close` method, such as a consumer, a leader, a client
@@ -22,7 +23,7 @@ export function isStopStep(value: unknown): value is StopStep {
 }
 
 export function runStep(step: StopStep): unknown {
-  if (step instanceof Server) return closeWebServer(step)
+  if (isServer(step)) return closeWebServer(step)
   if (typeof step === 'function') return step()
   if ('stop' in step) return step.stop()
   const server = serverOf(step)
@@ -52,6 +53,6 @@ export function cutConnections(step: StopStep): void {
 
 /** Returns the step itself if it is a server, or the server of a Fastify instance. */
 function serverOf(step: StopStep): WebServer | undefined {
-  if (step instanceof Server) return step
-  return 'server' in step && step.server instanceof Server ? step.server : undefined
+  if (isServer(step)) return step
+  return 'server' in step && isServer(step.server) ? step.server : undefined
 }

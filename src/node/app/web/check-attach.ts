@@ -1,5 +1,4 @@
 /** Checks the arguments of `node.attach` and `createHandler`. */
-import { Server } from 'node:net'
 import { USER_OPTIONS, userOptionsProblem } from '../../../cluster/users/index.ts'
 import {
   type OptionRule,
@@ -11,6 +10,7 @@ import type { Settings } from '../../../core/settings/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
 import type { HandlerOptions } from './create-handler.ts'
+import { isServer } from '../../../core/platform/is-server.ts'
 
 /** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
 const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
@@ -51,7 +51,7 @@ const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
 
 /** @throws {InvalidOptionError} If the server or an option is invalid. */
 export function checkAttach(server: unknown, options: AttachOptions, settings: Settings): void {
-  if (!(server instanceof Server)) {
+  if (!isServer(server)) {
     throw new InvalidOptionError(
       'attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify',
     )

@@ -30,6 +30,7 @@ import { linkRefusalOf } from '../routes/link-refusal.ts'
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
 import { withFunctions } from './blocking-calls.ts'
 import { hangingAmong } from './hanging-functions.ts'
+import { runtimeFacts } from '../../../core/platform/runtime.ts'
 
 /** The facts that a node reports to the doctor, including those of its systems. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}
@@ -111,6 +112,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
       loop_delay_p99_ms: p99_ms,
       loop_delay_max_ms: max_ms,
       stalls: stalls.map((stall) => withFunctions(stall, calls)),
+      ...runtimeFacts(),
     },
     peers: peerFacts(running, wanted),
     members: memberCounts(fabric),

@@ -6,7 +6,7 @@
 import { totalmem } from 'node:os'
 import {
   constants,
-  monitorEventLoopDelay,
+  type Histogram,
   type PerformanceEntry,
   PerformanceObserver,
   performance,
@@ -21,10 +21,12 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { cpuWaitMs } from './cpu-wait.ts'
 import { oldGenerationLimit } from './heap-limit.ts'
+import { type LoopGaps, watchLoopGaps } from './loop-gaps.ts'
 import { loopDelaysMs } from './loop-delays.ts'
+import { runtimeHas } from '../../../core/platform/runtime.ts'
+import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
 
 type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } }
-type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 
 /**
  * How often the event loop delay is sampled. Each sample includes the interval itself, which is
@@ -35,7 +37,7 @@ type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 const LOOP_RESOLUTION_MS = 20
 
 export function createProcessProbe(): ProcessProbe {
-  let loop: IntervalHistogram | undefined
+  let loop: LoopGaps | undefined
   let intervals: IntervalMeter | undefined
   let observer: PerformanceObserver | undefined
   let heapKept: number | undefined
@@ -66,6 +68,15 @@ export function createProcessProbe(): ProcessProbe {
     })
   }
 
+  function heapOutlook(keptBytes: number) {
+    const limit = heapLimit()
+    return {
+      heap_kept_bytes: keptBytes,
+      heap_limit_bytes: limit,
+      heap_left_seconds: growth.secondsUntil(limit, performance.now()),
+    }
+  }
+
   /** Returns user plus system CPU time, converted from microseconds to milliseconds. */
   function cpuUsedMs(): number {
     const { user, system } = process.cpuUsage()
@@ -83,8 +94,7 @@ export function createProcessProbe(): ProcessProbe {
   return {
     start() {
       if (loop !== undefined) return
-      loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
-      loop.enable()
+      loop = watchLoopGaps(LOOP_RESOLUTION_MS)
       intervals = new IntervalMeter()
       observer = new PerformanceObserver((list) => {
         for (const entry of list.getEntries()) {
@@ -97,11 +107,11 @@ export function createProcessProbe(): ProcessProbe {
           }
         }
       })
-      observer.observe({ entryTypes: ['gc'] })
+      if (runtimeHas('garbageCollections')) observer.observe({ entryTypes: ['gc'] })
       cpuBefore = { atMs: performance.now(), usedMs: cpuUsedMs() }
     },
     stop() {
-      loop?.disable()
+      loop?.stop()
       observer?.disconnect()
       intervals?.stop()
       intervals = undefined
@@ -112,27 +122,21 @@ export function createProcessProbe(): ProcessProbe {
     interval: () => intervals?.read(),
     memory: () => ({
       heap_kept_bytes: heapKept,
-      heap_limit_bytes: heapLimit(),
+      heap_limit_bytes: runtimeHas('garbageCollections') ? heapLimit() : undefined,
       ...systemMemory(),
     }),
     read() {
-      const heap = getHeapStatistics()
       const usedMs = cpuUsedMs()
-      const limit = heapLimit()
       const reading = {
         cpu_usage_percent: cpuPercent(usedMs),
         cpu_seconds_total: usedMs / 1000,
         ...systemMemory(),
-        heap_used_bytes: heap.used_heap_size,
-        ...(heapKept !== undefined && {
-          heap_kept_bytes: heapKept,
-          heap_limit_bytes: limit,
-          heap_left_seconds: growth.secondsUntil(limit, performance.now()),
-        }),
-        event_loop_p99_ms: loop === undefined ? null : loopDelayMs(loop),
+        heap_used_bytes: heapUsedBytes(),
+        ...(heapKept !== undefined && heapOutlook(heapKept)),
+        event_loop_p99_ms: loop === undefined ? null : loopDelayMs(loop.gaps),
         started_at: performance.timeOrigin / 1000,
       }
-      loop?.reset()
+      loop?.gaps.reset()
       return reading
     },
   }
@@ -141,33 +145,30 @@ export function createProcessProbe(): ProcessProbe {
 /** Measures for the table, whose intervals differ from those of the probe's other reader. */
 class IntervalMeter {
   /** Its timer starts with that of the probe, so both share their wake-ups. */
-  readonly #gaps = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
-  readonly #heap = new HeapLevel()
+  readonly #loop = watchLoopGaps(LOOP_RESOLUTION_MS)
+  /** Without reports of collections, garbage would look like a leak. */
+  readonly #heap = runtimeHas('garbageCollections') ? new HeapLevel() : undefined
   #before = threadTimes()
 
-  constructor() {
-    this.#gaps.enable()
-  }
-
   collected(): void {
-    this.#heap.collected(performance.now(), oldGenerationBytes())
+    this.#heap?.collected(performance.now(), oldGenerationBytes())
   }
 
   read(): IntervalUsage {
     const [before, now] = [this.#before, threadTimes()]
     const thread = { ranMs: now.ranMs - before.ranMs, waitedMs: now.waitedMs - before.waitedMs }
-    const delays = loopDelaysMs(this.#gaps, LOOP_RESOLUTION_MS, thread)
+    const delays = loopDelaysMs(this.#loop.gaps, LOOP_RESOLUTION_MS, thread)
     this.#before = now
-    this.#gaps.reset()
+    this.#loop.gaps.reset()
     return {
-      heapBytes: this.#heap.read(now.atMs, oldGenerationBytes()),
+      heapBytes: this.#heap?.read(now.atMs, oldGenerationBytes()),
       cpuPercent: Math.round((1_000 * thread.ranMs) / Math.max(1, now.atMs - before.atMs)) / 10,
       loopDelaysMs: delays,
     }
   }
 
   stop(): void {
-    this.#gaps.disable()
+    this.#loop.stop()
   }
 }
 
@@ -183,7 +184,7 @@ function oldGenerationBytes(): number {
     .reduce((sum, { space_used_size }) => sum + space_used_size, 0)
 }
 
-function loopDelayMs(loop: IntervalHistogram): number | null {
+function loopDelayMs(loop: Histogram): number | null {
   return loop.count === 0 ? null : Math.max(0, loop.percentile(99) / 1e6 - LOOP_RESOLUTION_MS)
 }
 

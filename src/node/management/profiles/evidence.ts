@@ -14,6 +14,7 @@ import { EvidenceRefusedError } from '../../../core/telemetry/index.ts'
 import type { ProfileKind } from '../../../core/wire/index.ts'
 import type { EvidenceViews } from '../../../observe/http-api/index.ts'
 import { sampleAllocations } from './heap-sampler.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 interface Sampling {
   readonly kind: ProfileKind
@@ -64,7 +65,7 @@ export async function sampleProcess(
     session = begun.session
     log.info(`${kind === 'cpu' ? 'processor' : 'allocation'} profile of ${seconds} s begins`)
     await pause(seconds * 1000, undefined, { signal, ref: false })
-    if (kind === 'heap') return await begun.endAllocations()
+    if (begun.endAllocations !== undefined) return await begun.endAllocations()
     const { profile } = await session.post('Profiler.stop')
     log.info(`processor profile taken samples=${profile.samples?.length ?? 0}`)
     return profile
@@ -94,23 +95,26 @@ function claim(what: string): () => void {
 
 /**
  * Opens an inspector session and starts its profiler.
- * @throws {EvidenceRefusedError} If the runtime was built without the inspector.
+ * @throws {EvidenceRefusedError} If the runtime lacks the inspector or this profiler.
  */
 async function profiling({ everyUs = 1_000, kind }: Sampling) {
   let session: Session | undefined
   try {
+    const samplesAllocations = runtimeHas('allocationProfiles')
+    if (kind === 'heap' && !samplesAllocations)
+      throw new Error(`${RUNTIME} does not sample allocations. Use mpreg debug bundle --heap`)
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()
-    const endAllocations = await sampleAllocations(session)
+    const endAllocations = samplesAllocations ? await sampleAllocations(session) : undefined
     if (kind === 'heap') return { session, endAllocations }
     // The profiler cannot see a hot loop that V8 compiled earlier by on-stack replacement. This
     // call collects garbage at once, which drops such code, so V8 compiles it again in view.
-    await endAllocations()
+    await endAllocations?.()
     await session.post('Profiler.enable')
     await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')
-    return { session, endAllocations }
+    return { session }
   } catch (cause) {
     session?.disconnect()
     const reason = cause instanceof Error ? cause.message : String(cause)

@@ -3,7 +3,6 @@
  * a profile, because a node that leaks memory may soon be gone. Profiles name files, so they never
  * leave the cluster.
  */
-import { getHeapStatistics } from 'node:v8'
 import { BoundedQueue, callerLabel, TokenBucket } from '../../../core/base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
@@ -18,6 +17,7 @@ import { type Asking, createAsking, type OwnAsking, type RunningFabric } from '.
 import type { NodeRecords } from '../answers/node-records.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import { sampleProcess } from './evidence.ts'
+import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
 
 export interface Sample {
   readonly profile: Profile
@@ -133,7 +133,7 @@ export class NodeProfiles implements ProfileViews {
     const nowMs = env.clock.monotonic()
     const shared = this.#shared.get(kind)
     if (shared !== undefined && nowMs < shared.untilMs) return shared.outcome
-    if (kind === 'cpu' && getHeapStatistics().used_heap_size > AUTOMATIC_HEAP_BYTES_MAX)
+    if (kind === 'cpu' && heapUsedBytes() > AUTOMATIC_HEAP_BYTES_MAX)
       return { refusal: 'the heap is too large' }
     if (!this.#automatic.tryTake()) return { refusal: 'the node has taken enough profiles for now' }
     // A leak often slows the process too, and the second kind must wait for the first.

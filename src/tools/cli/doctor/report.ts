@@ -68,6 +68,7 @@ export function printReport({
         node_id: facts.node_id,
         cluster_id: facts.cluster_id,
         monitoring_url: client.url,
+        runtime: facts.process.runtime,
       })),
       unreachable,
       unmonitored,
@@ -75,7 +76,7 @@ export function printReport({
       ...(over.length > 0 && { over }),
     })
   }
-  notice(examinedLine(walk, pending))
+  notice(examinedLine(walk, pending), ...runtimeLines(walk))
   const isCompact = format === 'compact'
   const verdict = isHealthy(findings) ? [unsaid ?? healthyText(findings)] : []
   const textOf = (finding: ListedFinding): string =>
@@ -123,6 +124,20 @@ function examinedLine(walk: FabricWalk, pending: number | undefined): string {
     unmonitored.length > 0 ? `No monitoring service is known for ${someOf(unmonitored)}.` : '',
   ]
   return sentences.filter((sentence) => sentence !== '').join(' ')
+}
+
+/** Says what the nodes cannot measure. That is no fault, so it does not change the verdict. */
+function runtimeLines({ nodes }: FabricWalk): string[] {
+  const groups = Map.groupBy(
+    nodes.map(({ facts }) => facts),
+    ({ process: { runtime } }) =>
+      runtime && `${runtime.name}, which lacks these measurements: ${runtime.unmeasured.join(', ')}`,
+  )
+  return [...groups].flatMap(([text, all]) => {
+    if (text === undefined) return []
+    const ids = someOf(all.map(({ node_id }) => node_id))
+    return printable(`${ids} ${all.length === 1 ? 'runs' : 'run'} on ${text}.`)
+  })
 }
 
 /**

@@ -73,6 +73,8 @@ const processFacts = record({
   loop_delay_max_ms: orNull(number),
   /** The most recent event loop stalls, oldest first. */
   stalls: listOf(stall),
+  /** The runtime with its version, and the measurements that it lacks. Absent on Node.js. */
+  runtime: optional(record({ name: text, unmeasured: listOf(text) })),
 })
 export type ProcessFacts = FactsOf<typeof processFacts>
 
