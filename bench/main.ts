@@ -29,6 +29,7 @@ import { benchQueueWaiting } from './queue-waiting.ts'
 import { benchRoutes } from './routes.ts'
 import { benchRouting } from './routing.ts'
 import { benchRpc } from './rpc.ts'
+import { benchRuntimes } from './runtimes.ts'
 import { benchStartup } from './startup.ts'
 import { benchStreams } from './streams.ts'
 import { benchTopics } from './topics.ts'
@@ -77,6 +78,10 @@ const benches: Readonly<Record<string, Bench>> = {
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
     run: benchWorkflows,
+  },
+  runtimes: {
+    about: 'steps in SQLite and PostgreSQL on Bun and Deno, beside Node.js',
+    run: benchRuntimes,
   },
   'cold-start': {
     about: "from the import of the database client to its first start, beside DBOS's client",

@@ -32,16 +32,19 @@ type Answer = { readonly result: unknown } | { readonly failure: string }
  * Starts a role and waits until it is ready for requests.
  * @param input The value that {@link roleInput} returns in the role.
  * @param environment Environment variables in addition to those of this process.
+ * @param execPath The runtime, which takes `nodeOptions` as its options.
  */
 export async function startRole<O extends Operations>(
   file: URL,
   input: unknown = null,
   nodeOptions: readonly string[] = [],
   environment: Readonly<Record<string, string>> = {},
+  execPath = process.execPath,
 ): Promise<Role<O>> {
   const env = { ...process.env, ...environment }
   const child = fork(file, [JSON.stringify(input)], {
     env,
+    execPath,
     execArgv: [...nodeOptions],
     serialization: 'json',
   })

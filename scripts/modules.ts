@@ -68,7 +68,9 @@ const core: Feature = {
       ...PURE_AND_HOT,
     },
     client: { holds: 'The calls, subscriptions, contracts and errors of clients', ...CLIENT },
-    platform: { holds: 'What entry points need from Node.js. Each file is loaded by itself' },
+    platform: {
+      holds: 'What the runtime offers, and what it lacks. Each file is loaded by itself',
+    },
     settings: { holds: 'The schema of all settings, and the parsers and pages derived from it' },
   },
 }

@@ -22,6 +22,7 @@ import { connectAgent } from '../support/mcp-client.ts'
 import { startProgram } from '../support/run-mpreg.ts'
 import { commonJsProject } from './commonjs-types.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
+import { describeRuntimes } from './runtimes/runtime-checks.ts'
 import { describeCheckoutTools } from './tools/checkout-tools.ts'
 import { Application } from './tools/programs.ts'
 
@@ -284,6 +285,7 @@ describe('the packed package', () => {
   })
 
   describeCheckoutTools(() => project.folder)
+  describeRuntimes(() => project.folder, { kills: 2, programs: 4 })
 
   it('gives browsers the same workflow engine as Node.js', () => {
     const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')

@@ -55,7 +55,9 @@ export function filterRejections(target: EmittingProcess, filter: RejectionFilte
 function filterGlobalEvents(filter: RejectionFilter): void {
   function listener(event: Event): void {
     const { promise, reason, type } = Object(event)
-    if (!(type === 'rejectionhandled' ? filter.handled(promise) : filter.unhandled(reason, promise)))
+    if (
+      !(type === 'rejectionhandled' ? filter.handled(promise) : filter.unhandled(reason, promise))
+    )
       return
     event.preventDefault()
     event.stopImmediatePropagation()

@@ -97,10 +97,16 @@ export class ResponseBody {
   #isUnawaited(ageMs: number): boolean {
     const { hasLength, scope, socket } = this.#options
     if (scope !== undefined && scope.site === undefined) return true
-    // HTTP/2 shares its socket, which therefore does not show whether a large body is being read.
-    if (!this.#isStream && (socket as { alpnProtocol?: unknown })?.alpnProtocol === 'h2')
-      return true
+    if (!this.#isStream && socket !== undefined && hidesReading(socket)) return true
     const limitMs = this.#isStream && scope === undefined ? UNAWAITED_STREAM_MS : ENDLESS_MS
     return !hasLength && ageMs > limitMs
   }
+}
+
+/**
+ * Whether the socket does not show that a large body is being read. HTTP/2 shares its socket, and
+ * Bun's `fetch` passes only the addresses of one.
+ */
+function hidesReading(socket: Socket & { readonly alpnProtocol?: unknown }): boolean {
+  return socket.alpnProtocol === 'h2' || socket.bytesRead === undefined
 }

@@ -4,8 +4,8 @@
  */
 import { randomFill } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
 import { runtimeHas } from '../../core/platform/runtime.ts'
+import type { WaitReport, WaitSource } from '../../core/telemetry/index.ts'
 
 /** Turns are counted, and not the time, because a blocked event loop would delay the task too. */
 const TURNS = 25

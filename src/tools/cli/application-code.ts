@@ -5,9 +5,9 @@ import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { describeThrown, setNodeSubstitute } from '../../core/base/index.ts'
+import { IS_NODE } from '../../core/platform/runtime.ts'
 import { lineIn, type NodeOptions, WorkflowCode } from '../../jobs/replay/index.ts'
 import { CommandFailure, report } from './output/outcome.ts'
-import { IS_NODE } from '../../core/platform/runtime.ts'
 
 /** The code is complete once it has defined nothing for this long after its import. */
 const QUIET_MS = 200

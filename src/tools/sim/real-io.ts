@@ -9,7 +9,8 @@
  * immediately.
  */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
-import { promiseHooks } from 'node:v8'
+// Deno has no named export for the promise hooks.
+import v8 from 'node:v8'
 import { runtimeHas } from '../../core/platform/runtime.ts'
 
 /** The host that owns the running step, including all of that step's promise continuations. */
@@ -46,7 +47,7 @@ const HARMLESS = new Set([
 ])
 
 let watchers = 0
-let stopPromiseHooks: ReturnType<typeof promiseHooks.createHook> | undefined
+let stopPromiseHooks: ReturnType<typeof v8.promiseHooks.createHook> | undefined
 /**
  * True if an async resource or promise was created or settled, so a continuation may still be
  * pending.
@@ -73,7 +74,7 @@ export function watchRealIo(): () => void {
   if (!runtimeHas('asyncHooks')) return () => {}
   if (watchers++ === 0) {
     hook.enable()
-    stopPromiseHooks = promiseHooks.createHook({
+    stopPromiseHooks = v8.promiseHooks.createHook({
       init: markAsyncActivity,
       settled: markAsyncActivity,
     })

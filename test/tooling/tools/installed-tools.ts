@@ -29,13 +29,18 @@ const OF_CHECKOUT = [
 
 /** Installs the tools unless they are cached, and returns the folder of the project. */
 export function installTools(): string {
-  const cache = process.env.XDG_CACHE_HOME ?? path.join(homedir(), '.cache')
-  const folder = path.join(cache, 'mpreg-test-tools')
   const { dependencies, devDependencies } = JSON.parse(
     readFileSync(path.join(root, 'package.json'), 'utf8'),
   )
   const shared = Object.fromEntries(OF_CHECKOUT.map((name) => [name, devDependencies[name]]))
-  const manifest = JSON.stringify({ dependencies: { ...dependencies, ...shared, ...TOOLS } })
+  return installCached('mpreg-test-tools', { ...dependencies, ...shared, ...TOOLS })
+}
+
+/** Installs packages into a project of this name in the cache, and returns its folder. */
+export function installCached(name: string, dependencies: Record<string, string>): string {
+  const cache = process.env.XDG_CACHE_HOME ?? path.join(homedir(), '.cache')
+  const folder = path.join(cache, name)
+  const manifest = JSON.stringify({ dependencies })
   const stamp = path.join(folder, 'installed.json')
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === manifest) return folder
   mkdirSync(folder, { recursive: true })

@@ -3,9 +3,9 @@
  * for ever, so each match has a timeout, which only `node:vm` can enforce.
  */
 import { runInThisContext } from 'node:vm'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import { CacheInputError } from '../errors.ts'
-import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 /** The timeout of one match. The node serves no other request while a match runs. */
 const TIME_MAX_MS = 100

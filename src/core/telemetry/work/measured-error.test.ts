@@ -50,3 +50,12 @@ it.each([
 ])('keeps %s', (text) => {
   expect(measuredError(text, 300)).toBe(text)
 })
+
+it.each([
+  ['Invalid header name: ', "'secret x'"],
+  ['Invalid header value: ', '"Bearer\nsecret"'],
+  ['JSON Parse error: Unexpected identifier ', '"secret"'],
+  ["Failed to construct 'Request': Invalid URL ", '"a secret"'],
+])('removes the value that Bun or Deno quotes after %s', (words, value) => {
+  expect(measuredError(words + value, 200)).toBe(`${words}…`)
+})

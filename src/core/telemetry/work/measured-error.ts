@@ -9,7 +9,7 @@ import { copiedText, withoutRandomTokens } from '../../base/index.ts'
 const READ_CHARACTERS_MAX = 2_000
 const BLANK = '…'
 /** Most errors have nothing to remove. */
-const MAY_QUOTE = /[/?"@%&]| URL|Received |Cannot convert /
+const MAY_QUOTE = /[/?"@%&]| URL|Received |Cannot convert |Invalid header /
 
 /** A quotation mark ends a URL only if one has opened it, and never inside its query. */
 const WORD = /(?<=")[^\s"?]+(?:\?\S*)?|[^\s"]*:\/\/\S*|[^\s"]+/g
@@ -20,6 +20,9 @@ const ENCODED_URL = /%3A%2F%2F\S*/gi
 const QUOTED_VALUES: readonly (readonly [RegExp, string])[] = [
   [/^([^"]*?)(?:Unexpected token .{3,4}, )?(?:\.{3})?".*(?= is not valid JSON)/s, `$1${BLANK}`],
   [/^([^"]*)".*"(?= is an invalid header )/s, `$1${BLANK}`],
+  // These are the words of Bun and Deno.
+  [/(?<=Invalid header (?:name|value): |JSON Parse error: Unexpected identifier )['"].*/s, BLANK],
+  [/(?<=': Invalid URL )".*/s, BLANK],
   // The argument of `BigInt` may be so long that the end of the message has been cut off.
   [/(?<=Cannot convert )(?!undefined|null)(?:.{1,200}(?= to a BigInt)|.{201,})/s, BLANK],
   // These come last, because they may remove the quotation mark that ends a value.

@@ -209,7 +209,7 @@ const MEANINGS: ReadonlyMap<unknown, string> = new Map([
  * without TLS does.
  */
 function speaksNoTls({ message }: Error): boolean {
-  return /wrong version number|packet length too long|http request/i.test(message)
+  return /wrong[ _]version[ _]number|packet length too long|http request/i.test(message)
 }
 
 /**

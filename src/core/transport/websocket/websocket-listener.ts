@@ -8,7 +8,6 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import type { ServerOptions, WebSocketServer } from 'ws'
-import { library } from './library.ts'
 import { asOwnTraffic, hostForUrl } from '../../base/index.ts'
 import {
   CLOSE_TIMEOUT_MS,
@@ -34,6 +33,7 @@ import type {
 } from '../transport.ts'
 import { initialPayloadMax } from './frame-reader.ts'
 import { createHttpServer, createHttpsServer } from './http-servers.ts'
+import { library } from './library.ts'
 import {
   offersRenewal,
   RENEWS_HEADER,

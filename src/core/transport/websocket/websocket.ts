@@ -13,7 +13,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { Socket } from 'node:net'
 import type { RawData, WebSocket } from 'ws'
-import { library } from './library.ts'
 import { SIZE_LIMIT_TEXT } from '../../wire/index.ts'
 import {
   CLOSE_ABNORMAL,
@@ -39,6 +38,7 @@ import { collectStream } from '../stream-source.ts'
 import type { Limits, StreamSource } from '../transport.ts'
 import { closeReason } from './close-reason.ts'
 import { limitPayload, readAheadOf, receiverOf } from './frame-reader.ts'
+import { library } from './library.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
 
 const { OPEN } = library.WebSocket

@@ -26,6 +26,7 @@ import {
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
+import { loopIdleClock } from '../../../core/platform/runtime.ts'
 import type { TopicExplanation } from '../../../core/pubsub/index.ts'
 import {
   type CallMiddleware,
@@ -132,7 +133,6 @@ import type { Node } from './node-api.ts'
 import { ProgramStop, type StopOptions } from './stop-on-signals.ts'
 import { supervisorOf } from './supervisor.ts'
 import { tokenHolders } from './token-holders.ts'
-import { loopIdleClock } from '../../../core/platform/runtime.ts'
 
 /** The maximum number of calls that may wait for a worker thread. */
 const WORKER_QUEUE_MAX = 1000

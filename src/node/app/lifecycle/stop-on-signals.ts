@@ -14,12 +14,12 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import { watchRequests } from '../../host/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
 import { closeWebServer, cutConnections, isStopStep, runStep, type StopStep } from './stop-steps.ts'
 import { supervisorOf } from './supervisor.ts'
-import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 export type { StopStep }
 
@@ -203,7 +203,7 @@ export class ProgramStop {
     await Promise.all([servers, this.#runList('cleanup')])
     clearTimeout(limit)
     // PM2 listens on this channel, which would keep the process alive until PM2 kills it.
-    if (supervisorOf(null) === 'pm2') process.channel?.unref()
+    if (supervisorOf(null) === 'pm2') process.channel?.unref?.()
     later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
   }
 
@@ -227,7 +227,8 @@ export class ProgramStop {
     // A process with a listening server never exits by itself, and would accept requests without
     // its node.
     const hasServer = runtimeHas('activeResources')
- ? process.getActiveResourcesInfo().includes('TCPServerWrap') : watchRequests().hasListeningServer
+      ? process.getActiveResourcesInfo().includes('TCPServerWrap')
+      : watchRequests().hasListeningServer
     if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
       this.#exit()
       return

@@ -6,11 +6,12 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
+import { isServer } from '../../../core/platform/is-server.ts'
+import { IS_NODE } from '../../../core/platform/runtime.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
 import type { HandlerOptions } from './create-handler.ts'
-import { isServer } from '../../../core/platform/is-server.ts'
 
 /** Allows only characters that need no escaping in a URL, a cookie or an HTML attribute. */
 const PATH = /^(?:\/[\w~-][\w.~-]*)+$/
@@ -53,7 +54,7 @@ const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
 export function checkAttach(server: unknown, options: AttachOptions, settings: Settings): void {
   if (!isServer(server)) {
     throw new InvalidOptionError(
-      'attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify',
+      `attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify${IS_NODE ? '' : '. With Bun.serve or Deno.serve, use createHandler'}`,
     )
   }
   const problem =

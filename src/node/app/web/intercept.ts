@@ -10,6 +10,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
+import { IS_NODE } from '../../../core/platform/runtime.ts'
 
 /** `handle` and `upgrade` return false to leave a request to the server's listeners. */
 export interface Interceptor {
@@ -81,7 +82,22 @@ function wrap(server: Server): Chain {
   }
 
   Object.assign(server, { emit: interceptingEmit, close: notifyingClose, [CHAIN]: chain })
+  if (!IS_NODE) declineUpgradesEarly(server)
   return chain
+}
+
+/**
+ * Bun consumes the body of an upgrade request, so `declineUpgrade` cannot hand it back. But Bun and
+ * Deno ask this callback before they release the connection.
+ */
+function declineUpgradesEarly(server: Server): void {
+  const original = Reflect.get(server, 'shouldUpgradeCallback')
+  if (typeof original !== 'function') return
+  function shouldUpgradeCallback(request: IncomingMessage): boolean {
+    const isWebSocket = request.headers.upgrade?.toLowerCase() === 'websocket'
+    return (isWebSocket || server.listenerCount('upgrade') > 1) && original.call(server, request)
+  }
+  Object.assign(server, { shouldUpgradeCallback })
 }
 
 /** Returns the request's path without the query string. */

@@ -6,6 +6,7 @@ import type {
   ReconnectHistory,
 } from '../../../cluster/fabric/index.ts'
 import { SOFTWARE_VERSION } from '../../../core/base/index.ts'
+import { runtimeFacts } from '../../../core/platform/runtime.ts'
 import type { Registry } from '../../../core/rpc/index.ts'
 import type {
   AlertFacts,
@@ -30,7 +31,6 @@ import { linkRefusalOf } from '../routes/link-refusal.ts'
 import type { NodeTelemetry } from '../thresholds/telemetry.ts'
 import { withFunctions } from './blocking-calls.ts'
 import { hangingAmong } from './hanging-functions.ts'
-import { runtimeFacts } from '../../../core/platform/runtime.ts'
 
 /** The facts that a node reports to the doctor, including those of its systems. */
 export interface NodeFacts extends FabricFacts, QueueNodeFacts {}

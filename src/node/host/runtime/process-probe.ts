@@ -13,6 +13,8 @@ import {
 } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { resourceLimits } from 'node:worker_threads'
+import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
+import { runtimeHas } from '../../../core/platform/runtime.ts'
 import {
   HeapGrowth,
   HeapLevel,
@@ -21,10 +23,8 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { cpuWaitMs } from './cpu-wait.ts'
 import { oldGenerationLimit } from './heap-limit.ts'
-import { type LoopGaps, watchLoopGaps } from './loop-gaps.ts'
 import { loopDelaysMs } from './loop-delays.ts'
-import { runtimeHas } from '../../../core/platform/runtime.ts'
-import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
+import { type LoopGaps, watchLoopGaps } from './loop-gaps.ts'
 
 type GcEntry = PerformanceEntry & { readonly detail: { readonly kind: number } }
 

@@ -10,11 +10,11 @@ import type { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
 import type { LogScope } from '../../../core/base/index.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { EvidenceRefusedError } from '../../../core/telemetry/index.ts'
 import type { ProfileKind } from '../../../core/wire/index.ts'
 import type { EvidenceViews } from '../../../observe/http-api/index.ts'
 import { sampleAllocations } from './heap-sampler.ts'
-import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 
 interface Sampling {
   readonly kind: ProfileKind

@@ -4,6 +4,7 @@
  * leave the cluster.
  */
 import { BoundedQueue, callerLabel, TokenBucket } from '../../../core/base/index.ts'
+import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
@@ -17,7 +18,6 @@ import { type Asking, createAsking, type OwnAsking, type RunningFabric } from '.
 import type { NodeRecords } from '../answers/node-records.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import { sampleProcess } from './evidence.ts'
-import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
 
 export interface Sample {
   readonly profile: Profile

@@ -131,7 +131,8 @@ function runtimeLines({ nodes }: FabricWalk): string[] {
   const groups = Map.groupBy(
     nodes.map(({ facts }) => facts),
     ({ process: { runtime } }) =>
-      runtime && `${runtime.name}, which lacks these measurements: ${runtime.unmeasured.join(', ')}`,
+      runtime &&
+      `${runtime.name}, which lacks these measurements: ${runtime.unmeasured.join(', ')}`,
   )
   return [...groups].flatMap(([text, all]) => {
     if (text === undefined) return []

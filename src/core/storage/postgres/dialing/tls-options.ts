@@ -71,6 +71,11 @@ function revocationLists(parameters: Parameters, hasRoot: boolean): string[] {
   ]
   // Node.js reads only the first list in a text.
   const lists = texts.join('\n').match(REVOCATION_LIST) ?? []
+  // Deno accepts the lists, and then trusts a revoked certificate all the same.
+  if (lists.length > 0 && process.versions.deno !== undefined)
+    throw new ConnectError(
+      'cannot be checked against a revocation list on Deno: use Node.js or Bun, or remove sslcrl, sslcrldir and ~/.postgresql/root.crl',
+    )
   if (lists.length > 0 || !isNamed) return lists
   throw new ConnectError(
     `cannot be checked with ${parameters.describe(folder === undefined ? 'sslcrl' : 'sslcrldir')}, which has no revocation list in PEM format: correct it, or remove it`,

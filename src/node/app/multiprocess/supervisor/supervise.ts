@@ -12,6 +12,7 @@ import { mkdtempSync, rmSync, utimes } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createRealEnv, realClock } from '../../../../core/base/index.ts'
+import { IS_NODE, RUNTIME } from '../../../../core/platform/runtime.ts'
 import { createLog } from '../../../../core/telemetry/index.ts'
 import {
   createStreamSink,
@@ -56,6 +57,11 @@ export async function supervise({
   onReady = ignore,
   program,
 }: SuperviseOptions): Promise<void> {
+  // A reload without losses depends on how Node.js hands connections to its processes.
+  if (!IS_NODE)
+    throw new ProcessesError(
+      `mpreg run and --processes need Node.js, and this is ${RUNTIME}: start each process by itself, as a replica with its own port`,
+    )
   const format = process.env.MPREG_LOG_FORMAT?.toLowerCase() === 'json' ? 'json' : 'text'
   const sink = createStreamSink(process.stderr)
   const log = createLog({ clock: realClock, level: 'INFO', debugScopes: [], sink, format }).root
