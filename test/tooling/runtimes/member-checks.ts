@@ -47,7 +47,7 @@ async function startCluster(app: RuntimeApplication, stack: AsyncDisposableStack
   const settings = { ...shared, peers: [node.url], listen, dnsGatewayEnabled: true, dnsUdpPort }
   const member = stack.use(app.launch('member.mjs', { SETTINGS: JSON.stringify(settings) }))
   const urls: Record<'monitoringUrl' | 'url' | 'web', string> = JSON.parse(await member.line())
-  await expect.poll(() => node.anywhere.call('relay', 'origin')).toBe('Node.js')
+  await expect.poll(() => node.call('relay', 'origin')).toBe('Node.js')
   const ask = (...args: string[]) => app.mpreg(...args, '--url', urls.monitoringUrl, '--timeout=60')
   return { ...urls, ask, dnsUdpPort, listen, member, node, tls }
 }
@@ -121,7 +121,7 @@ export function checkMember(name: 'bun' | 'deno', application: () => RuntimeAppl
     await using stack = new AsyncDisposableStack()
     const { member, node, tls, url } = await startCluster(application(), stack)
     await expect(connect({ url, tls: { caFile: tls.caFile }, reconnect: false })).rejects.toThrow()
-    expect(await node.anywhere.call('lastWords')).toBe('goodbye')
+    expect(await node.call('lastWords')).toBe('goodbye')
     expect(await member.exitCode).toBe(0)
   })
 }

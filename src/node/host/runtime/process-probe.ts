@@ -77,12 +77,6 @@ export function createProcessProbe(): ProcessProbe {
     }
   }
 
-  /** Returns user plus system CPU time, converted from microseconds to milliseconds. */
-  function cpuUsedMs(): number {
-    const { user, system } = process.cpuUsage()
-    return (user + system) / 1000
-  }
-
   function cpuPercent(usedMs: number): number | null {
     const now = { atMs: performance.now(), usedMs }
     const before = cpuBefore
@@ -170,6 +164,12 @@ class IntervalMeter {
   stop(): void {
     this.#loop.stop()
   }
+}
+
+/** Returns user plus system CPU time, converted from microseconds to milliseconds. */
+function cpuUsedMs(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
 }
 
 function threadTimes() {

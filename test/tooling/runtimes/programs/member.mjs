@@ -5,7 +5,7 @@ import { createNode } from 'mpreg'
 
 const node = await createNode(JSON.parse(process.env.SETTINGS))
 node.register('inThread', { module: new URL('thread.mjs', import.meta.url), export: 'isInThread' })
-node.register('relay', (name) => node.anywhere.call(name))
+node.register('relay', (name) => node.call(name))
 node.register('lastWords', async () => {
   const signalled = once(process, 'SIGTERM')
   process.kill(process.pid, 'SIGTERM')
