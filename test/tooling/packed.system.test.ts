@@ -285,7 +285,7 @@ describe('the packed package', () => {
   })
 
   describeCheckoutTools(() => project.folder)
-  describeRuntimes(() => project.folder, { kills: 2, programs: 4 })
+  describeRuntimes(() => project.folder)
 
   it('gives browsers the same workflow engine as Node.js', () => {
     const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')

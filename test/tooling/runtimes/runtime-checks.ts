@@ -22,10 +22,12 @@ interface Counts {
 
 const [README] = samplesOf('README.md') as readonly [Sample]
 
-export function describeRuntimes(project: () => string, counts: Counts): void {
+/** Without `counts`, the slow checks of clusters and storages are left out. */
+export function describeRuntimes(project: () => string, counts?: Counts): void {
   describe.for(RUNTIME_NAMES)('on %s', (name) => {
     const application = () => new RuntimeApplication(project(), name)
     checkPrograms(name, application)
+    if (counts === undefined) return
     describe('a member of a cluster', () => checkMember(name, application))
     describe('with SQLite', () => checkStorage(application, counts))
     describe.runIf(isPostgresNeeded)('with PostgreSQL', () =>
