@@ -44,6 +44,7 @@ export async function benchRuntimes({ runs, seconds }: BenchOptions): Promise<vo
         'steps/s',
         [`${name}_${kind}`, `node_beside_${name}_${kind}`],
         await measurePairs(runs, await start(installRuntime(name)), await start(NODE)),
+        'about 1',
       )
     }
   }

@@ -1,4 +1,4 @@
-/** Prints what the process probe makes of a blocked event loop, and whether patterns are refused. */
+/** Prints what the probe makes of a blocked event loop, and whether patterns are refused. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { compilePattern } from '../../../src/cache/server/advanced/pattern.ts'
 import { createProcessProbe } from '../../../src/node/host/runtime/process-probe.ts'
