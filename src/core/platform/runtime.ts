@@ -44,8 +44,8 @@ const PROBES = {
   fetchChannels: () => deno === undefined,
   /** Files, name lookups and hashing share the thread pool of libuv. The others claim libuv too. */
   libuvThreadPool: () => false,
-  /** The inspector samples allocations. Only V8 does, and Bun claims a version of V8 too. */
-  allocationProfiles: () => bun === undefined,
+  /** Bun samples no allocations, and its processor profile shows an idle process as busy. */
+  profiles: () => bun === undefined,
   /** The timeout of `node:vm` interrupts a regular expression. A probe would block for seconds. */
   regExpTimeouts: () => bun === undefined,
 } satisfies Record<string, () => boolean>
@@ -58,7 +58,7 @@ const MEASUREMENTS: readonly (readonly [needs: RuntimeFeature, name: string])[] 
   ['fetchChannels', 'requests made with fetch'],
   ['activeResources', 'sockets opened before the node'],
   ['libuvThreadPool', 'thread pool waits'],
-  ['allocationProfiles', 'allocation profiles'],
+  ['profiles', 'profiles'],
 ]
 
 const probed = new Map<RuntimeFeature, boolean>()

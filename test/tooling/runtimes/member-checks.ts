@@ -14,7 +14,7 @@ import { RUNTIME_VERSIONS } from './installed-runtimes.ts'
 import type { RuntimeApplication } from './runtime-application.ts'
 
 const LACKS = {
-  bun: `Bun ${RUNTIME_VERSIONS.bun}, which lacks these measurements: heap growth, event loop idle time, sockets opened before the node, thread pool waits, allocation profiles.`,
+  bun: `Bun ${RUNTIME_VERSIONS.bun}, which lacks these measurements: heap growth, event loop idle time, sockets opened before the node, thread pool waits, profiles.`,
   deno: `Deno ${RUNTIME_VERSIONS.deno}, which lacks these measurements: heap growth, event loop idle time, requests made with fetch, thread pool waits.`,
 }
 /** A busy machine causes these findings on every runtime. */
@@ -102,10 +102,8 @@ export function checkMember(name: 'bun' | 'deno', application: () => RuntimeAppl
   it('takes the profiles that its runtime has', async () => {
     const profile = (...args: string[]) =>
       cluster.ask('profile', '--seconds=1', ...args).then(() => 'taken', String)
-    expect(await profile()).toBe('taken')
-    expect(await profile('--heap')).toMatch(
-      name === 'bun' ? /does not sample allocations/ : /^taken$/,
-    )
+    for (const args of [[], ['--heap']])
+      expect(await profile(...args)).toMatch(name === 'bun' ? /lacks the profilers/ : /^taken$/)
   })
 
   it.skipIf(skipBrowser)('shows its dashboard', async () => {

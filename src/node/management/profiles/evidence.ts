@@ -65,7 +65,7 @@ export async function sampleProcess(
     session = begun.session
     log.info(`${kind === 'cpu' ? 'processor' : 'allocation'} profile of ${seconds} s begins`)
     await pause(seconds * 1000, undefined, { signal, ref: false })
-    if (begun.endAllocations !== undefined) return await begun.endAllocations()
+    if (kind === 'heap') return await begun.endAllocations()
     const { profile } = await session.post('Profiler.stop')
     log.info(`processor profile taken samples=${profile.samples?.length ?? 0}`)
     return profile
@@ -95,26 +95,25 @@ function claim(what: string): () => void {
 
 /**
  * Opens an inspector session and starts its profiler.
- * @throws {EvidenceRefusedError} If the runtime lacks the inspector or this profiler.
+ * @throws {EvidenceRefusedError} If the runtime lacks the inspector or its profilers.
  */
 async function profiling({ everyUs = 1_000, kind }: Sampling) {
   let session: Session | undefined
   try {
-    const samplesAllocations = runtimeHas('allocationProfiles')
-    if (kind === 'heap' && !samplesAllocations)
-      throw new Error(`${RUNTIME} does not sample allocations. Use mpreg debug bundle --heap`)
+    if (!runtimeHas('profiles'))
+      throw new Error(`${RUNTIME} lacks the profilers of V8. Use the runtime's own profiler`)
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()
-    const endAllocations = samplesAllocations ? await sampleAllocations(session) : undefined
+    const endAllocations = await sampleAllocations(session)
     if (kind === 'heap') return { session, endAllocations }
     // The profiler cannot see a hot loop that V8 compiled earlier by on-stack replacement. This
     // call collects garbage at once, which drops such code, so V8 compiles it again in view.
-    await endAllocations?.()
+    await endAllocations()
     await session.post('Profiler.enable')
     await session.post('Profiler.setSamplingInterval', { interval: everyUs })
     await session.post('Profiler.start')
-    return { session }
+    return { session, endAllocations }
   } catch (cause) {
     session?.disconnect()
     const reason = cause instanceof Error ? cause.message : String(cause)
