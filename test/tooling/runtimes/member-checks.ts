@@ -3,7 +3,7 @@ import { Resolver } from 'node:dns/promises'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { beforeAll, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
 import { createNode } from '../../../src/index.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
@@ -47,7 +47,7 @@ async function startCluster(app: RuntimeApplication, stack: AsyncDisposableStack
   const settings = { ...shared, peers: [node.url], listen, dnsGatewayEnabled: true, dnsUdpPort }
   const member = stack.use(app.launch('member.mjs', { SETTINGS: JSON.stringify(settings) }))
   const urls: Record<'monitoringUrl' | 'url' | 'web', string> = JSON.parse(await member.line())
-  await expect.poll(() => node.call('relay', 'origin')).toBe('Node.js')
+  expect(await vi.waitFor(() => node.call('relay', 'origin'), 120_000)).toBe('Node.js')
   const ask = (...args: string[]) => app.mpreg(...args, '--url', urls.monitoringUrl, '--timeout=60')
   return { ...urls, ask, dnsUdpPort, listen, member, node, tls }
 }
