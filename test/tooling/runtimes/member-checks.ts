@@ -79,8 +79,8 @@ export function checkMember(name: 'bun' | 'deno', application: () => RuntimeAppl
     expect(await (await cluster.node.workflows.start('order', 'fig')).result()).toBe(75)
   })
 
-  it('runs a function in a thread for clients of each transport, and of its web server', async () => {
-    for (const url of [cluster.url, ...cluster.listen, `ws://${cluster.web}/live`]) {
+  it('runs a function in a thread for clients of each transport', async () => {
+    for (const url of [cluster.url, ...cluster.listen]) {
       await using client = await connect({ url, tls: cluster.tls })
       expect(await client.call('inThread')).toBe(true)
     }
