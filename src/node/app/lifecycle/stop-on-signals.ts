@@ -14,7 +14,7 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
-import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
+import { IS_NODE, RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import { watchRequests } from '../../host/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
@@ -165,7 +165,9 @@ export class ProgramStop {
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
     if (isHandled()) {
       this.#hasOtherListeners = true
-      for (const signal of SIGNALS) process.prependOnceListener(signal, exitBySignal)
+      // Deno would call a listener that is added now for the signal that it is delivering.
+      if (IS_NODE) exitOnNextSignal()
+      else queueMicrotask(exitOnNextSignal)
     }
     this.#deadlineMs = performance.now() + this.#timeoutMs
     this.#ended = this.#stopAll()
@@ -308,6 +310,10 @@ function openResources(): string {
 
 function isHandled(): boolean {
   return SIGNALS.some((signal) => process.listenerCount(signal) > 0)
+}
+
+function exitOnNextSignal(): void {
+  for (const signal of SIGNALS) process.prependOnceListener(signal, exitBySignal)
 }
 
 /** Exits with the code that a shell reports for a process killed by this signal. */
