@@ -26,6 +26,7 @@ import {
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
+import { loopIdleClock } from '../../../core/platform/runtime.ts'
 import type { TopicExplanation } from '../../../core/pubsub/index.ts'
 import {
   type CallMiddleware,
@@ -611,7 +612,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         monitoringUrl: () => this.#monitoringUrl,
         descriptors: isReal ? openDescriptors : undefined,
         cpuWaitMs: isReal ? cpuWaitMs : undefined,
-        loopIdleMs: isReal ? () => performance.eventLoopUtilization().idle : undefined,
+        loopIdleMs: isReal ? loopIdleClock() : undefined,
       })
       this.#fabric = running
       this.#brokenRoutes = new BrokenRoutes(running)

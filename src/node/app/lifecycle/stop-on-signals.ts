@@ -14,6 +14,7 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
+import { IS_NODE, RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import { watchRequests } from '../../host/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
@@ -164,7 +165,9 @@ export class ProgramStop {
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
     if (isHandled()) {
       this.#hasOtherListeners = true
-      for (const signal of SIGNALS) process.prependOnceListener(signal, exitBySignal)
+      // Deno would call a listener that is added now for the signal that it is delivering.
+      if (IS_NODE) exitOnNextSignal()
+      else queueMicrotask(exitOnNextSignal)
     }
     this.#deadlineMs = performance.now() + this.#timeoutMs
     this.#ended = this.#stopAll()
@@ -202,7 +205,7 @@ export class ProgramStop {
     await Promise.all([servers, this.#runList('cleanup')])
     clearTimeout(limit)
     // PM2 listens on this channel, which would keep the process alive until PM2 kills it.
-    if (supervisorOf(null) === 'pm2') process.channel?.unref()
+    if (supervisorOf(null) === 'pm2') process.channel?.unref?.()
     later(LINGER_MS, () => this.#exitUnlessWorking())?.unref()
   }
 
@@ -225,7 +228,9 @@ export class ProgramStop {
     const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
     // A process with a listening server never exits by itself, and would accept requests without
     // its node.
-    const hasServer = process.getActiveResourcesInfo().includes('TCPServerWrap')
+    const hasServer = runtimeHas('activeResources')
+      ? process.getActiveResourcesInfo().includes('TCPServerWrap')
+      : watchRequests().hasListeningServer
     if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
       this.#exit()
       return
@@ -299,11 +304,16 @@ export class ProgramStop {
 }
 
 function openResources(): string {
+  if (!runtimeHas('activeResources')) return `unknown on ${RUNTIME}`
   return [...new Set(process.getActiveResourcesInfo())].join(', ')
 }
 
 function isHandled(): boolean {
   return SIGNALS.some((signal) => process.listenerCount(signal) > 0)
+}
+
+function exitOnNextSignal(): void {
+  for (const signal of SIGNALS) process.prependOnceListener(signal, exitBySignal)
 }
 
 /** Exits with the code that a shell reports for a process killed by this signal. */

@@ -1,5 +1,4 @@
 /** Checks the arguments of `node.attach` and `createHandler`. */
-import { Server } from 'node:net'
 import { USER_OPTIONS, userOptionsProblem } from '../../../cluster/users/index.ts'
 import {
   type OptionRule,
@@ -7,6 +6,8 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
+import { isServer } from '../../../core/platform/is-server.ts'
+import { IS_NODE } from '../../../core/platform/runtime.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { AttachOptions, GatewayOptions } from './attach-api.ts'
@@ -51,9 +52,9 @@ const GATEWAY_OPTIONS: OptionRules<GatewayOptions> = {
 
 /** @throws {InvalidOptionError} If the server or an option is invalid. */
 export function checkAttach(server: unknown, options: AttachOptions, settings: Settings): void {
-  if (!(server instanceof Server)) {
+  if (!isServer(server)) {
     throw new InvalidOptionError(
-      'attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify',
+      `attach needs a server of node:http or node:https: with Express what app.listen() returns, with Hono what serve() returns. For Fastify use mpreg/fastify${IS_NODE ? '' : '. With Bun.serve or Deno.serve, use createHandler'}`,
     )
   }
   const problem =

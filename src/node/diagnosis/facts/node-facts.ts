@@ -6,6 +6,7 @@ import type {
   ReconnectHistory,
 } from '../../../cluster/fabric/index.ts'
 import { SOFTWARE_VERSION } from '../../../core/base/index.ts'
+import { runtimeFacts } from '../../../core/platform/runtime.ts'
 import type { Registry } from '../../../core/rpc/index.ts'
 import type {
   AlertFacts,
@@ -111,6 +112,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
       loop_delay_p99_ms: p99_ms,
       loop_delay_max_ms: max_ms,
       stalls: stalls.map((stall) => withFunctions(stall, calls)),
+      ...runtimeFacts(),
     },
     peers: peerFacts(running, wanted),
     members: memberCounts(fabric),

@@ -10,6 +10,7 @@ import type { Readable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
 import type { LogScope } from '../../../core/base/index.ts'
+import { RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
 import { EvidenceRefusedError } from '../../../core/telemetry/index.ts'
 import type { ProfileKind } from '../../../core/wire/index.ts'
 import type { EvidenceViews } from '../../../observe/http-api/index.ts'
@@ -94,11 +95,13 @@ function claim(what: string): () => void {
 
 /**
  * Opens an inspector session and starts its profiler.
- * @throws {EvidenceRefusedError} If the runtime was built without the inspector.
+ * @throws {EvidenceRefusedError} If the runtime lacks the inspector or its profilers.
  */
 async function profiling({ everyUs = 1_000, kind }: Sampling) {
   let session: Session | undefined
   try {
+    if (!runtimeHas('profiles'))
+      throw new Error(`${RUNTIME} lacks the profilers of V8. Use the runtime's own profiler`)
     const inspector = await import('node:inspector/promises')
     session = new inspector.Session()
     session.connect()

@@ -3,8 +3,8 @@
  * a profile, because a node that leaks memory may soon be gone. Profiles name files, so they never
  * leave the cluster.
  */
-import { getHeapStatistics } from 'node:v8'
 import { BoundedQueue, callerLabel, TokenBucket } from '../../../core/base/index.ts'
+import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
@@ -133,7 +133,7 @@ export class NodeProfiles implements ProfileViews {
     const nowMs = env.clock.monotonic()
     const shared = this.#shared.get(kind)
     if (shared !== undefined && nowMs < shared.untilMs) return shared.outcome
-    if (kind === 'cpu' && getHeapStatistics().used_heap_size > AUTOMATIC_HEAP_BYTES_MAX)
+    if (kind === 'cpu' && heapUsedBytes() > AUTOMATIC_HEAP_BYTES_MAX)
       return { refusal: 'the heap is too large' }
     if (!this.#automatic.tryTake()) return { refusal: 'the node has taken enough profiles for now' }
     // A leak often slows the process too, and the second kind must wait for the first.
