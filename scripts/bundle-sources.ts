@@ -73,7 +73,7 @@ await node.stop()
  * threads, are shared with applications, or are rarely used.
  */
 const EXTERNAL_PACKAGES = [
-  /^@(?:nestjs|opentelemetry)\//,
+  /^@(?:nestjs|next|opentelemetry)\//,
   /^(?:ai|nodemailer|pg|piscina|rolldown|vite|vitest)(?:\/|$)/,
 ]
 

@@ -52,6 +52,7 @@ const core: Feature = {
       ...PURE_AND_HOT,
     },
     files: { holds: 'Reads the text and JSON files that users write' },
+    'env-files': { holds: 'Reads `.env` files as Next.js does' },
     wire: {
       holds: 'The messages of the protocol, their validation and encoding, and error codes',
       isHotPath: true,

@@ -12,6 +12,7 @@ import './core/platform/node-version.ts'
 
 export {
   createNextNode,
+  isNextDev,
   type NextNode,
   type NextNodeOptions,
   NodeUnavailableError,

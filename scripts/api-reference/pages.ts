@@ -69,6 +69,13 @@ const ENTRIES: readonly Entry[] = [
     main: ['createHooks', 'createLiteHooks'],
   },
   { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
+  {
+    name: 'mpreg/env',
+    source: 'env',
+    about:
+      'Importing it adds the variables of the `.env` files to `process.env`. It has no exports',
+    main: [],
+  },
   { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
   {
     name: 'mpreg/ai/client',

@@ -9,7 +9,7 @@ test('a report adds up the words of its pages', async (t) => {
     nodes: 1,
     seed: 1,
     contract,
-    settings: { defaults: '0.6' },
+    settings: { defaults: '0.7' },
   })
   t.after(() => fabric.close())
   const node = fabric.node(0)

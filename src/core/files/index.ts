@@ -8,7 +8,6 @@
  */
 
 export { DEVELOPMENT_URL_FILE, developmentUrl } from './development-note.ts'
-export { readEnvFiles } from './env-files.ts'
 export { FilePathError, filePath } from './file-path.ts'
 export { JsonTextError, parseJsonText } from './json-text.ts'
 export {

@@ -18,7 +18,7 @@ import {
 import { NodeUnavailableError } from './errors.ts'
 import type { NextNodeOptions } from './next-node-api.ts'
 import { stopWithNext } from './stop-with-next.ts'
-import { isNextBuild, isNextDev, refuseServerless } from './surroundings.ts'
+import { isNextBuild, isNextDev, refuseServerless, warnOfOldNext } from './surroundings.ts'
 
 export type KeptOptions = NextNodeOptions & { readonly contract?: Contract | undefined }
 
@@ -79,6 +79,7 @@ export class NodeKeeper {
 
   start(): void {
     if (this.#outcome !== undefined || isNextBuild()) return
+    warnOfOldNext()
     this.#endsProcess = this.#isWorker || process.listenerCount('SIGTERM') === 0
     if (!this.#endsProcess) stopWithNext(this)
     this.#outcome = this.#attempt()

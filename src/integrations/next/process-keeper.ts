@@ -3,7 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { type KeptOptions, NodeKeeper } from './node-keeper.ts'
-import { ownOrigin } from './surroundings.ts'
+import { ownServer, statusAt } from './own-server.ts'
+import { noteCompiledForDev } from './surroundings.ts'
 
 /** Next.js evaluates the application's module once for each bundle, and again after each edit. */
 const KEEPER = Symbol.for('mpreg.next-node')
@@ -35,6 +36,7 @@ export function keeperWith(options: KeptOptions): NodeKeeper {
 export function startThroughRoute(path: string): void {
   if (typeof path !== 'string' || !/^\/(?!\/)/.test(path))
     throw new InvalidOptionError("startThroughRoute needs the route's path, such as '/mpreg'")
+  noteCompiledForDev()
   // The keeper is created inside a request, whose context its jobs must not inherit.
   holder[STARTER] = AsyncLocalStorage.bind((options: KeptOptions) => {
     const keeper = new NodeKeeper(options)
@@ -44,7 +46,7 @@ export function startThroughRoute(path: string): void {
   holder[KEEPER]?.start()
   loadRoute(`${path.replace(/\/$/, '')}/start`).catch(({ message }: Error) => {
     console.error(
-      `mpreg: the node starts only with the first page that imports it, because the request GET ${path}/start ${message}. Check the path in instrumentation.ts, and let that request pass any middleware`,
+      `mpreg: the node starts only with the first page that imports it, because the request GET ${path}/start ${message}. Check that the path in instrumentation.ts includes any basePath, and let that request pass any middleware`,
     )
   })
 }
@@ -55,18 +57,16 @@ export function isStartRequest(request: Request): boolean {
 }
 
 async function loadRoute(path: string): Promise<void> {
-  const origin = ownOrigin()
-  if (origin === undefined) throw new Error('has no known server')
+  const server = ownServer()
+  if (server === undefined) throw new Error('has no known server')
   for (let waitMs = RETRY_MS; !holder[KEEPER]; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
-    const request = { headers: { [START_HEADER]: '1' }, redirect: 'manual' } as const
-    const response = await fetch(origin + path, request).catch((cause: unknown) => {
-      throw new Error(`did not reach ${origin}`, { cause })
+    const status = await statusAt(server, path, { [START_HEADER]: '1' }).catch((cause: unknown) => {
+      throw new Error(`did not reach port ${server.port} of ${server.host}`, { cause })
     })
-    await response.body?.cancel()
     if (holder[KEEPER]) return
     // With the option trailingSlash, Next.js redirects before it loads the route.
-    if (response.status === 308 && !path.endsWith('/')) return loadRoute(`${path}/`)
-    if (response.status < 500) throw new Error(`was answered with ${response.status}`)
+    if (status === 308 && !path.endsWith('/')) return loadRoute(`${path}/`)
+    if (status < 500) throw new Error(`was answered with ${status}`)
     await sleep(waitMs, undefined, { ref: false })
   }
 }

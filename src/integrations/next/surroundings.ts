@@ -2,21 +2,40 @@
  * Tells where the process runs. Next.js replaces `process.env.NAME` in bundled code with its value
  * at build time, so the variables are read through another name.
  */
+import { nextVersionProblem } from '../../core/platform/next-version.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 
 const { env: variables } = process
 
+/** Each bundle of Next.js may have its own copy of this module. */
+const IS_COMPILED_FOR_DEV = Symbol.for('mpreg.next-node.is-compiled-for-dev')
+const holder = globalThis as { [IS_COMPILED_FOR_DEV]?: true }
+
+/**
+ * Returns whether this process is a development server of Next.js. Unlike a check of `NODE_ENV`, it
+ * is false under `next start` and in a worker, also if they run with `NODE_ENV=development`.
+ */
 export function isNextDev(): boolean {
-  return variables.__NEXT_DEV_SERVER === '1' && variables.NODE_ENV === 'development'
+  if (variables.NODE_ENV !== 'development' || isNextBuild()) return false
+  // The command `next` sets this variable, and runs `next start` in its own process.
+  if (variables.NEXT_RUNTIME === 'nodejs') return !process.argv.includes('start')
+  // Only a custom server that never calls startThroughRoute needs the private variable of 16.2.
+  return holder[IS_COMPILED_FOR_DEV] === true || variables.__NEXT_DEV_SERVER === '1'
+}
+
+/** In a custom server, only the application's compiled code knows the mode. */
+export function noteCompiledForDev(): void {
+  holder[IS_COMPILED_FOR_DEV] = true
 }
 
 export function isNextBuild(): boolean {
   return variables.NEXT_PHASE === 'phase-production-build'
 }
 
-/** Returns the address of the Next.js server of this process. A custom server has none. */
-export function ownOrigin(): string | undefined {
-  return variables.__NEXT_PRIVATE_ORIGIN
+/** It does not refuse, because an application may have made an old version work. */
+export function warnOfOldNext(): void {
+  const problem = nextVersionProblem(/^next-server \(v(\d+\.[\d.]*)/.exec(process.title)?.[1])
+  if (problem !== undefined) console.error(`mpreg: ${problem}`)
 }
 
 /** @throws {InvalidOptionError} On a platform that freezes the process between requests. */

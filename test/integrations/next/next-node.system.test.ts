@@ -1,16 +1,21 @@
 /** What `mpreg/next` does without a Next.js server. tutorial.long.test.ts covers the rest. */
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterEach, expect, it, onTestFinished } from 'vitest'
-import { createNextNode } from '../../../src/next.ts'
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
+import { ownServer, statusAt } from '../../../src/integrations/next/own-server.ts'
+import { createNextNode, isNextDev } from '../../../src/next.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { endLeftovers, startProgram } from '../../support/run-mpreg.ts'
 
 const PROGRAM = fileURLToPath(new URL('./next-program.ts', import.meta.url))
 
 afterEach(endLeftovers)
+afterEach(() => vi.unstubAllEnvs())
 
 it.runIf(isPostgresNeeded)('a worker waits for its database, and stops on SIGTERM', async () => {
   const database = await createPostgresServer()
@@ -65,4 +70,35 @@ it('a setup that fails leaves nothing registered', async () => {
 
 it('a mistyped option is refused at once', () => {
   expect(() => createNextNode({ authenticat() {} } as object)).toThrow(/authenticat'/)
+})
+
+it('an old Next.js gets one sentence', async () => {
+  const { stderr } = await startProgram(PROGRAM, ['in an old Next.js'], { DATABASE_URL: '' })
+    .finished
+  expect(stderr.match(/needs Next.js 15 or later, and this project has 14.2.35/g)).toHaveLength(1)
+})
+
+it.for([
+  ['next dev', true, { NEXT_RUNTIME: 'nodejs' }],
+  ['next start', false, { NEXT_RUNTIME: 'nodejs' }],
+  ['next build', false, { NEXT_RUNTIME: 'nodejs', NEXT_PHASE: 'phase-production-build' }],
+  ['worker.ts', false, {}],
+] as const)('with NODE_ENV=development, %s is in development: %s', ([command, is, variables]) => {
+  for (const [name, value] of Object.entries({ NODE_ENV: 'development', ...variables }))
+    vi.stubEnv(name, value)
+  const { argv } = process
+  onTestFinished(() => void Object.assign(process, { argv }))
+  process.argv = ['node', ...command.split(' ')]
+  expect(isNextDev()).toBe(is)
+})
+
+it('the request that starts the node goes only to a server of its own process', async () => {
+  const server = createServer((_, response) => response.writeHead(204).end()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+  vi.stubEnv('PORT', `${address.port}`)
+  expect(ownServer()).toEqual(address)
+  expect(await statusAt(address, '/', {})).toBe(204)
+  await once(server.close(), 'close')
+  expect(ownServer()).toBeUndefined()
 })

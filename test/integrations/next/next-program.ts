@@ -2,6 +2,7 @@
 import { createNextNode, type NextNode } from '../../../src/next.ts'
 
 const [, , mode, dataDir] = process.argv
+if (mode === 'in an old Next.js') process.title = 'next-server (v14.2.35)'
 // Like signal-exit, this listener ends the process only if it is the only one.
 if (mode === 'beside a passive listener')
   process.on('SIGTERM', () => process.listenerCount('SIGTERM') === 1 && process.exit(0))

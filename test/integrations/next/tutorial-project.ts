@@ -3,9 +3,10 @@
  */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
@@ -15,7 +16,10 @@ import { packCheckout } from '../../tooling/packed.ts'
 type Variables = Readonly<Record<string, string>>
 
 const CREATE_NEXT_APP = '16.4.3'
-const NEXT = '16.5.3'
+export const NEWEST_NEXT = '16.5.3'
+const OFFLINE = fileURLToPath(new URL('./offline.cjs', import.meta.url))
+/** The limit for anything that waits for a compilation. It only ends a test that hangs. */
+export const COMPILE_MS_MAX = 600_000
 
 const tutorial = readFileSync(path.join(root, 'docs/build/tutorial.md'), 'utf8')
 
@@ -30,24 +34,29 @@ export function tutorialFile(name: string): Record<string, string> {
   return { [name]: tutorial.split(`// ${name}\n`)[1]?.split('```')[0] as string }
 }
 
+/** Puts the package into a folder. `MPREG_TEST_TARBALL` names one that is already packed. */
+export function packInto(folder: string): string {
+  const given = process.env.MPREG_TEST_TARBALL
+  const packed = given === undefined ? packCheckout() : { tarball: given, remove() {} }
+  const tarball = path.join(folder, 'mpreg.tgz')
+  copyFileSync(packed.tarball, tarball)
+  packed.remove()
+  return tarball
+}
+
 export class TutorialProject {
   readonly base = mkdtempSync(path.join(tmpdir(), 'mpreg-next-'))
   folder = this.base
 
   /** Runs the commands with fixed versions, and with the package packed from the checkout. */
   async setUp(commands: readonly string[]): Promise<void> {
-    const given = process.env.MPREG_TEST_TARBALL
-    const packed = given === undefined ? packCheckout() : { tarball: given, remove() {} }
-    try {
-      for (const command of commands) {
-        const pinned = command
-          .replace('@latest', `@${CREATE_NEXT_APP}`)
-          .replace('install mpreg', `install ${packed.tarball} next@${NEXT}`)
-        if (command.startsWith('cd ')) this.folder = path.join(this.folder, command.slice(3))
-        else await this.run(pinned)
-      }
-    } finally {
-      packed.remove()
+    const tarball = packInto(this.base)
+    for (const command of commands) {
+      const pinned = command
+        .replace('@latest', `@${CREATE_NEXT_APP}`)
+        .replace('install mpreg', `install ${tarball} next@${NEWEST_NEXT}`)
+      if (command.startsWith('cd ')) this.folder = path.join(this.folder, command.slice(3))
+      else await this.run(pinned)
     }
   }
 
@@ -74,10 +83,16 @@ export class TutorialProject {
   /** Starts a command in a process group of its own, and waits until it has printed `sign`. */
   async start(command: string, variables: Variables = {}, sign = /Ready in/) {
     const port = variables.PORT ?? `${(await freePorts(1))[0]}`
-    const options = this.#options({ PORT: port, HOSTNAME: '127.0.0.1', ...variables })
+    const options = this.#options({
+      PORT: port,
+      HOSTNAME: '127.0.0.1',
+      NODE_OPTIONS: `--require ${JSON.stringify(OFFLINE)}`,
+      ...variables,
+    })
     const onLoopback = command
       .replace(/next start$/, '$& -H 127.0.0.1')
-      .replace(/run dev$/, '$& -- -H 127.0.0.1')
+      .replace(/run dev$/, '$& -H 127.0.0.1')
+      .replace(/^npm run dev/, '$& --')
     const child = spawn('sh', ['-c', `exec ${onLoopback}`], { ...options, detached: true })
     const ended = once(child, 'close').then(([code]) => code as number | null)
     let output = ''
@@ -87,7 +102,8 @@ export class TutorialProject {
         process.kill(-(child.pid as number), name)
       return ended
     }
-    const printed = (text: RegExp) => expect.poll(() => output).toMatch(text)
+    const printed = (text: RegExp) =>
+      expect.poll(() => output, { timeout: COMPILE_MS_MAX }).toMatch(text)
     await printed(sign).catch((error) => signal('SIGKILL').then(() => Promise.reject(error)))
     return {
       port,
@@ -106,15 +122,26 @@ export class TutorialProject {
   /** The variables of the test runner are left out, because Next.js would act on them. */
   #options(variables: Variables) {
     const inherited = Object.entries(process.env).filter(
-      ([name]) => !/^(?:NODE_(?:ENV|OPTIONS)|VITEST|TEST$|CI$|MPREG_|DATABASE_URL)/.test(name),
+      ([name]) =>
+        !/^(?:NODE_(?:ENV|OPTIONS)|VITEST|TEST$|CI$|MPREG_|DATABASE_URL|npm_config_(?:user_agent|local_prefix))/.test(
+          name,
+        ),
     )
     const env = {
       ...Object.fromEntries(inherited),
-      PATH: `${path.dirname(process.execPath)}${path.delimiter}${process.env.PATH}`,
+      PATH: [
+        path.dirname(process.execPath),
+        path.join(this.base, 'tools/node_modules/.bin'),
+        process.env.PATH,
+      ].join(path.delimiter),
       // create-next-app reads its saved answers from here.
       XDG_CONFIG_HOME: this.base,
       npm_config_yes: 'true',
       npm_config_audit: 'false',
+      npm_config_update_notifier: 'false',
+      pnpm_config_update_notifier: 'false',
+      YARN_ENABLE_TELEMETRY: '0',
+      DO_NOT_TRACK: '1',
       NEXT_TELEMETRY_DISABLED: '1',
       NO_COLOR: '1',
       MPREG_HOST: '127.0.0.1',

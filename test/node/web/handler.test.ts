@@ -136,6 +136,26 @@ describe('the routes', () => {
     )
   })
 
+  it('name the allowed methods when they refuse one', async () => {
+    const { headers, status } = await fetch(`${(await start()).url}/rpc`)
+    expect([status, headers.get('allow')]).toEqual([405, 'POST, OPTIONS'])
+  })
+
+  it.for(['/mpreg', '/shop/mpreg'])(
+    'follow basePath and trailingSlash of Next.js at %s',
+    async (path) => {
+      const { handler, run } = await start({ path })
+      async function statusAt(start: string, end = '', marks: object = { nextUrl: {} }) {
+        const url = `http://127.0.0.1${start}/status/workflow.import/${run.id}${end}`
+        return (await handler(Object.assign(new Request(url, { headers: BEARER }), marks))).status
+      }
+      for (const start of ['/mpreg', '/shop/mpreg'])
+        expect([await statusAt(start), await statusAt(start, '/')]).toEqual([200, 200])
+      expect(await statusAt('/mpreg/mpreg')).toBe(404)
+      expect(await statusAt('/other/mpreg', '', {})).toBe(404)
+    },
+  )
+
   it('give the status as JSON, and the output as events from any offset', async () => {
     const { get, run } = await start()
     const open = { state: 'suspended', progress: { done: 1 }, result: null, error: null }

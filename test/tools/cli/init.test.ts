@@ -152,6 +152,11 @@ describe('mpreg init', () => {
 
   it.for([
     [{}, /has no package\.json\. Run mpreg init in your project/],
+    [{ 'package.json': 'null' }, /must hold a JSON object/],
+    [{ 'package.json': '{ "dependencies": { "next": "^14.2.0" } }' }, /needs Next.js 15 or later/],
+    [{ ...NEXT, 'node_modules/next/package.json': '{ "version": "14.1.0" }' }, /has 14.1.0/],
+    [{ ...NEXT, 'next.config.js': "x = { output: 'export' }" }, /no server for a node/],
+    [{ ...NEXT, 'next.config.js': "x = { pageExtensions: ['mdx'] }" }, /Add 'js' to pageExt/],
     [{ 'package.json': '{' }, /package\.json cannot be read/],
     [{ 'package.json': '{}', workflows: '' }, /contract\.mjs cannot be written/],
   ] as const)('explains why it cannot set up a folder with %j', async ([files, message]) => {
@@ -159,5 +164,72 @@ describe('mpreg init', () => {
     const { code, stderr } = await mpreg(['init', folder])
     expect([code, stderr]).toEqual([1, expect.stringMatching(message)])
     expect(filesIn(folder)).toEqual(files)
+  })
+})
+
+describe('mpreg init in a workspace', () => {
+  const WORKSPACE = { 'package.json': '{ "workspaces": ["apps/*"] }' }
+  const WEB = { 'apps/web/package.json': NEXT['package.json'] }
+
+  it.for([
+    ['pnpm add', { 'package.json': '{}', 'pnpm-workspace.yaml': 'packages: [apps/*]' }],
+    ['yarn add', { 'yarn.lock': '', 'apps/web/package-lock.json': '' }],
+    ['yarn node --import tsx', { 'yarn.lock': '', '.pnp.cjs': '' }],
+    ['bun add', { 'bun.lock': '', 'package-lock.json': '' }],
+    ['bun run next dev', { 'package.json': '{ "workspaces": [], "packageManager": "bun@1.4.4" }' }],
+  ] as const)('prints %s, and no command of npm', async ([command, files]) => {
+    const folder = path.join(projectWith({ ...WORKSPACE, ...WEB, ...files }), 'apps/web')
+    const { stdout } = await mpreg(['init', folder])
+    expect(stdout).toContain(`    ${command}`)
+    expect(stdout + filesIn(folder)['AGENTS.md']).not.toMatch(/\bnp[mx]\b/)
+  })
+
+  it.for([
+    ['pnpm add -w mpreg', { 'pnpm-workspace.yaml': 'packages: [apps/*]' }],
+    ['yarn add -W mpreg', { 'yarn.lock': '' }],
+    ['yarn add mpreg', { '.yarnrc.yml': '' }],
+  ] as const)('prints %s at the root', async ([command, files]) => {
+    const { stdout } = await mpreg(['init', projectWith({ ...WORKSPACE, ...files })])
+    expect(stdout).toContain(command)
+  })
+
+  it.for(['', 'apps/web/'])('names the skill in %snode_modules', async (place) => {
+    const skill = { [`${place}node_modules/mpreg/skills/mpreg/SKILL.md`]: 'the skill' }
+    const folder = path.join(projectWith({ ...WORKSPACE, ...WEB, ...skill }), 'apps/web')
+    await init(folder)
+    const [, named = ''] = /`(\S+SKILL\.md)`/.exec(filesIn(folder)['AGENTS.md'] ?? '') ?? []
+    expect(readFileSync(path.join(folder, named), 'utf8')).toBe('the skill')
+  })
+})
+
+describe('mpreg init with a next.config', () => {
+  it.for([
+    ["{ assetPrefix: 'https://cdn/*', basePath: '/shop' }", '/shop'],
+    ['withMdx({ "basePath": `/a/b`, redirects: () => [{ basePath: false }] })', '/a/b'],
+    ["{ // basePath: '/old',\n /* output: 'export', */ }", ''],
+    ["{ ...(isStatic && { output: 'export', basePath: '/pages' }) }", undefined],
+    ["{ basePath: '/v' + version }", undefined],
+    ['{ basePath }', undefined],
+  ] as const)('follows %j, or says what to add', async ([config, basePath]) => {
+    const folder = projectWith({
+      ...NEXT,
+      'next.config.mjs': `export default ${config}`,
+      'instrumentation.js': '',
+    })
+    const { stdout } = await mpreg(['init', folder])
+    expect(stdout.includes('computes basePath')).toBe(basePath === undefined)
+    expect(stdout).toContain(`startThroughRoute('${basePath ?? ''}/mpreg')`)
+    expect(filesIn(folder)['app/report/page.jsx']).toContain(`url="${basePath ?? ''}/mpreg"`)
+  })
+
+  it('gives the files that Next.js looks for one of its pageExtensions', async () => {
+    const config = "export default { pageExtensions: ['mdx', 'page.tsx'] }"
+    const own = { 'next.config.ts': config, 'app/layout.page.tsx': '' }
+    const { files } = await init(projectWith({ ...NEXT, ...TYPESCRIPT, ...own }))
+    expect(files.map(({ file }) => file).filter((file) => /^(?:app|instr)/.test(file))).toEqual([
+      'instrumentation.page.tsx',
+      'app/mpreg/[...path]/route.page.tsx',
+      'app/report/page.page.tsx',
+    ])
   })
 })

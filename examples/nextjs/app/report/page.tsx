@@ -1,6 +1,6 @@
 'use client'
 import { createLiteHooks } from 'mpreg/react'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { contract } from '../../workflows/contract'
 
 const { MpregProvider, useConnection, useWorkflow } = createLiteHooks({ contract })
@@ -11,6 +11,12 @@ function Report() {
   const [startError, setStartError] = useState('')
   const { status, error } = useWorkflow('report', runId || null)
   const progress = status?.progress
+
+  // The tab remembers its run, so it follows it again after a reload or a restart of the server.
+  useEffect(() => {
+    if (runId) sessionStorage.setItem('report', runId)
+    else setRunId(sessionStorage.getItem('report') ?? '')
+  }, [runId])
 
   function start() {
     setStartError('')

@@ -83,11 +83,11 @@ export class FetchRoutes {
     asked: AccessRequest,
     parts: Parts | undefined,
   ): Promise<Response> {
-    const route = this.#routeAt(url.pathname)
+    const route = this.#routeAt(pathnameOf(request, url, this.#deps.path))
     const method = route.is === 'rpc' ? 'POST' : 'GET'
     if (request.method === 'OPTIONS')
       return new Response(null, { status: 204, headers: CORS.preflight })
-    if (request.method !== method) throw new GatewayError(405, 'wrong_method', `use ${method}`)
+    if (request.method !== method) return wrongMethod(method)
     if (parts === undefined) throw new GatewayError(503, 'unavailable', 'the node is not running')
     const gone = AbortSignal.any([request.signal, this.#deps.closing])
     const visitor = await parts.visitors.identify(asked)
@@ -139,6 +139,27 @@ export class FetchRoutes {
     }
     return this.#parts
   }
+}
+
+/**
+ * Returns the request's path as if Next.js had no `basePath` and no `trailingSlash`. The URL and the
+ * option `path` may each have the `basePath` or lack it, so only the last segment of `path` counts.
+ */
+function pathnameOf(request: Request, url: URL, path: string): string {
+  if (!('nextUrl' in request)) return url.pathname
+  const pathname = url.pathname.replace(/\/$/, '')
+  const segment = path.slice(path.lastIndexOf('/'))
+  const at = pathname.indexOf(`${segment}/`)
+  if (at === -1 || pathname.startsWith(`${path}/`)) return pathname
+  return path + pathname.slice(at + segment.length)
+}
+
+/** RFC 9110, section 15.5.6, requires the header `Allow`. */
+function wrongMethod(allowed: string): Response {
+  const error = new GatewayError(405, 'wrong_method', `use ${allowed}`)
+  const response = responseOf(errorAnswer(error, {}))
+  response.headers.set('Allow', `${allowed}, OPTIONS`)
+  return response
 }
 
 /** Long polls and streams would look like a route of the application that hangs. */

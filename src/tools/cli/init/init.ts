@@ -5,6 +5,7 @@ import type { Command } from 'commander'
 import { isJsonMode } from '../output/json-mode.ts'
 import { jsonLine } from '../output/json-output.ts'
 import { CommandFailure, firstLine } from '../output/outcome.ts'
+import type { ComputedOption } from './next-config.ts'
 import { type Change, planFor } from './plan.ts'
 import { type Project, projectIn } from './project.ts'
 import { fileIn } from './templates.ts'
@@ -14,11 +15,11 @@ interface Step {
   readonly command: string
 }
 
-const MCP = { mcpServers: { mpreg: { command: 'npx', args: ['--no', 'mpreg', 'mcp'] } } }
-const OPEN_PAGE = ', and open http://localhost:3000/report'
-const START_RUN: Step = {
-  purpose: 'Start a run from another terminal',
-  command: `npx mpreg workflow start report '{"pages":3}'`,
+const IF_COMPUTED: Record<ComputedOption, string> = {
+  basePath:
+    "next.config computes basePath. Put its value before '/mpreg' in the call of startThroughRoute, and in the url of MpregProvider.",
+  pageExtensions:
+    'next.config computes pageExtensions. Check that the new files in app/ and the file instrumentation have one of these extensions.',
 }
 const DONE = { create: 'created', append: 'appended to', keep: 'kept', add_by_hand: 'kept' }
 
@@ -32,8 +33,15 @@ export function declareInit(command: Command): void {
       change.action === 'add_by_hand' ? change : { action: change.action, file: change.file },
     )
     const text = isJsonMode()
-      ? jsonLine({ kind: project.kind, files, steps, mcp: MCP })
-      : reportOf(changes, steps)
+      ? jsonLine({
+          kind: project.kind,
+          packageManager: project.manager.name,
+          files,
+          notes: notesFor(project),
+          steps,
+          mcp: mcpFor(project),
+        })
+      : reportOf(project, changes, steps)
     process.stdout.write(`${text}\n`)
   })
 }
@@ -53,21 +61,31 @@ function apply({ folder }: Project, change: Change): void {
 }
 
 function stepsFor(project: Project, changes: readonly Change[]): Step[] {
+  const { devScript, manager, next } = project
   const isNext = project.kind === 'nextjs'
   // Node.js itself does not resolve imports without an extension, as Next.js projects write them.
   const needsTsx = isNext || project.isTypeScript
-  const node = needsTsx ? 'node --import tsx' : 'node'
+  const node = needsTsx ? `${manager.node} --import tsx` : manager.node
   const worker = `${node} ${fileIn(project, 'workflows/worker.ts')}`
   const missing = ['mpreg', 'zod', ...(needsTsx ? ['tsx'] : [])].filter(
     (name) => !project.packages.includes(name),
   )
   const install = {
     purpose: 'Install what is missing',
-    command: `npm install ${missing.join(' ')}`,
+    command: `${manager.add} ${missing.join(' ')}`,
   }
   const has = (part: string): boolean => changes.some(({ file }) => file.includes(part))
+  const port = /(?:--port[ =]| -p |\bPORT=)(\d+)/.exec(devScript ?? '')?.[1] ?? 3000
+  const openPage = `, and open http://localhost:${port}${next.basePath}/report`
+  const startRun = {
+    purpose: 'Start a run from another terminal',
+    command: `${manager.exec} mpreg workflow start report '{"pages":3}'`,
+  }
   const start = isNext
-    ? { purpose: `Start the server${has('report/page') ? OPEN_PAGE : ''}`, command: 'npm run dev' }
+    ? {
+        purpose: `Start the server${has('report/page') ? openPage : ''}`,
+        command: devScript === undefined ? `${manager.exec} next dev` : `${manager.run} dev`,
+      }
     : { purpose: 'Start the worker for development', command: `${worker} --dev` }
   const test = {
     purpose: 'Run the test',
@@ -76,12 +94,22 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
   return [
     ...(missing.length === 0 ? [] : [install]),
     start,
-    ...(has('report.test') ? [...(has('report/page') ? [] : [START_RUN]), test] : []),
+    ...(has('report.test') ? [...(has('report/page') ? [] : [startRun]), test] : []),
     { purpose: 'Run a worker in production, with DATABASE_URL set', command: worker },
   ]
 }
 
-function reportOf(changes: readonly Change[], steps: readonly Step[]): string {
+function notesFor({ folder, next }: Project): string[] {
+  const place = folder === process.cwd() ? [] : [`Run the commands below in ${folder}.`]
+  return [...next.computed.map((option) => IF_COMPUTED[option]), ...place]
+}
+
+function mcpFor({ manager }: Project): object {
+  const [command, ...args] = `${manager.execQuietly} mpreg mcp`.split(' ')
+  return { mcpServers: { mpreg: { command, args } } }
+}
+
+function reportOf(project: Project, changes: readonly Change[], steps: readonly Step[]): string {
   const indented = (text: string): string => text.trimEnd().replace(/^(?=.)/gm, '    ')
   return [
     changes.map(({ action, file }) => `${DONE[action]} ${file}`).join('\n'),
@@ -90,7 +118,8 @@ function reportOf(changes: readonly Change[], steps: readonly Step[]): string {
         ? `${change.file} already exists. Add this to it:\n${indented(change.text)}`
         : [],
     ),
+    ...notesFor(project),
     ...steps.map(({ command, purpose }) => `${purpose}:\n${indented(command)}`),
-    `To let a coding agent inspect your runs, add this to its MCP configuration, such as .mcp.json:\n${indented(JSON.stringify(MCP))}`,
+    `To let a coding agent inspect your runs, add this to its MCP configuration, such as .mcp.json in the project's folder:\n${indented(JSON.stringify(mcpFor(project)))}`,
   ].join('\n\n')
 }

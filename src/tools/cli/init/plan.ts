@@ -1,6 +1,6 @@
 /** Decides what `mpreg init` does to each file of a project. It changes nothing itself. */
 import { isUtf16, type Project, textIn } from './project.ts'
-import { exampleText, SOURCE_EXTENSIONS, type Template, templatesFor } from './templates.ts'
+import { exampleText, type Template, templatesFor, withSourceExtensions } from './templates.ts'
 
 export type Change =
   | { readonly action: 'create' | 'append'; readonly file: string; readonly text: string }
@@ -11,13 +11,7 @@ export type Change =
 const WORKER = /workflows\/worker\./
 const CONTRACT = /workflows\/contract\./
 const SAMPLE = /\/report[./]/
-const SKILL = 'node_modules/mpreg/skills/mpreg/SKILL.md'
-const FOR_AGENTS = `## MPREG
-
-Background work in this project runs on MPREG. Before you write or change a workflow, read
-\`${SKILL}\`. The index of the installed manual is \`node_modules/mpreg/llms.txt\`.
-To inspect runs and problems, use \`npx mpreg doctor\`, or the MCP server \`npx --no mpreg mcp\`.
-`
+const SKILL = 'skills/mpreg/SKILL.md'
 
 export function planFor(project: Project): Change[] {
   const sources = [...templatesFor(project), ...(project.kind === 'nextjs' ? [nextConfig()] : [])]
@@ -31,25 +25,42 @@ export function planFor(project: Project): Change[] {
     actionOn(SAMPLE) === 'create'
   return [
     ...changes.filter(({ file }) => !(isAdapted && (CONTRACT.test(file) || SAMPLE.test(file)))),
-    appending(project, { file: 'AGENTS.md', text: FOR_AGENTS, sign: SKILL }),
+    appending(project, { file: 'AGENTS.md', text: forAgents(project), sign: SKILL }),
   ]
+}
+
+function forAgents({ manager }: Project): string {
+  const { exec, execQuietly, mpregFolder } = manager
+  const reading =
+    mpregFolder === undefined
+      ? `\`${SKILL}\` in the folder that \`yarn unplug mpreg\` extracts. The index of its manual is \`llms.txt\`.`
+      : `\`${mpregFolder}/${SKILL}\`. The index of the installed manual is \`${mpregFolder}/llms.txt\`.`
+  return `## MPREG
+
+Background work in this project runs on MPREG. Before you write or change a workflow, read
+${reading}
+To inspect runs and problems, use \`${exec} mpreg doctor\`, or the MCP server \`${execQuietly} mpreg mcp\`.
+`
 }
 
 function nextConfig(): Template {
   return {
     file: 'next.config.mjs',
+    alternatives: withSourceExtensions('next.config'),
     text: "export default { serverExternalPackages: ['mpreg'] }\n",
     sign: 'mpreg',
-    addition: `// In the configuration, so that the build holds MPREG only once:\n${
+    addition: `// In the configuration, so that the build holds MPREG only once. Extend the list if you have one:\n${
       /serverExternalPackages.*/.exec(exampleText('next.config.ts'))?.[0]
     }\n`,
   }
 }
 
 /** A file with another extension counts too, because a new one would hide it or be hidden. */
-function writing(project: Project, { addition, file, sign, text }: Template): Change {
-  const stem = file.replace(/\.\w+$/, '')
-  for (const name of [file, ...SOURCE_EXTENSIONS.map((extension) => stem + extension)]) {
+function writing(
+  project: Project,
+  { addition, alternatives = [], file, sign, text }: Template,
+): Change {
+  for (const name of [file, ...alternatives]) {
     const present = textIn(project, name)
     if (present === undefined) continue
     return present.includes(sign)

@@ -1,8 +1,12 @@
 /** Finds out what kind of project a folder holds. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { parseJsonText, readTextFileSync } from '../../../core/files/index.ts'
-import { CommandFailure, firstLine } from '../output/outcome.ts'
+import { readTextFileSync } from '../../../core/files/index.ts'
+import { nextVersionProblem } from '../../../core/platform/next-version.ts'
+import { CommandFailure } from '../output/outcome.ts'
+import { installedPackage, manifestIn } from './manifests.ts'
+import { type NextOptions, nextOptionsIn } from './next-config.ts'
+import { type PackageManager, packageManagerOf } from './package-manager.ts'
 
 export interface Project {
   readonly folder: string
@@ -12,17 +16,33 @@ export interface Project {
   readonly sources: string
   /** The packages that package.json names. */
   readonly packages: readonly string[]
+  readonly devScript: string | undefined
+  readonly manager: PackageManager
+  readonly next: NextOptions
 }
 
-/** @throws {CommandFailure} If the folder has no readable package.json. */
+/** Next.js takes the first of these that exists. */
+const NEXT_CONFIGS = ['js', 'mjs', 'ts', 'mts'].map((extension) => `next.config.${extension}`)
+
+/** @throws {CommandFailure} If the folder has no readable package.json, or cannot run a node. */
 export function projectIn(folder: string): Project {
   const has = (name: string): boolean => existsSync(path.join(folder, name))
   if (!has('package.json'))
     throw new CommandFailure(
       `${folder} has no package.json. Run mpreg init in your project, or create one with npx create-next-app or npm init.`,
     )
-  const packages = packagesIn(path.join(folder, 'package.json'))
-  const isNext = packages.includes('next')
+  const { dependencies, devDependencies, scripts } = manifestIn(folder)
+  const ranges = { ...dependencies, ...devDependencies }
+  const config = NEXT_CONFIGS.find(has)
+  // In some workspaces, only the root names the dependencies.
+  const isNext = 'next' in ranges || config !== undefined
+  const next = nextOptionsIn(config ? readTextFileSync(path.join(folder, config)) : '')
+  const problem = isNext ? nextVersionProblem(nextVersionIn(folder, ranges.next)) : undefined
+  if (problem !== undefined) throw new CommandFailure(problem)
+  if (next.isStaticExport)
+    throw new CommandFailure(
+      `${config} has output: 'export', so the application has no server for a node. Remove that option, or run mpreg init in a separate Node.js package.`,
+    )
   // Next.js ignores src/ if it finds its routes at the top.
   const isInSrc = has('src') && !(isNext && (has('app') || has('pages')))
   return {
@@ -30,7 +50,10 @@ export function projectIn(folder: string): Project {
     kind: isNext ? 'nextjs' : 'node',
     isTypeScript: has('tsconfig.json'),
     sources: isInSrc ? 'src/' : '',
-    packages,
+    packages: Object.keys(ranges),
+    devScript: typeof scripts?.dev === 'string' ? scripts.dev : undefined,
+    manager: packageManagerOf(folder),
+    next,
   }
 }
 
@@ -45,23 +68,26 @@ export function isUtf16({ folder }: Project, name: string): boolean {
 }
 
 /** Returns the files of a Next.js project that serve `/name`, without their extensions. */
-export function routesOf({ folder, sources }: Project, name: string): string[] {
+export function routesOf({ folder, next, sources }: Project, name: string): string[] {
   const serves = new RegExp(`^(app/(\\([^/]+\\)/)*${name}/(page|route)|pages/${name}(/index)?)$`)
   return ['app', 'pages']
     .filter((router) => existsSync(path.join(folder, sources, router)))
     .flatMap((router) =>
       readdirSync(path.join(folder, sources, router), { recursive: true, encoding: 'utf8' }).map(
-        (file) => `${router}/${file.replaceAll(path.sep, '/').replace(/\.\w+$/, '')}`,
+        (file) => `${router}/${file.replaceAll(path.sep, '/')}`,
       ),
+    )
+    .flatMap((file) =>
+      next.pageExtensions
+        .filter((extension) => file.endsWith(`.${extension}`))
+        .map((extension) => file.slice(0, -extension.length - 1)),
     )
     .filter((file) => serves.test(file))
 }
 
-function packagesIn(file: string): string[] {
-  try {
-    const manifest = parseJsonText(readTextFileSync(file)) as Record<string, object | undefined>
-    return Object.keys({ ...manifest.dependencies, ...manifest.devDependencies })
-  } catch (error) {
-    throw new CommandFailure(`${file} cannot be read: ${firstLine(error)}`, { cause: error })
-  }
+/** Before the installation, only a range within one major version tells the version. */
+function nextVersionIn(folder: string, range: unknown): string | undefined {
+  const installed = installedPackage(folder, 'next')
+  const version = installed === undefined ? range : manifestIn(installed).version
+  return /^[\^~]?([1-9][\w.-]*)$/.exec(String(version))?.[1]
 }

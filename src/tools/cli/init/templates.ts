@@ -6,11 +6,14 @@ import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readTextFileSync } from '../../../core/files/index.ts'
+import { CommandFailure } from '../output/outcome.ts'
 import { type Project, routesOf } from './project.ts'
 
 export interface Template {
   /** The path in the project. */
   readonly file: string
+  /** Other paths under which the project may already have the file. */
+  readonly alternatives?: readonly string[]
   readonly text: string
   /** An existing file that contains this text needs nothing more, however it has been edited. */
   readonly sign: string
@@ -32,13 +35,11 @@ const FOR_NEXT = {
   'app/mpreg/[...path]/route.ts': 'mpreg.handlers',
 }
 
-const PLAIN_WORKER = `import { existsSync } from 'node:fs'
+const PLAIN_WORKER = `// The first import reads the .env files. A variable that is already set keeps its value.
+import 'mpreg/env'
 import { createNode, settingsFromEnvironment } from 'mpreg'
 import { contract } from './contract'
 import { defineReport } from './report'
-
-// The command line reads these files too. A variable that is already set keeps its value.
-for (const file of ['.env.local', '.env']) if (existsSync(file)) process.loadEnvFile(file)
 
 // With --dev and no database, work is stored in .mpreg/. Never pass it in production, because it
 // also opens the dashboard to every user of the machine.
@@ -48,7 +49,7 @@ if (!development && !databaseUrl) throw new Error('Set DATABASE_URL, or pass --d
 
 async function main() {
   const node = await createNode(
-    { defaults: '0.6', development, databaseUrl, ...settingsFromEnvironment() },
+    { defaults: '0.7', development, databaseUrl, ...settingsFromEnvironment() },
     { contract },
   )
   defineReport(node)
@@ -59,21 +60,51 @@ async function main() {
 void main()
 `
 
-export const SOURCE_EXTENSIONS = ['.ts', '.tsx', '.mts', '.js', '.jsx', '.mjs', '.cjs'] as const
+const SOURCE_EXTENSIONS = ['.ts', '.tsx', '.mts', '.js', '.jsx', '.mjs', '.cjs'] as const
+/** Next.js finds these files only if they have one of its `pageExtensions`. */
+const FOUND_BY_NEXT = /^(?:app\/|instrumentation\.)/
 
 export function templatesFor(project: Project): Template[] {
   const templates = project.kind === 'nextjs' ? forNext(project) : forNode()
-  return templates.map(({ file, text, ...rest }) => ({
-    ...rest,
+  return templates.map(({ addition, file, sign, text }) => ({
+    sign,
     file: fileIn(project, file),
+    alternatives: alternativesIn(project, file),
     text: adapted(project, text),
+    addition: addition && adapted(project, addition),
   }))
 }
 
-/** Returns the path that a file of the example has in the project. */
-export function fileIn({ isTypeScript, kind, sources }: Project, file: string): string {
+/**
+ * Returns the path that a file of the example has in the project.
+ * @throws {CommandFailure} If Next.js would find the file under no name.
+ */
+export function fileIn({ isTypeScript, kind, next, sources }: Project, file: string): string {
   const named = kind === 'node' ? file.replace(/\.ts$/, '.mts') : file
-  return sources + (isTypeScript ? named : named.replace(/ts(x?)$/, 'js$1'))
+  const usual = sources + (isTypeScript ? named : named.replace(/ts(x?)$/, 'js$1'))
+  if (!FOUND_BY_NEXT.test(file)) return usual
+  const wanted = path.extname(usual)
+  const [extension] = [wanted, ...(isTypeScript ? ['.tsx'] : ['.js', '.jsx'])].flatMap((ending) =>
+    next.pageExtensions.filter((one) => `.${one}`.endsWith(ending)),
+  )
+  if (extension !== undefined) return `${stemOf(usual)}.${extension}`
+  throw new CommandFailure(
+    `Next.js would ignore ${usual}. Add '${wanted.slice(1)}' to pageExtensions in next.config, and run mpreg init again.`,
+  )
+}
+
+export function withSourceExtensions(stem: string): string[] {
+  return SOURCE_EXTENSIONS.map((extension) => stem + extension)
+}
+
+function alternativesIn({ next, sources }: Project, file: string): string[] {
+  const stem = sources + stemOf(file)
+  const ofNext = FOUND_BY_NEXT.test(file) ? next.pageExtensions : []
+  return [...ofNext.map((extension) => `${stem}.${extension}`), ...withSourceExtensions(stem)]
+}
+
+function stemOf(file: string): string {
+  return file.replace(/\.\w+$/, '')
 }
 
 export function exampleText(file: string): string {
@@ -82,10 +113,10 @@ export function exampleText(file: string): string {
 }
 
 function forNext(project: Project): Template[] {
-  const { folder, sources } = project
+  const { folder } = project
   // A page needs a root layout, which a project with only the Pages Router or route groups lacks.
-  const hasLayout = SOURCE_EXTENSIONS.some((extension) =>
-    existsSync(path.join(folder, sources, `app/layout${extension}`)),
+  const hasLayout = alternativesIn(project, 'app/layout.tsx').some((file) =>
+    existsSync(path.join(folder, file)),
   )
   const layout: Record<string, string> = hasLayout ? {} : { 'app/report/layout.tsx': '<html' }
   // Two files for one route fail the build.
@@ -111,8 +142,11 @@ function bodyOf(functionText: string): string {
   return functionText.trim().split('\n').slice(1, -1).join('\n').replace(/^ {2}/gm, '')
 }
 
-function adapted({ isTypeScript, kind }: Project, text: string): string {
-  const resolvable = kind === 'node' ? text.replace(/(from '\.[^']+)'/g, "$1.mjs'") : text
+function adapted({ isTypeScript, kind, next }: Project, text: string): string {
+  const resolvable =
+    kind === 'node'
+      ? text.replace(/(from '\.[^']+)'/g, "$1.mjs'")
+      : text.replace(/(?<=['"])\/mpreg(?=['"])/g, `${next.basePath}/mpreg`)
   return isTypeScript ? resolvable : withoutTypes(resolvable)
 }
 

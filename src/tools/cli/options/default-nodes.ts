@@ -1,7 +1,8 @@
 /** Finds the nodes for a command that was given no `--url`. */
 import { networkInterfaces } from 'node:os'
 import { hostForUrl } from '../../../core/base/index.ts'
-import { developmentUrl, FileError, readEnvFiles } from '../../../core/files/index.ts'
+import { readEnvFiles } from '../../../core/env-files/index.ts'
+import { developmentUrl, FileError } from '../../../core/files/index.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
@@ -64,20 +65,20 @@ function urlIn(variable: string): string {
  * machines then refuse the command until the user has chosen to give a token.
  */
 function databaseOfFiles(): Database | undefined {
-  const variable = envFiles()
+  const variables = envFiles()
   for (const name of DATABASE_VARIABLES) {
-    const found = variable(name)
+    const found = variables.get(name)
     if (found === undefined || !POSTGRES_URL.test(found.value)) continue
     const source = `${name} in ${found.file}`
     notice(`Using ${source}.`)
-    return { url: found.value, source, cluster: variable('MPREG_CLUSTER_ID')?.value }
+    return { url: found.value, source, cluster: variables.get('MPREG_CLUSTER_ID')?.value }
   }
   return undefined
 }
 
 function envFiles(): ReturnType<typeof readEnvFiles> {
   try {
-    return readEnvFiles(process.env)
+    return readEnvFiles({ environment: process.env, defaultMode: 'development' })
   } catch (error) {
     if (!(error instanceof FileError)) throw error
     const lines = [`${error.message}.`, 'Name a node with --url or MPREG_URL instead.']

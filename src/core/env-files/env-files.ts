@@ -1,0 +1,97 @@
+/** Reads the `.env` files of a folder with the library of Next.js, and in its order. */
+import { statSync } from 'node:fs'
+import path from 'node:path'
+import nextEnv from '@next/env'
+import { FileError, readTextFileSync } from '../files/index.ts'
+
+interface FileVariable {
+  readonly value: string
+  readonly file: string
+}
+
+interface EnvFileOptions {
+  readonly environment: Readonly<NodeJS.ProcessEnv>
+  /** The mode whose files are read unless `NODE_ENV` names one. */
+  readonly defaultMode: 'development' | 'production'
+  readonly folder?: string
+}
+
+const MODES = ['development', 'production', 'test']
+
+/**
+ * Returns the variables of the files by name, without those that the environment has, even with an
+ * empty value.
+ * @throws {FileError} If a file exists and cannot be read. A later file may name another database.
+ */
+export function readEnvFiles({
+  defaultMode,
+  environment,
+  folder = '.',
+}: EnvFileOptions): ReadonlyMap<string, FileVariable> {
+  const mode = MODES.find((one) => one === environment.NODE_ENV) ?? defaultMode
+  const local = mode === 'test' ? [] : ['.env.local']
+  const found = new Map<string, FileVariable>()
+  const known = { ...environment }
+  for (const file of [`.env.${mode}.local`, ...local, `.env.${mode}`, '.env']) {
+    const written = textOf(path.join(folder, file))
+    if (written === undefined) continue
+    const text = isPackageWithoutNext(folder) ? withLiteralDollars(file, written, known) : written
+    for (const [name, value] of addVariables(file, text, known)) found.set(name, { value, file })
+  }
+  return found
+}
+
+/** Adds a file's variables to `known`, and returns those that are new. */
+function addVariables(
+  file: string,
+  contents: string,
+  known: NodeJS.ProcessEnv,
+): Map<string, string> {
+  const { env } = process
+  const before = { ...known }
+  const log = {
+    info() {},
+    error(_message: string, cause: unknown) {
+      const reason =
+        'has a reference that cannot be expanded, such as a variable that refers to itself: correct it, or write \\$ for a dollar sign'
+      throw new FileError(file, 'file_unreadable', reason, { cause })
+    },
+  }
+  // The library works only on process.env. It is synchronous, so no other code sees the exchange.
+  process.env = known
+  try {
+    nextEnv.processEnv([{ path: file, contents, env: {} }], '', log, true)
+  } finally {
+    process.env = env
+  }
+  // The library also adds a mark of its own, which would keep Next.js from reading the files.
+  const added = Object.keys(known).filter(
+    (name) => before[name] === undefined && contents.includes(name),
+  )
+  return new Map(added.map((name) => [name, known[name] ?? '']))
+}
+
+/**
+ * Escapes each reference that has no value. Next.js would drop it, but Node.js and dotenv keep it,
+ * so in other projects it may be a part of a password.
+ */
+function withLiteralDollars(file: string, text: string, known: NodeJS.ProcessEnv): string {
+  const unexpanded = addVariables(file, text.replaceAll('$', '\\$'), { ...known })
+  const hasValue = (name: string): boolean =>
+    Object.hasOwn(known, name) || unexpanded.get(name)?.match(`\\$\\{?${name}\\b(?!:-)`) === null
+  return text.replace(/(?<!\\)\$\{?(\w*)(:-)?/g, (reference, name: string, withDefault?: string) =>
+    withDefault || hasValue(name) ? reference : `\\${reference}`,
+  )
+}
+
+function isPackageWithoutNext(folder: string): boolean {
+  const manifest = textOf(path.join(folder, 'package.json'))
+  // In a workspace, a package may name Next.js only in its scripts.
+  return manifest !== undefined && !/"next"\s*:|\bnext (?:dev|build|start)\b/.test(manifest)
+}
+
+function textOf(file: string): string | undefined {
+  // Python projects often have a folder named .env.
+  const isFile = statSync(file, { throwIfNoEntry: false })?.isDirectory() === false
+  return isFile ? readTextFileSync(file, { isReadAgain: true }) : undefined
+}

@@ -1,0 +1,91 @@
+/** The reader of `.env` files, held against the loader of Next.js. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import fc from 'fast-check'
+import { afterAll, expect, it } from 'vitest'
+import { readEnvFiles } from '../../src/core/env-files/index.ts'
+
+const base = mkdtempSync(path.join(tmpdir(), 'mpreg-env-'))
+afterAll(() => rmSync(base, { recursive: true, force: true }))
+
+function folderWith(files: Record<string, string | Buffer>): string {
+  const folder = mkdtempSync(path.join(base, 'project-'))
+  for (const [name, text] of Object.entries(files)) writeFileSync(path.join(folder, name), text)
+  return folder
+}
+
+function read(folder: string, environment: NodeJS.ProcessEnv = {}): object {
+  const found = readEnvFiles({ defaultMode: 'development', environment, folder })
+  return Object.fromEntries(Array.from(found, ([name, { value }]) => [name, value]))
+}
+
+/** Uses a fresh copy of the loader, as a new server does. Returns undefined if it logs an error. */
+function readByNext(folder: string, environment: NodeJS.ProcessEnv): object | undefined {
+  const require = createRequire(import.meta.url)
+  delete require.cache[require.resolve('@next/env')]
+  const { loadEnvConfig } = require('@next/env') as typeof import('@next/env')
+  const { env } = process
+  const errors: unknown[] = []
+  const log = { info() {}, error: (error: unknown) => errors.push(error) }
+  process.env = { ...environment }
+  try {
+    const { parsedEnv } = loadEnvConfig(folder, environment.NODE_ENV !== 'production', log)
+    return errors.length > 0 ? undefined : { ...parsedEnv }
+  } finally {
+    process.env = env
+  }
+}
+
+const oneOf = (choices: string) => fc.constantFrom(...choices.split('|'))
+const line = fc
+  .tuple(
+    oneOf('||export |  |# '),
+    oneOf('A|B|C|URL|URL'),
+    oneOf('=|=| = |: '),
+    oneOf('||"|\'|`'),
+    fc.array(oneOf(`x|é| |#|=|\\n|\n|$A|\${B}|\${C:-5432}|\\$A|$UNSET|pg://u:p@h/d`), {
+      maxLength: 3,
+    }),
+    oneOf('\n| \n|\r\n| # note\n'),
+  )
+  .map(([start, name, sign, quote, parts, end]) =>
+    [start, name, sign, quote, ...parts, quote, end].join(''),
+  )
+
+it('agrees with Next.js on generated files, and leaves the environment alone', () => {
+  const names = oneOf('|.local|.development|.development.local|.production|.test|.test.local')
+  const texts = fc.array(line, { maxLength: 4 }).map((lines) => lines.join(''))
+  const folders = fc.dictionary(
+    names.map((name) => `.env${name}`),
+    texts,
+  )
+  const environments = fc.record(
+    { NODE_ENV: oneOf('development|production|test'), A: oneOf('|shell') },
+    { requiredKeys: [] },
+  )
+  const before = { ...process.env }
+  fc.assert(
+    fc.property(folders, environments, (files, environment) => {
+      const folder = folderWith({ ...files, 'package.json': '{"dependencies":{"next":"16"}}' })
+      const expected = readByNext(folder, environment)
+      if (expected) expect(read(folder, environment)).toEqual(expected)
+      else expect(() => read(folder, environment)).toThrow('refers to itself')
+    }),
+    { numRuns: 200 },
+  )
+  expect({ ...process.env }).toEqual(before)
+})
+
+it.for(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {
+  const local = Buffer.from(`\ufeffEMPTY= \r\nURL=db:\${PORT:-5432}\r\n`, encoding)
+  const folder = folderWith({ '.env.local': local, '.env': 'URL=production' })
+  expect(read(folder)).toEqual({ EMPTY: '', URL: 'db:5432' })
+})
+
+it('keeps the dollar signs of a password in a package without Next.js', () => {
+  const text = `HOST=db\nSELF=\${SELF}\nURL=pa$word$@$HOST:\${PORT:-5432}`
+  const folder = folderWith({ 'package.json': '{}', '.env': text })
+  expect(read(folder)).toEqual({ HOST: 'db', SELF: `\${SELF}`, URL: 'pa$word$@db:5432' })
+})
