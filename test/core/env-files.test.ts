@@ -50,9 +50,11 @@ const line = fc
     }),
     oneOf('\n| \n|\r\n| # note\n'),
   )
-  .map(([start, name, sign, quote, parts, end]) =>
-    [start, name, sign, quote, ...parts, quote, end].join(''),
-  )
+  .map(([start, name, sign, quote, parts, end]) => {
+    // The library takes about a second to fail on a circle, so references go to earlier names.
+    const acyclic = parts.filter((part) => (/[A-Z]+/.exec(part)?.[0] ?? '') < name)
+    return [start, name, sign, quote, ...acyclic, quote, end].join('')
+  })
 
 it('agrees with Next.js on generated files, and leaves the environment alone', () => {
   const names = oneOf('|.local|.development|.development.local|.production|.test|.test.local')
@@ -76,6 +78,11 @@ it('agrees with Next.js on generated files, and leaves the environment alone', (
     { numRuns: 200 },
   )
   expect({ ...process.env }).toEqual(before)
+})
+
+it('names a file with a circle of references, and does not go on to the next', () => {
+  const folder = folderWith({ '.env.local': 'URL=$URL', '.env': 'URL=production' })
+  expect(() => read(folder)).toThrow('.env.local has a reference that cannot be expanded')
 })
 
 it.for(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {

@@ -6,5 +6,6 @@ import { isNextDev } from 'mpreg/next'
  * `login.cookies`. Until you do, only `next dev` admits anyone.
  */
 export async function userIdOf(_login: Login) {
-  return isNextDev() ? 'developer' : undefined
+  // The first condition removes this login from a production build.
+  return process.env.NODE_ENV === 'development' && isNextDev() ? 'developer' : undefined
 }

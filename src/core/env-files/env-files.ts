@@ -91,7 +91,7 @@ function isPackageWithoutNext(folder: string): boolean {
 }
 
 function textOf(file: string): string | undefined {
-  // Python projects often have a folder named .env.
+  // Python projects often have a folder named .env. A password manager may put a pipe there.
   const isFile = statSync(file, { throwIfNoEntry: false })?.isDirectory() === false
-  return isFile ? readTextFileSync(file, { isReadAgain: true }) : undefined
+  return isFile ? readTextFileSync(file) : undefined
 }

@@ -13,20 +13,21 @@ function Report() {
   const progress = status?.progress
 
   // The tab remembers its run, so it follows it again after a reload or a restart of the server.
-  useEffect(() => {
-    if (runId) sessionStorage.setItem('report', runId)
-    else setRunId(sessionStorage.getItem('report') ?? '')
-  }, [runId])
+  useEffect(() => setRunId(sessionStorage.report), [])
 
   function start() {
     setStartError('')
-    client
-      ?.call('report.start', { pages: 5 })
-      .then(setRunId, ({ message }) => setStartError(message))
+    client?.call('report.start', { pages: 5 }).then(
+      (id) => {
+        sessionStorage.report = id
+        setRunId(id)
+      },
+      (failure) => setStartError(failure.message),
+    )
   }
 
   return (
-    <main style={{ padding: '2rem' }}>
+    <main>
       <button type="button" disabled={!client} onClick={start}>
         Write a report
       </button>
