@@ -32,7 +32,7 @@ function Report() {
         Write a report
       </button>
       <p>{status?.result ?? (progress && `${progress.done} of ${progress.total} pages`)}</p>
-      <p>{startError || status?.error || (error ?? connectionError)?.message}</p>
+      {startError || status?.error || (error ?? connectionError)?.message}
     </main>
   )
 }
