@@ -142,8 +142,8 @@ export class FetchRoutes {
 }
 
 /**
- * Returns the request's path as if Next.js had no `basePath` and no `trailingSlash`. The URL and the
- * option `path` may each have the `basePath` or lack it, so only the last segment of `path` counts.
+ * Returns the request's path as if Next.js had no `basePath` and no `trailingSlash`. The URL and
+ * `path` may each have the `basePath` or lack it, so only the last segment of `path` counts.
  */
 function pathnameOf(request: Request, url: URL, path: string): string {
   if (!('nextUrl' in request)) return url.pathname
