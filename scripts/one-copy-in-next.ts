@@ -15,7 +15,9 @@ export function withOneCopyInNext(code: string): string {
   const kept = `globalThis[globalThis.Symbol.for("mpreg.file.${key}")]`
   // Next.js replaces this variable with a constant in the code that it bundles.
   const isBundled = 'typeof process === "object" && process.env.NEXT_RUNTIME === "nodejs"'
-  return `${STRICT}if (${kept}) { module.exports = ${kept}; return; }
+  // Under `next dev`, webpack runs each file through `eval`, where a `return` is a syntax error.
+  return `${STRICT}if (${kept}) { module.exports = ${kept}; } else {
 ${code.slice(STRICT.length)}if (${isBundled}) ${kept} = module.exports;
+}
 `
 }
