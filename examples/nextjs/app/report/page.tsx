@@ -1,6 +1,6 @@
 'use client'
 import { createLiteHooks } from 'mpreg/react'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { contract } from '../../workflows/contract'
 
 const { MpregProvider, useConnection, useWorkflow } = createLiteHooks({ contract })
@@ -12,20 +12,27 @@ function Report() {
   const { status, error } = useWorkflow('report', runId || null)
   const progress = status?.progress
 
+  // The tab remembers its run, so it follows it again after a reload or a restart of the server.
+  useEffect(() => setRunId(sessionStorage.report), [])
+
   function start() {
     setStartError('')
-    client
-      ?.call('report.start', { pages: 5 })
-      .then(setRunId, ({ message }) => setStartError(message))
+    client?.call('report.start', { pages: 5 }).then(
+      (id) => {
+        sessionStorage.report = id
+        setRunId(id)
+      },
+      (failure) => setStartError(failure.message),
+    )
   }
 
   return (
-    <main style={{ padding: '2rem' }}>
+    <main>
       <button type="button" disabled={!client} onClick={start}>
         Write a report
       </button>
       <p>{status?.result ?? (progress && `${progress.done} of ${progress.total} pages`)}</p>
-      <p>{startError || status?.error || (error ?? connectionError)?.message}</p>
+      {startError || status?.error || (error ?? connectionError)?.message}
     </main>
   )
 }
