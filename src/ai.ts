@@ -9,11 +9,17 @@ import './core/platform/node-version.ts'
 
 export {
   type AnswerOptions,
+  type AnswerTurn,
   type ChatKey,
   type ChatOptions,
+  type ChatQuestion,
   type ChatStore,
   type ChatTurn,
+  type ChatWorker,
+  type ChatWriter,
   type StoredChat,
   serveChat,
   UnsupportedSdkError,
+  UserFacingError,
+  type WrittenPart,
 } from './integrations/ai/index.ts'

@@ -70,7 +70,7 @@ export const DEFAULT_FLAGS = {
   waitsForRetryAfter: {
     since: '0.6',
     subject: 'An error with [`Retry-After`](jobs.md#retry-after)',
-    on: 'With the status 429, 503 or 529, the step or job waits for that time, and uses no retry. The limit of such a step pauses.',
+    on: 'With the status 403, 429, 503 or 529, the step or job waits for that time, and uses no retry. The limit of such a step pauses.',
     off: 'It uses a retry like any other error. Only a limit pauses, and only for the status 429.',
   },
   keepsNumericCodes: {
@@ -96,6 +96,19 @@ export const DEFAULT_FLAGS = {
     subject: 'Several alerts about [one problem](alerts.md#one-notification-for-one-problem)',
     on: 'The first is sent, and then only a more severe one.',
     off: 'Each is sent.',
+  },
+  readsRetryAfterMember: {
+    since: '0.7',
+    subject: 'An error of a job or a step with the member [`retryAfter`](jobs.md#retry-after)',
+    on: 'It is a number of seconds or a date, and counts like the header `Retry-After`.',
+    off: 'It is ignored.',
+  },
+  abortsMovedAnswers: {
+    since: '0.7',
+    subject:
+      'An [answer of a chat](ai-sdk.md#close-what-an-answer-opens) without `onClose` that has moved to another replica',
+    on: 'The options that it has left behind get `onAbort`, so that they can close their resources.',
+    off: 'They get no further callback.',
   },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 

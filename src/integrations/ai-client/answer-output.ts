@@ -9,7 +9,9 @@ import { splitText } from './split-text.ts'
 
 /** Escaping can double the length of a piece, and a chunk of output has 100,000 characters. */
 const PIECE_CHARACTERS = 48_000
-const MARKS = { first: '<', middle: '+', last: '>' }
+const FIRST_MARK = '<'
+const MIDDLE_MARK = '+'
+const LAST_MARK = '>'
 
 export type AnswerEvent = OutputEvent<UIMessageChunk>
 
@@ -17,8 +19,8 @@ export function encodeChunk(chunk: UIMessageChunk): string[] {
   const pieces = splitText(JSON.stringify(chunk), PIECE_CHARACTERS)
   if (pieces.length === 1) return pieces
   return pieces.map((piece, at) => {
-    if (at === 0) return MARKS.first + piece
-    return (at === pieces.length - 1 ? MARKS.last : MARKS.middle) + piece
+    if (at === 0) return FIRST_MARK + piece
+    return (at === pieces.length - 1 ? LAST_MARK : MIDDLE_MARK) + piece
   })
 }
 
@@ -31,10 +33,10 @@ export async function* readAnswer(output: AsyncIterable<OutputEvent>): AsyncGene
       continue
     }
     const piece = String(event.value)
-    if (piece[0] === MARKS.first) joined = piece.slice(1)
-    else if (piece[0] === MARKS.middle) joined += piece.slice(1)
+    if (piece[0] === FIRST_MARK) joined = piece.slice(1)
+    else if (piece[0] === MIDDLE_MARK) joined += piece.slice(1)
     else {
-      const text = piece[0] === MARKS.last ? joined + piece.slice(1) : piece
+      const text = piece[0] === LAST_MARK ? joined + piece.slice(1) : piece
       joined = ''
       yield { ...event, value: JSON.parse(text) }
     }

@@ -23,30 +23,38 @@ export function chunksOf({ metadata, parts }: UIMessage): UIMessageChunk[] {
 
 /** It avoids `tool-input-available`, for which `useChat` would run the browser's tool again. */
 function chunksOfCall(part: ToolPart): object[] {
-  const { approval, input, providerExecuted, title, toolCallId, toolMetadata } = part
+  const { approval, input, toolCallId } = part
+  const dynamic = part.type === 'dynamic-tool'
   const call = {
     toolCallId,
-    toolName: part.type === 'dynamic-tool' ? part.toolName : part.type.slice('tool-'.length),
-    dynamic: part.type === 'dynamic-tool',
+    toolName: dynamic ? part.toolName : part.type.slice('tool-'.length),
+    dynamic,
     providerMetadata: part.callProviderMetadata,
-    ...{ providerExecuted, title, toolMetadata },
+    providerExecuted: part.providerExecuted,
+    title: part.title,
+    toolMetadata: part.toolMetadata,
   }
   const chunks: object[] = [
     { type: 'tool-input-start', ...call },
     { type: 'tool-input-delta', toolCallId, inputTextDelta: JSON.stringify(input) ?? '' },
   ]
-  if (approval !== undefined) {
+  if (approval) {
     const { approved, descriptor, id: approvalId, reason, requestReason, ...others } = approval
     const request = { ...others, approvalDescriptor: descriptor, reason: requestReason }
     chunks.push({ type: 'tool-approval-request', approvalId, toolCallId, ...request })
     if (approved !== undefined)
       chunks.push({ type: 'tool-approval-response', approvalId, approved, reason })
   }
-  if (part.state === 'output-denied') chunks.push({ type: 'tool-output-denied', toolCallId })
-  if (part.state !== 'output-available' && part.state !== 'output-error') return chunks
   const result = { ...call, providerMetadata: part.resultProviderMetadata }
+  if (part.state === 'output-denied') chunks.push({ type: 'tool-output-denied', toolCallId })
   if (part.state === 'output-error')
-    return [...chunks, { type: 'tool-input-error', ...result, input, errorText: part.errorText }]
-  const { output, preliminary } = part
-  return [...chunks, { type: 'tool-output-available', ...result, output, preliminary }]
+    chunks.push({ type: 'tool-input-error', ...result, input, errorText: part.errorText })
+  if (part.state === 'output-available')
+    chunks.push({
+      type: 'tool-output-available',
+      ...result,
+      output: part.output,
+      preliminary: part.preliminary,
+    })
+  return chunks
 }

@@ -69,8 +69,7 @@ class ChatServer {
   }
 
   read(runId: string, signal?: AbortSignal): AsyncGenerator<AnswerEvent> {
-    const job = this.#client.job(`workflow.${this.#name}` as never, runId)
-    return readAnswer(job.output({ signal }))
+    return readAnswer(this.#client.job(`workflow.${this.#name}` as never, runId).output({ signal }))
   }
 }
 
@@ -79,9 +78,11 @@ type Sending = Parameters<ChatTransport<UIMessage>['sendMessages']>[0]
 interface LatestRun {
   readonly id: string
   /** The answer as it was before this run, if the run continues one. */
-  readonly earlier: UIMessage | undefined
+  readonly earlier: UIMessageChunk[]
   /** It is `unread` until the browser has seen the run's end. */
   state: 'unread' | 'failed' | 'read'
+  /** Why it had failed before this page loaded. */
+  readonly error?: string | undefined
 }
 
 class RunTransport implements ChatTransport<UIMessage> {
@@ -96,7 +97,7 @@ class RunTransport implements ChatTransport<UIMessage> {
   #waitingRunId: string | null
 
   constructor(server: ChatServer, chatId: string, view: ChatView) {
-    const { isAnswering, isWaiting, messages, runId } = view
+    const { error, isAnswering, isWaiting, messages, runId } = view
     this.#waitingRunId = isWaiting ? runId : null
     this.#server = server
     this.#chatId = chatId
@@ -106,6 +107,7 @@ class RunTransport implements ChatTransport<UIMessage> {
         id: runId,
         earlier: continuedIn(messages),
         state: isAnswering ? 'unread' : 'read',
+        error,
       }
   }
 
@@ -124,8 +126,9 @@ class RunTransport implements ChatTransport<UIMessage> {
   }): Promise<ReadableStream<UIMessageChunk> | null> {
     await this.#settled
     const run = this.#latest
+    if (run?.error) throw new Error(run.error)
     if (run?.state !== 'unread') return null
-    return streamOf(this.#read(run, run.earlier ? chunksOf(run.earlier) : [], abortSignal))
+    return streamOf(this.#read(run, run.earlier, abortSignal))
   }
 
   /** It waits for the question to be stored, because a run that is cancelled earlier loses it. */
@@ -147,12 +150,13 @@ class RunTransport implements ChatTransport<UIMessage> {
     await this.#waitForLoadedRequest()
     const isRegenerated = trigger === 'regenerate-message'
     const last = messages.at(-1)
-    if (!isRegenerated && messageId !== undefined && messageId !== last?.id)
-      throw new Error(
-        `message ${messageId} cannot be continued, because later messages follow it: ask again`,
-      )
-    if (!isRegenerated && messageId !== undefined && last?.role === 'user')
-      this.#known.forget(messageId)
+    if (!isRegenerated && messageId !== undefined) {
+      if (messageId !== last?.id)
+        throw new Error(
+          `message ${messageId} cannot be continued, because later messages follow it: ask again`,
+        )
+      if (last.role === 'user') this.#known.forget(messageId)
+    }
     const request: ChatRequest = {
       chatId: this.#chatId,
       runId: this.#latest?.id ?? null,
@@ -184,20 +188,20 @@ class RunTransport implements ChatTransport<UIMessage> {
 
   async *#read(
     run: LatestRun,
-    earlier: UIMessageChunk[],
+    missing: UIMessageChunk[],
     signal: AbortSignal | undefined,
   ): AsyncGenerator<UIMessageChunk> {
-    const shown = new ShownChunks()
+    const shown = new ShownChunks(run.earlier)
     let answerId = ''
     for await (const event of this.#server.read(run.id, signal)) {
       if (event.type === 'end')
         run.state = event.state === 'completed' || event.state === 'cancelled' ? 'read' : 'failed'
       for (const chunk of shown.take(event)) {
         this.#known.noteChunk(answerId, chunk)
-        if (answerId === '' && chunk.type === 'start') {
+        if (!answerId && chunk.type === 'start') {
           answerId = chunk.messageId as string
           this.#known.noteAnswer(answerId)
-          yield* [chunk, ...earlier]
+          yield* [chunk, ...missing]
         } else yield chunk
       }
     }
@@ -205,9 +209,9 @@ class RunTransport implements ChatTransport<UIMessage> {
 }
 
 /** Returns a copy, because `useChat` changes the message while it streams. */
-function continuedIn(messages: readonly UIMessage[]): UIMessage | undefined {
+function continuedIn(messages: readonly UIMessage[]): UIMessageChunk[] {
   const last = messages.at(-1)
-  return last?.role === 'assistant' ? JSON.parse(JSON.stringify(last)) : undefined
+  return last?.role === 'assistant' ? chunksOf(JSON.parse(JSON.stringify(last))) : []
 }
 
 /** Not every browser has `ReadableStream.from`. */

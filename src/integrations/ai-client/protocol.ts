@@ -40,6 +40,8 @@ export interface ChatView {
   readonly isAnswering: boolean
   /** It is set if the messages include a request that the run has not stored yet. */
   readonly isWaiting?: true
+  /** The application's sentence about the failure of that run. */
+  readonly error?: string
 }
 
 /** A part of the JSON of a {@link ChatView}, which may be too large for one message. */

@@ -8,8 +8,8 @@ export class ServerKnowledge {
 
   constructor(messages: readonly UIMessage[]) {
     for (const { id, parts } of messages) {
-      const open = parts.filter(isToolPart).filter((call) => !isFinished(call))
-      this.#messages.set(id, new Set(open.map(({ toolCallId }) => toolCallId)))
+      const open = parts.filter(isToolPart).filter((call) => !call.state.startsWith('output-'))
+      this.#messages.set(id, new Set(open.map((call) => call.toolCallId)))
     }
   }
 
@@ -24,14 +24,13 @@ export class ServerKnowledge {
     const open = this.#messages.get(last?.id ?? '')
     const replies = (last?.parts ?? [])
       .filter(isToolPart)
-      .filter(({ toolCallId }) => open?.has(toolCallId))
-      .flatMap(replyTo)
+      .flatMap((call) => (open?.has(call.toolCallId) ? replyTo(call) : []))
     return { after: last?.id ?? null, replies, messages: messages.slice(count) }
   }
 
   noteAccepted({ after, messages, replies }: ChatRequest, answerId: string): void {
     for (const { result, toolCallId } of replies)
-      if (result !== undefined) this.#messages.get(after ?? '')?.delete(toolCallId)
+      if (result) this.#messages.get(after ?? '')?.delete(toolCallId)
     for (const { id } of messages) this.#messages.set(id, new Set())
     this.noteAnswer(answerId)
   }
@@ -48,10 +47,6 @@ export class ServerKnowledge {
   }
 }
 
-function isFinished({ state }: ToolPart): boolean {
-  return state.startsWith('output-')
-}
-
 function replyTo(call: ToolPart): ToolReply[] {
   const { approval: { approved, id = '', reason } = {}, toolCallId } = call
   const reply: ToolReply = {
@@ -60,5 +55,5 @@ function replyTo(call: ToolPart): ToolReply[] {
     ...(call.state === 'output-available' && { result: { output: call.output ?? null } }),
     ...(call.state === 'output-error' && { result: { errorText: call.errorText } }),
   }
-  return reply.approval === undefined && reply.result === undefined ? [] : [reply]
+  return reply.approval || reply.result ? [reply] : []
 }

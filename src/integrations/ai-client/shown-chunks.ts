@@ -2,24 +2,33 @@
 import type { UIMessageChunk } from 'ai'
 import type { AnswerEvent } from './answer-output.ts'
 
-type ChunkEvent = Extract<AnswerEvent, { type: 'chunk' }>
+interface ChunkEvent {
+  readonly offset: number
+  readonly value: UIMessageChunk
+}
 
 /** These chunks add no part to a message, so it does no harm if they come twice. */
-const REPEATABLE = /^(?:start|finish|finish-step|abort|message-metadata|tool-output-.*)$/
+const REPEATABLE = /^(?:finish-step|message-metadata|tool-output-.*)$/
 
 /**
  * `useChat` can take back only the parts of the latest model call. That is enough, because the
  * earlier calls are stored steps.
  */
 export class ShownChunks {
-  /** The chunks that have added parts since the latest `start-step`. */
-  #shown: ChunkEvent[] = []
+  /** The chunks that have added or completed parts since the latest `start-step`. */
+  #shown: ChunkEvent[]
   /** The offset of the latest `start-step`, or undefined if that has been taken back. */
   #stepOffset: number | undefined = 0
   /** The offset of the last chunk that `useChat` can no longer take back. */
   #fixedOffset = 0
   /** It waits for the end of the run, so that the next request finds the answer in the store. */
   #finish: UIMessageChunk = { type: 'finish' }
+
+  /** @param earlier The chunks of the answer that the run continues. A reset reaches them too. */
+  constructor(earlier: readonly UIMessageChunk[]) {
+    const from = earlier.findLastIndex(({ type }) => type === 'start-step') + 1
+    this.#shown = earlier.slice(from).map((value) => ({ offset: 0, value }))
+  }
 
   take(event: AnswerEvent): UIMessageChunk[] {
     switch (event.type) {
@@ -42,12 +51,12 @@ export class ShownChunks {
     if (chunk.type === 'start-step') {
       // A reset leaves the beginning of its step in the message, and the next attempt uses that.
       const isShown = this.#stepOffset === undefined
-      this.#fixedOffset = this.#shown.at(-1)?.offset ?? this.#fixedOffset
+      this.#fixedOffset = this.#shown.findLast(addsPart)?.offset ?? this.#fixedOffset
       this.#stepOffset = offset
       this.#shown = []
       return isShown ? [] : [chunk]
     }
-    if (!REPEATABLE.test(chunk.type)) this.#shown.push(event)
+    if (chunk.type !== 'start' && !Object(chunk).transient) this.#shown.push(event)
     return [chunk]
   }
 
@@ -56,8 +65,12 @@ export class ShownChunks {
       return [{ type: 'error', errorText: 'the answer has begun again: reload the page' }]
     if (offset < (this.#stepOffset ?? 0)) this.#stepOffset = undefined
     const kept = this.#shown.filter((event) => event.offset <= offset)
-    if (kept.length === this.#shown.length) return []
+    const isReset = this.#shown.slice(kept.length).some(addsPart)
     this.#shown = kept
-    return [{ type: 'reset-step' }, ...kept.map(({ value }) => value)]
+    return isReset ? [{ type: 'reset-step' }, ...kept.map(({ value }) => value)] : []
   }
+}
+
+function addsPart({ value }: ChunkEvent): boolean {
+  return !REPEATABLE.test(value.type)
 }

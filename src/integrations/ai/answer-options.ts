@@ -1,13 +1,6 @@
-/** Finds and checks the options of one answer. */
+/** Checks the options of one answer. */
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import { type AnswerOptions, type ChatOptions, type ChatTurn, OWN_OPTIONS } from './chat-api.ts'
-
-export async function answerOptionsFor(
-  { answer }: ChatOptions,
-  turn: ChatTurn,
-): Promise<AnswerOptions> {
-  return checkAnswerOptions(typeof answer === 'function' ? await answer(turn) : answer)
-}
+import { type AnswerOptions, OWN_OPTIONS } from './chat-api.ts'
 
 /** @throws {InvalidOptionError} */
 export function checkAnswerOptions(options: AnswerOptions): AnswerOptions {

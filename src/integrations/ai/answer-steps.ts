@@ -1,34 +1,62 @@
 /**
- * Runs the SDK's loop as the steps of a workflow. The step `model-N` makes one model call and
- * stores its reply. The step `tools-N` follows it, and has an inner step for each tool call.
+ * Runs the SDK's loop as the steps of a workflow. The step `options` calls the application's
+ * function, and `start` runs the loop up to its first model call. The step `model-N` makes one
+ * model call and stores its reply. The step `tools-N` follows it, and has an inner step for each
+ * tool call.
  *
- * The loop lives in memory from one step to the next. After a failed attempt, a suspension or a
+ * The loop lives in memory from one step to the next. After a failed attempt, a long wait or a
  * crash, a new loop is given the stored replies, decisions and results, and so arrives at the same
  * place.
  */
 import type { UIMessage, UIMessageChunk } from 'ai'
-import { NonRetryableError, type Step, type StepOptions, type WorkflowRun } from '../../client.ts'
+import type { Step, StepOptions, WorkflowRun } from '../../client.ts'
+import { unlessAborted } from '../../core/base/index.ts'
 import { restoredError, type StoredError, storedError } from '../../core/wire/index.ts'
 import { encodeChunk } from '../ai-client/index.ts'
-import type { AnswerOptions } from './chat-api.ts'
+import { checkAnswerOptions } from './answer-options.ts'
+import { telemetryOf } from './callbacks.ts'
+import type { AnswerOptions, ChatOptions } from './chat-api.ts'
 import { type Decided, Decisions } from './decisions.ts'
 import type { ModelPart } from './model-reply.ts'
+import type { AnswerOpener, EarlyEnd, OpenAnswer, OpenAnswers } from './open-answers.ts'
+import { isWrittenPart } from './part-writer.ts'
 import { promptOf } from './prompt.ts'
-import { modelFailure } from './provider-errors.ts'
+import { modelFailure, optionsFailure } from './provider-errors.ts'
 import { changedError, SdkLoop, type ToolRequest } from './sdk-loop.ts'
 import { type StoredValue, StoredValues } from './stored-values.ts'
+import { type AnswerTimeLimits, splitTimeout, TimedRun } from './time-limits.ts'
 import type { ToolOutcome } from './tool-outcome.ts'
 
+/** An answer that has ended early is saved after this time, even if a callback has not returned. */
+const REPORT_MS = 10_000
+
 /** Its methods read the application's data, so they are called only inside steps. */
-export interface AnswerSource {
-  answerOptions(): Promise<AnswerOptions>
+export interface AnswerSource extends AnswerOpener {
+  /**
+   * Release 0.6 may have worked on such a run. It gets no step `options` before its stored steps,
+   * because a Stop would then hide those. So the SDK enforces its time limits.
+   */
+  readonly isFromOlderRelease: boolean
   messages(): Promise<UIMessage[]>
 }
+
+export interface AnswerDeps {
+  readonly answers: OpenAnswers
+  readonly options: ChatOptions
+}
+
+/**
+ * An answer is `continued` if the chat ends with it, and it may then have approved tools. Release
+ * 0.6 stores `new` in place of `asked`, and such a run has no step `start`.
+ */
+export type AnswerBeginning = 'asked' | 'continued' | 'new'
 
 /** The result of a step `model-N`. */
 interface ModelPhase {
   readonly reply: StoredValue
   readonly decided: StoredValue
+  /** Whether a transform has ended the answer. */
+  readonly isLast?: boolean
 }
 
 /** The result of a step `tools-N`. */
@@ -50,51 +78,110 @@ interface OpenTools {
   readonly steps: Map<string, Promise<StoredValue | null>>
   /** The ids of the calls whose results are in the output. */
   readonly written: Set<string>
+  /** The names of the calls whose own parts are in the output. */
+  readonly shown: Set<string>
 }
 
+/** It writes all pieces at once, so that no other chunk comes between them. */
 export async function writeChunk({ output }: Step, chunk: UIMessageChunk): Promise<void> {
-  for (const piece of encodeChunk(chunk)) await output.write(piece)
+  await Promise.all(encodeChunk(chunk).map((piece) => output.write(piece)))
 }
 
 export class AnswerSteps {
-  readonly #run: WorkflowRun
+  readonly #run: TimedRun
   readonly #source: AnswerSource
-  readonly #modelSteps: StepOptions | undefined
+  readonly #answers: OpenAnswers
+  readonly #options: ChatOptions
   readonly #values: StoredValues
   /** The results of the steps that have ended, in their order. */
   readonly #phases: (ModelPhase | ToolsPhase)[] = []
-  /** The loop between two steps, with the number of phases that it has run. */
-  #paused: { readonly loop: SdkLoop; readonly phases: number } | undefined
+  /** The latest of the steps before the first phase that has ended. */
+  #stage: 'question' | 'options' | 'start' = 'question'
   #openTools: OpenTools | undefined
+  /** The error of the latest attempt. A failed step has only a copy, without the class. */
+  #thrown: unknown
 
-  constructor(run: WorkflowRun, source: AnswerSource, modelSteps: StepOptions | undefined) {
-    this.#run = run
+  constructor({ answers, options }: AnswerDeps, run: WorkflowRun, source: AnswerSource) {
+    this.#run = new TimedRun(run)
     this.#source = source
-    this.#modelSteps = modelSteps
-    this.#values = new StoredValues(run)
+    this.#answers = answers
+    this.#options = options
+    this.#values = new StoredValues(this.#run)
   }
 
-  /** @param isContinued Whether the chat ends with an answer, which may have approved tools. */
-  async execute(isContinued: boolean): Promise<void> {
-    try {
-      let hasEnded = isContinued && (await this.#toolsStep(0))
-      for (let round = 1; !hasEnded; round++) {
-        await this.#modelStep(round)
-        hasEnded = await this.#toolsStep(round)
+  get hasTimedOut(): boolean {
+    return this.#run.timeout !== undefined
+  }
+
+  async execute(beginning: AnswerBeginning): Promise<void> {
+    const run = this.#run
+    const { stepMs, totalMs } = await this.#optionsStep()
+    this.#stage = 'options'
+    await run.within('time-limit', totalMs, async () => {
+      let hasEnded = beginning === 'continued' && (await this.#toolsStep(0))
+      for (let round = 1; !hasEnded; round++)
+        hasEnded = await run.within(`time-limit-${round}`, stepMs, async () => {
+          if (round === 1 && beginning === 'asked' && (await this.#startStep())) return true
+          return (await this.#modelStep(round)) || this.#toolsStep(round)
+        })
+    })
+  }
+
+  /** Says what it means that a step has rejected with this error. */
+  endFor(error: unknown): EarlyEnd {
+    if (this.#run.isStopped) return { is: 'stopped', cause: this.#run.timeout ?? error }
+    const stored = Object(error).name === 'StepFailedError' ? (error as Error).cause : error
+    return { is: 'failed', cause: this.#thrown ?? stored }
+  }
+
+  answerOptions({ signal }: Step): Promise<AnswerOptions> {
+    return this.#use((answer) => this.#optionsOf(answer, signal))
+  }
+
+  /** Completes the output of an answer that has ended early, and tells the application. */
+  async endEarly(step: Step, end: EarlyEnd): Promise<void> {
+    if (this.#stage === 'question' && !this.#answers.has(this.#source)) return
+    await this.#writing(step, async (answer, connect) => {
+      const signal = AbortSignal.any([step.signal, AbortSignal.timeout(REPORT_MS)])
+      const options = await this.#optionsOf(answer, signal)
+      connect()
+      const report = async () => {
+        if (end.is === 'failed') await answer.loop?.callbacks.release()
+        else await this.#abortLoop(answer, options, end.cause, signal)
+        await answer.reportEnd(end)
       }
-    } catch (error) {
-      if (this.#paused) this.#drop(this.#paused.loop, error)
-      throw error
-    }
+      // If this fails, the application is told when the answer is closed.
+      await unlessAborted(report(), signal).catch(() => {})
+      if (end.is === 'stopped') await this.#writeStoredResults(step, answer)
+    })
+  }
+
+  /** Lets the SDK call `onAbort` with the steps so far, even if no loop was running. */
+  async #abortLoop(
+    answer: OpenAnswer,
+    options: AnswerOptions,
+    reason: unknown,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (answer.pausedAfter !== undefined && !this.#pausedLoopOf(answer)) answer.dropLoop()
+    answer.loop?.abort(reason, 'answer')
+    if (![options, ...telemetryOf(options)].some(({ onAbort }) => onAbort)) return
+    await answer.loop?.ended
+    if (answer.told.hasEnded || !this.#hasHistory) return
+    const loop = await this.#newLoop(answer, signal)
+    await this.#replay(loop)
+    await loop.callbacks.endReplay()
+    loop.abort(reason, 'answer')
+    await loop.ended
   }
 
   /**
    * Writes the stored results of a step `tools-N` that was stopped. A crash takes back their
    * chunks, and Stop can come before the replay has written them again. It runs no tool.
    */
-  async writeStoredResults(step: Step): Promise<void> {
+  async #writeStoredResults(step: Step, answer: OpenAnswer): Promise<void> {
     const open = this.#openTools
-    if (open === undefined || !this.#run.isCancelled) return
+    if (open === undefined) return
     const missing = new Set<string>()
     const nameOf = callNames()
     const readResult = async (request: ToolRequest): Promise<ToolOutcome> => {
@@ -103,40 +190,92 @@ export class AnswerSteps {
       const stored = await reading.catch(() => null)
       if (stored === null) return { thrown: null }
       if (!open.written.has(request.toolCallId)) missing.add(request.toolCallId)
-      return this.#values.get<ToolOutcome>(stored)
+      return this.#outcomeOf(stored, open.shown.has(name) ? undefined : step)
     }
     const write = (chunk: UIMessageChunk) =>
       isResultChunk(chunk) && missing.has(chunk.toolCallId) && writeChunk(step, chunk)
     // The stopped phase is replayed too, so the application is neither asked nor told anything.
-    const loop = await this.#newLoop(step.signal, [{}])
-    try {
-      await this.#replay(loop)
-      await loop.runTools(write, readResult)
-    } finally {
-      loop.abort(new Error('the answer has been stopped'))
-    }
+    const loop = await this.#newLoop(answer, step.signal, [{}])
+    await this.#replay(loop)
+    await loop.runTools(write, readResult)
   }
 
-  async #modelStep(round: number): Promise<void> {
-    const call = (step: Step) =>
-      this.#inLoop(step, async (loop): Promise<ModelPhase> => {
-        const reply = await loop.runModel((chunk) => writeChunk(step, chunk)).catch(failAsModel)
-        const decided = await this.#values.put(loop.decisions.endPhase())
-        return { reply: await this.#values.put(reply), decided }
+  /** The steps before the first model call are retried like it, but need no permit. */
+  get #preparation(): StepOptions {
+    return { ...this.#options.modelSteps, limit: undefined }
+  }
+
+  async #optionsStep(): Promise<AnswerTimeLimits> {
+    const { answer: given } = this.#options
+    if (this.#source.isFromOlderRelease) return {}
+    if (typeof given !== 'function' && given.timeout === undefined) return {}
+    const choose = (step: Step) =>
+      this.#writing(step, async (answer, connect) => {
+        connect()
+        return JSON.stringify(splitTimeout(await this.#optionsOf(answer, step.signal)).ofRun)
       })
-    this.#phases.push(await this.#run.step(`model-${round}`, call, this.#modelSteps))
+    return JSON.parse(await this.#run.step('options', choose, this.#preparation))
+  }
+
+  /**
+   * With a step of its own, `onStart` is not repeated when the first model call is. Returns whether
+   * the answer has ended.
+   */
+  async #startStep(): Promise<boolean> {
+    const start = (step: Step) =>
+      this.#inLoop(step, async (loop, connect) => {
+        connect()
+        const write = (chunk: UIMessageChunk) => writeChunk(step, chunk)
+        return { isLast: await loop.runTools(write, refuseTool).catch(this.#failAsModel) }
+      })
+    const { isLast } = await this.#run.step('start', start, this.#preparation)
+    this.#stage = 'start'
+    return isLast
+  }
+
+  /** Returns whether the answer has ended. */
+  async #modelStep(round: number): Promise<boolean> {
+    const call = (step: Step) =>
+      this.#inLoop(step, async (loop, connect): Promise<ModelPhase> => {
+        // If the call fails, a browser can take back only what follows its `start-step`.
+        let early: UIMessageChunk[] | undefined = []
+        const write = async (chunk: UIMessageChunk) => {
+          if (early === undefined) return writeChunk(step, chunk)
+          if (isWrittenPart(chunk)) return void early.push(chunk)
+          await writeChunk(step, chunk)
+          if (chunk.type !== 'start-step') return
+          for (const part of early) await writeChunk(step, part)
+          early = undefined
+          connect()
+        }
+        const { isLast, reply } = await loop.runModel(write).catch(this.#failAsModel)
+        for (const part of early ?? []) await writeChunk(step, part)
+        const decided = await this.#values.put(loop.decisions.endPhase())
+        return { reply: await this.#values.put(isLast ? [] : reply), decided, isLast }
+      })
+    const phase = await this.#run.step(`model-${round}`, call, this.#options.modelSteps)
+    this.#phases.push(phase)
+    return phase.isLast === true
+  }
+
+  readonly #failAsModel = (error: unknown): never => {
+    this.#thrown = error
+    throw modelFailure(error, this.#options.retryAfterMs)
   }
 
   /** Returns whether the answer has ended. */
   async #toolsStep(round: number): Promise<boolean> {
     const begin = (): OpenTools => {
-      this.#openTools = { round, steps: new Map(), written: new Set() }
+      this.#openTools = { round, steps: new Map(), written: new Set(), shown: new Set() }
       return this.#openTools
     }
     begin()
     const phase = await this.#run.step(`tools-${round}`, (step) => {
       const open = begin()
-      return this.#inLoop(step, (loop) => this.#runTools(step, loop, open))
+      return this.#inLoop(step, (loop, connect) => {
+        connect()
+        return this.#runTools(step, loop, open)
+      })
     })
     this.#openTools = undefined
     if (phase.failure !== undefined) throw restoredError(phase.failure)
@@ -149,10 +288,15 @@ export class AnswerSteps {
     const nameOf = callNames()
     const runTool = async (request: ToolRequest) => {
       const name = nameOf(request)
-      const execute = async () => this.#values.put(await request.execute())
+      const execute = async () => {
+        open.shown.add(name)
+        return this.#values.put(await request.execute())
+      }
       const stored = await this.#toolStep(open, name, execute)
       outcomes[name] = stored
-      return this.#values.get<ToolOutcome>(stored)
+      const isShown = open.shown.has(name)
+      open.shown.add(name)
+      return this.#outcomeOf(stored, isShown ? undefined : step)
     }
     const write = async (chunk: UIMessageChunk) => {
       await writeChunk(step, chunk)
@@ -164,8 +308,16 @@ export class AnswerSteps {
       return { outcomes: await this.#values.put(isLast ? {} : outcomes), decided, isLast }
     } catch (error) {
       step.signal.throwIfAborted()
+      this.#thrown = error
       return { outcomes: '{}', decided: '{}', isLast: true, failure: storedError(error) }
     }
+  }
+
+  /** @param step It gets the parts that the tool has written in an earlier attempt. */
+  async #outcomeOf(stored: StoredValue, step: Step | undefined): Promise<ToolOutcome> {
+    const outcome = await this.#values.get<ToolOutcome>(stored)
+    if (step) for (const part of outcome.written ?? []) await writeChunk(step, part)
+    return outcome
   }
 
   #toolStep<T extends StoredValue | null>(
@@ -178,36 +330,102 @@ export class AnswerSteps {
     return result
   }
 
-  /** Runs one phase in a loop that has run all earlier ones. */
-  async #inLoop<T>({ signal }: Step, work: (loop: SdkLoop) => Promise<T>): Promise<T> {
-    const paused = this.#paused
-    const phases = this.#phases.length
-    this.#paused = undefined
-    // The work of an attempt can succeed although the attempt fails, and its loop is then ahead.
-    const isUsable = paused?.phases === phases
-    if (paused && !isUsable) this.#drop(paused.loop, new Error('the step is tried again'))
-    const loop = isUsable ? paused.loop : await this.#newLoop(signal)
-    const abort = () => this.#drop(loop, signal.reason)
-    signal.addEventListener('abort', abort)
+  #use<T>(work: (answer: OpenAnswer) => Promise<T>): Promise<T> {
+    const isReopened = this.#stage !== 'question' && !this.#answers.has(this.#source)
+    this.#thrown = undefined
+    return this.#answers.use(this.#source, (answer) => {
+      // What the function `answer` writes is already in the output of the step `options`.
+      if (isReopened) answer.options.then(() => answer.writer.forget(), skipChunk)
+      return work(answer)
+    })
+  }
+
+  /** @param work From its call of `connect` on, the step gets the parts from outside the loop. */
+  #writing<T>(
+    step: Step,
+    work: (answer: OpenAnswer, connect: () => void) => Promise<T>,
+  ): Promise<T> {
+    // An attempt fails by itself if one of its chunks is refused.
+    const output = (part: UIMessageChunk) => void writeChunk(step, part).catch(() => {})
+    return this.#use(async (answer) => {
+      try {
+        const result = await work(answer, () => answer.writer.connect(output))
+        answer.writer.disconnect(output, true)
+        return result
+      } catch (error) {
+        answer.writer.disconnect(output, this.#run.isStopped)
+        throw error
+      }
+    })
+  }
+
+  async #optionsOf(answer: OpenAnswer, signal: AbortSignal): Promise<AnswerOptions> {
     try {
-      signal.throwIfAborted()
-      if (!isUsable) await this.#replay(loop)
-      loop.isMuted = false
-      const result = await work(loop)
-      this.#paused = { loop, phases: phases + 1 }
-      return result
+      return checkAnswerOptions(await unlessAborted(answer.options, signal))
     } catch (error) {
-      this.#drop(loop, error)
-      throw error
-    } finally {
-      signal.removeEventListener('abort', abort)
+      // The function may never return, so the next attempt must not wait for it.
+      if (signal.aborted && answer.isChoosing)
+        this.#answers.close(this.#source, { is: 'stopped', cause: error })
+      this.#thrown = error
+      throw optionsFailure(error)
     }
   }
 
+  get #hasHistory(): boolean {
+    return this.#stage === 'start' || this.#phases.length > 0
+  }
+
+  /** A loop is useless if its last step was not stored, or if another worker has gone on. */
+  #pausedLoopOf({ loop, pausedAfter }: OpenAnswer): SdkLoop | undefined {
+    const isCurrent = this.#hasHistory && pausedAfter === positionAfter(this.#phases)
+    return isCurrent && !loop?.hasFailed ? loop : undefined
+  }
+
+  /** Runs one phase in a loop that has run all earlier ones. */
+  #inLoop<T extends ModelPhase | ToolsPhase | { readonly isLast: boolean }>(
+    step: Step,
+    work: (loop: SdkLoop, connect: () => void) => Promise<T>,
+  ): Promise<T> {
+    const { signal } = step
+    return this.#writing(step, async (answer, connect) => {
+      const paused = this.#pausedLoopOf(answer)
+      answer.pausedAfter = undefined
+      const loop = paused ?? (await this.#newLoop(answer, signal))
+      const drop = (reason: unknown) =>
+        loop.abort(this.#run.timeout ?? reason, this.#run.isStopped ? 'answer' : 'attempt')
+      const abort = () => drop(signal.reason)
+      signal.addEventListener('abort', abort)
+      try {
+        signal.throwIfAborted()
+        if (!paused) await this.#replay(loop)
+        await loop.callbacks.endReplay()
+        const result = await work(loop, connect)
+        // After `stopStream` or an error, the provider or a tool may still be at work.
+        if (result.isLast) loop.abort(new Error('the answer has ended'))
+        if (answer.loop === loop)
+          answer.pausedAfter = positionAfter('decided' in result ? [...this.#phases, result] : [])
+        return result
+      } catch (error) {
+        drop(error)
+        throw error
+      } finally {
+        signal.removeEventListener('abort', abort)
+      }
+    })
+  }
+
   /** @param further The decisions of phases that follow the stored ones. */
-  async #newLoop(signal: AbortSignal, further: readonly Decided[] = []): Promise<SdkLoop> {
-    const options = await this.#source.answerOptions()
-    const prompt = await promptOf(await this.#source.messages(), options.tools ?? {})
+  async #newLoop(
+    answer: OpenAnswer,
+    signal: AbortSignal,
+    further: readonly Decided[] = [],
+  ): Promise<SdkLoop> {
+    answer.dropLoop()
+    const given = await this.#optionsOf(answer, signal)
+    const options = this.#source.isFromOlderRelease
+      ? given
+      : { ...given, timeout: splitTimeout(given).ofSdk }
+    const messages = await promptOf(await this.#source.messages(), options)
     const stored: Decided[] = []
     for (const { decided } of this.#phases) stored.push(await this.#values.get<Decided>(decided))
     signal.throwIfAborted()
@@ -219,10 +437,15 @@ export class AnswerSteps {
     }
     const isChecking = this.#openTools?.round === 0
     const decisions = new Decisions([...stored, ...further], isChecking ? keep : undefined)
-    return new SdkLoop(options, prompt, decisions)
+    const { exchanges, told, writer } = answer
+    const isReplay = this.#hasHistory || further.length > 0
+    answer.loop = new SdkLoop({ options, messages, decisions, exchanges, told, writer, isReplay })
+    return answer.loop
   }
 
   async #replay(loop: SdkLoop): Promise<void> {
+    if (this.#stage === 'start' && (await loop.runTools(skipChunk, refuseTool)))
+      throw changedError()
     for (const phase of this.#phases) {
       if ('reply' in phase)
         await loop.runModel(skipChunk, await this.#values.get<ModelPart[]>(phase.reply))
@@ -241,12 +464,15 @@ export class AnswerSteps {
     })
     if (hasEnded || unused.size > 0) throw changedError()
   }
+}
 
-  /** The application's `onAbort` is called only if the user has stopped the answer. */
-  #drop(loop: SdkLoop, reason: unknown): void {
-    loop.isMuted = !this.#run.isCancelled
-    loop.abort(reason)
-  }
+function positionAfter(phases: readonly (ModelPhase | ToolsPhase)[]): string {
+  const last = phases.at(-1)
+  return JSON.stringify([
+    phases.length,
+    last?.decided,
+    last && ('reply' in last ? last.reply : last.outcomes),
+  ])
 }
 
 /**
@@ -272,6 +498,6 @@ function isResultChunk(
   return chunk.type === 'tool-output-error'
 }
 
-function failAsModel(error: unknown): never {
-  throw error instanceof NonRetryableError ? error : modelFailure(error)
+function refuseTool(): Promise<never> {
+  return Promise.reject(changedError())
 }

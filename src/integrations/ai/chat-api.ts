@@ -1,17 +1,24 @@
 /** The types with which an application describes its chat. */
-import type { streamText, ToolSet, UIMessage, UIMessageStreamOptions } from 'ai'
-import type { QueueOptions, StepOptions } from '../../client.ts'
+import type {
+  convertToModelMessages,
+  streamText,
+  ToolSet,
+  UIMessage,
+  UIMessageChunk,
+  UIMessageStreamOptions,
+} from 'ai'
+import type { QueueOptions, StepOptions, WorkflowWorker } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 
 export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly store: ChatStore
   /**
    * The model, its tools and the other options of `streamText`, or a function that chooses them for
-   * each answer. The function is called again if the answer is retried or moves to another worker.
+   * each answer. The function is called once on each replica that works on the answer.
    */
   readonly answer:
     | AnswerOptions<Tools>
-    | ((turn: ChatTurn) => AnswerOptions<Tools> | PromiseLike<AnswerOptions<Tools>>)
+    | ((turn: AnswerTurn) => AnswerOptions<Tools> | PromiseLike<AnswerOptions<Tools>>)
   /** The name of the workflow, and the prefix of its functions. The default is `chat`. */
   readonly name?: string | undefined
   /** The `retries`, `timeoutMs` and `limit` of each call of the model. */
@@ -22,6 +29,49 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly queue?: QueueOptions | undefined
   /** Returns the key under which a user's answers take turns. By default it is the user's id. */
   readonly fairKey?: ((user: User) => string) | undefined
+  /**
+   * Returns the id under which a chat is stored and its runs are started, such as that of the
+   * user's team, or undefined to refuse the user. By default it is the user's id. The node's
+   * `canFollow` must let the user follow the runs of that owner.
+   */
+  readonly ownerOf?:
+    | ((user: User, chatId: string) => string | undefined | PromiseLike<string | undefined>)
+    | undefined
+  /**
+   * Returns what the user reads about an answer that has failed for good, also after a reload. For
+   * undefined, they get a fixed sentence. It is not asked about a `UserFacingError`.
+   */
+  readonly onError?:
+    | ((error: unknown, turn: ChatTurn) => string | undefined | PromiseLike<string | undefined>)
+    | undefined
+  /**
+   * Returns the wait that the error of a model call asks for, or undefined to look for the usual
+   * forms. Such a wait uses no retry, and pauses the limit of `modelSteps`.
+   */
+  readonly retryAfterMs?: ((error: unknown) => number | undefined) | undefined
+}
+
+/** The worker of a chat's workflow. */
+export interface ChatWorker extends WorkflowWorker {
+  /**
+   * Adds a question to a chat, after any answer that is under way. It resolves with the answer when
+   * that has ended, was stopped or waits for an approval. If the answer fails, it rejects with a
+   * `NonRetryableError`.
+   */
+  ask(question: ChatQuestion): Promise<UIMessage>
+}
+
+/** A question that the server asks in the name of a user. */
+export interface ChatQuestion {
+  readonly user: User
+  readonly chatId: string
+  readonly text: string
+  /** The function `answer` gets this JSON value. */
+  readonly body?: unknown
+  /** A chat takes one question under each key, and a repetition gets its answer. */
+  readonly idempotencyKey?: string | undefined
+  /** Aborting this signal stops waiting. It does not stop the answer. */
+  readonly signal?: AbortSignal | undefined
 }
 
 /** The options of `streamText` that the chat sets itself, or that a replay could not repeat. */
@@ -41,22 +91,45 @@ export const OWN_OPTIONS = [
 export type AnswerOptions<Tools extends ToolSet = ToolSet> = Omit<
   Parameters<typeof streamText<Tools>>[0],
   (typeof OWN_OPTIONS)[number] | 'tools'
-> & { readonly tools?: Tools } & Pick<
-    UIMessageStreamOptions<UIMessage>,
-    'messageMetadata' | 'sendReasoning' | 'sendSources'
-  >
+> & {
+  readonly tools?: Tools
+  /** Called exactly once, when this process no longer needs these options for the answer. */
+  readonly onClose?: (() => unknown) | undefined
+} & Pick<NonNullable<Parameters<typeof convertToModelMessages>[1]>, 'convertDataPart'> &
+  Pick<UIMessageStreamOptions<UIMessage>, 'messageMetadata' | 'sendReasoning' | 'sendSources'>
 
 /** The question or reply that an answer follows. */
 export interface ChatTurn {
   /** The user as they were logged in when they asked. */
   readonly user: User
   readonly chatId: string
-  /** The `body` that the browser has passed to `sendMessage`. Nothing has checked it. */
+  /**
+   * The `body` that the browser has passed to `sendMessage`. Nothing has checked it. An answer
+   * keeps it after an approval or a result of the browser, unless that has a `body` of its own.
+   */
   readonly body: unknown
 }
 
+/** What the function `answer` receives. */
+export interface AnswerTurn extends ChatTurn {
+  readonly writer: ChatWriter
+}
+
+/** Adds parts to an answer, from the function `answer`, a tool or a callback. */
+export interface ChatWriter {
+  /** A part that comes after the end of the answer is dropped. */
+  write(part: WrittenPart): void
+}
+
+/** A data part, a source, a file or the metadata of the message. */
+export type WrittenPart = Extract<
+  UIMessageChunk,
+  { type: `data-${string}` | 'source-url' | 'source-document' | 'file' | 'message-metadata' }
+>
+
 /** Two users can choose the same `chatId`, so a store must use both members. */
 export interface ChatKey {
+  /** The id of the user, or what `ownerOf` has returned. */
   readonly userId: string
   readonly chatId: string
 }
@@ -68,6 +141,10 @@ export interface StoredChat {
   readonly runId?: string | undefined
   /** It is true until that answer has been added to the messages. */
   readonly isAnswering?: boolean | undefined
+  /** The `body` of the latest request, for as long as its answer can be continued. */
+  readonly body?: unknown
+  /** What the user reads about the failure of a run. It counts only while that is the latest. */
+  readonly failure?: { readonly runId: string; readonly message: string } | undefined
 }
 
 /** The application's table of chats. The runs of one chat take turns, and nothing else saves it. */

@@ -5,37 +5,56 @@
 import type { UIMessage } from 'ai'
 import { NonRetryableError, type Step, type WorkflowRun } from '../../client.ts'
 import { RpcError } from '../../core/wire/index.ts'
-import type { ChatRequest } from '../ai-client/index.ts'
-import { answerOptionsFor } from './answer-options.ts'
-import { type AnswerSource, AnswerSteps, writeChunk } from './answer-steps.ts'
-import type { AnswerOptions, ChatKey, ChatOptions } from './chat-api.ts'
+import { type ChatRequest, isToolPart } from '../ai-client/index.ts'
+import {
+  type AnswerBeginning,
+  type AnswerDeps,
+  type AnswerSource,
+  AnswerSteps,
+  writeChunk,
+} from './answer-steps.ts'
+import type { AnswerOptions, ChatKey, ChatOptions, ChatTurn, ChatWriter } from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
 import type { Chats, RunInput } from './chats.ts'
+import type { EarlyEnd, OpenAnswers } from './open-answers.ts'
 import { isForBrowser } from './prompt.ts'
+import { userFacingMessage } from './user-facing-error.ts'
 
-export interface ChatRunDeps {
+export interface ChatRunDeps extends AnswerDeps {
   readonly chats: Chats
-  readonly options: ChatOptions
 }
 
-type Beginning = 'refused' | 'new' | 'continued'
+type Beginning = AnswerBeginning | 'refused'
 
+const FAILED = 'the answer failed, and the log of the server says why'
 /** The store gets about a minute to come back. */
 const STORE_STEPS = { retries: 6 }
+const EXPLAIN_STEP = { retries: 0, timeoutMs: 10_000 }
+/** The error of a run is cut at this length too. */
+const EXPLANATION_CHARACTERS_MAX = 1_000
 
 export class ChatRun implements AnswerSource {
+  readonly runId: string
+  readonly answerId: string
+  readonly #answers: OpenAnswers
+  readonly #steps: AnswerSteps
   readonly #chats: Chats
   readonly #options: ChatOptions
   readonly #run: WorkflowRun
   readonly #input: RunInput
   readonly #request: ChatRequest
   readonly #key: ChatKey
-  /** These are set if this execution has already needed them. */
+  /** The chat that this execution has just stored. An answer that waits does not keep it. */
   #messages: UIMessage[] | undefined
-  #answerOptions: AnswerOptions | undefined
+  /** The application's sentence about the failure of this answer. */
+  #explanation: string | undefined
 
-  constructor({ chats, options }: ChatRunDeps, run: WorkflowRun, input: RunInput) {
+  constructor({ answers, chats, options }: ChatRunDeps, run: WorkflowRun, input: RunInput) {
     if (run.user === undefined) throw new Error('only the transport of openChat can start a chat')
+    this.runId = run.id
+    this.answerId = input.answerId
+    this.#answers = answers
+    this.#steps = new AnswerSteps({ answers, options }, run, this)
     this.#chats = chats
     this.#options = options
     this.#run = run
@@ -44,27 +63,29 @@ export class ChatRun implements AnswerSource {
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
   }
 
+  get isFromOlderRelease(): boolean {
+    return this.#input.userId === undefined
+  }
+
   async execute(): Promise<void> {
     try {
       await this.#answerAndSave()
     } catch (cause) {
       if ((cause as Error).name === 'CancelledError') throw cause
       // The user can read this message, but not its cause, which may name a key or an account.
-      throw new Error('the answer failed, and the log of the server says why', { cause })
+      throw new Error(this.#explanation ?? FAILED, { cause })
     }
   }
 
-  async answerOptions(): Promise<AnswerOptions> {
-    const { chatId, userId: id } = this.#key
-    const { userData: data } = this.#input
-    const user = data === undefined ? { id } : { id, data }
-    const turn = { user, chatId, body: this.#request.body }
-    this.#answerOptions ??= await answerOptionsFor(this.#options, turn)
-    return this.#answerOptions
+  async chooseOptions(writer: ChatWriter): Promise<AnswerOptions> {
+    const { answer } = this.#options
+    return typeof answer === 'function' ? answer({ ...(await this.#turn()), writer }) : answer
   }
 
   async messages(): Promise<UIMessage[]> {
-    if (this.#messages !== undefined) return this.#messages
+    const known = this.#messages
+    this.#messages = undefined
+    if (known !== undefined) return known
     const { messages, runId } = await this.#chats.load(this.#key)
     if (runId === this.#run.id) return messages
     throw new NonRetryableError(
@@ -72,25 +93,69 @@ export class ChatRun implements AnswerSource {
     )
   }
 
+  async #turn(): Promise<ChatTurn> {
+    const { chatId, userId: owner } = this.#key
+    const { userData: data, userId = owner } = this.#input
+    const id = this.#options.ownerOf ? userId : owner
+    const { body } = this.#inheritsBody ? await this.#chats.load(this.#key) : this.#request
+    return { user: data === undefined ? { id } : { id, data }, chatId, body }
+  }
+
+  /** `useChat` sends no `body` with an approval, but the answer must go on as it has begun. */
+  get #inheritsBody(): boolean {
+    const { body, messages, replaces } = this.#request
+    return body === undefined && messages?.length === 0 && !replaces
+  }
+
   async #answerAndSave(): Promise<void> {
     const run = this.#run
     let beginning = 'refused' as Beginning
-    let isWhole = false
-    const steps = new AnswerSteps(run, this, this.#options.modelSteps)
+    let end: EarlyEnd | undefined
+    let failure: unknown
     try {
       await run.shield(async (run) => {
         beginning = await run.step('question', (step) => this.#saveQuestion(step), STORE_STEPS)
       })
-      if (beginning === 'refused') return
-      await steps.execute(beginning === 'continued')
-      isWhole = true
+      if (beginning !== 'refused') await this.#steps.execute(beginning)
+    } catch (error) {
+      end = this.#steps.endFor(error)
+      failure = error
+      if (!this.#steps.hasTimedOut) throw error
     } finally {
-      if (beginning !== 'refused')
-        await run.shield(async (run) => {
-          if (!isWhole) await run.step('end', (step) => endEarly(step, steps))
-          await run.step('save', () => this.#saveAnswer(), STORE_STEPS)
-        })
+      await run.shield(async (run) => {
+        const [early, isAccepted] = [end, beginning !== 'refused']
+        try {
+          if (early && isAccepted) await run.step('end', (step) => this.#endEarly(step, early))
+        } finally {
+          this.#answers.close(this, end)
+        }
+        if (early?.is === 'failed')
+          this.#explanation = userFacingMessage(failure) ?? (await this.#explain(run, early.cause))
+        if (isAccepted) await run.step('save', () => this.#saveAnswer(early), STORE_STEPS)
+      })
     }
+  }
+
+  async #endEarly(step: Step, end: EarlyEnd): Promise<void> {
+    // The answer is saved even if its replay fails. Its calls then count as interrupted.
+    await this.#steps.endEarly(step, end).catch(() => {})
+    // A time limit does not cancel the run, so only this chunk tells the browser of it.
+    if (this.#steps.hasTimedOut)
+      await writeChunk(step, { type: 'finish', finishReason: 'interrupted' })
+    else await writeChunk(step, { type: 'abort' })
+  }
+
+  /** If the application's hook fails, its step logs that, and the user gets the fixed sentence. */
+  async #explain(run: WorkflowRun, error: unknown): Promise<string | undefined> {
+    const { onError } = this.#options
+    if (onError === undefined) return undefined
+    const explain = async () => {
+      const text = await onError(error, await this.#turn())
+      return typeof text === 'string'
+        ? text.slice(0, EXPLANATION_CHARACTERS_MAX).toWellFormed()
+        : ''
+    }
+    return (await run.step('explain', explain, EXPLAIN_STEP).catch(() => '')) || undefined
   }
 
   /** A refusal is the browser's mistake, so it does not fail the run. */
@@ -99,30 +164,48 @@ export class ChatRun implements AnswerSource {
     const stored = await this.#chats.load(this.#key)
     let { messages } = stored
     if (stored.runId !== runId || !stored.isAnswering) {
-      const chat = await this.#chats.withAnswer(stored)
-      const { tools = {} } = this.#request.replies?.length ? await this.answerOptions() : {}
+      const { body: earlier, failure: _, ...chat } = await this.#chats.withAnswer(stored)
+      const body = this.#inheritsBody ? earlier : this.#request.body
+      const { tools = {} } = this.#request.replies?.length
+        ? await this.#steps.answerOptions(step)
+        : {}
       try {
         const request = await parseRequest(this.#input.request)
         messages = applyRequest(chat, request, (call) => isForBrowser(call, tools))
       } catch (error) {
         if (!(error instanceof RpcError)) throw error
         await writeChunk(step, { type: 'error', errorText: error.message })
+        if (typeof this.#options.answer === 'function')
+          this.#answers.close(this, { is: 'failed', cause: error })
         return 'refused'
       }
-      await this.#chats.save(this.#key, { ...chat, messages, runId, isAnswering: true })
+      await this.#chats.save(this.#key, {
+        ...chat,
+        messages,
+        runId,
+        isAnswering: true,
+        ...(body !== undefined && { body }),
+      })
     }
     this.#messages = messages
     const last = messages.at(-1)
     const continued = last?.role === 'assistant' ? last.id : undefined
     await writeChunk(step, { type: 'start', messageId: continued ?? this.#input.answerId })
-    return continued === undefined ? 'new' : 'continued'
+    return continued === undefined ? 'asked' : 'continued'
   }
 
-  async #saveAnswer(): Promise<void> {
+  async #saveAnswer(end: EarlyEnd | undefined): Promise<void> {
+    const { runId } = this
     const chat = await this.#chats.load(this.#key)
-    if (chat.runId === this.#run.id && chat.isAnswering)
-      await this.#chats.save(this.#key, await this.#chats.withAnswer(chat))
-    else if (
+    if (chat.runId === runId && chat.isAnswering) {
+      const { body, ...answered } = await this.#chats.withAnswer(chat)
+      const canContinue = end !== undefined || endsWithCall(answered.messages)
+      await this.#chats.save(this.#key, {
+        ...answered,
+        ...(canContinue && body !== undefined && { body }),
+        ...(this.#explanation && { failure: { runId, message: this.#explanation } }),
+      })
+    } else if (
       chat.messages.length > 0 &&
       (chat.runId === undefined || chat.isAnswering === undefined)
     )
@@ -132,8 +215,7 @@ export class ChatRun implements AnswerSource {
   }
 }
 
-async function endEarly(step: Step, steps: AnswerSteps): Promise<void> {
-  // The answer is saved even if its replay fails. Its calls then count as interrupted.
-  await steps.writeStoredResults(step).catch(() => {})
-  await writeChunk(step, { type: 'abort' })
+function endsWithCall(messages: readonly UIMessage[]): boolean {
+  const parts = messages.at(-1)?.parts ?? []
+  return parts.findLastIndex(isToolPart) > parts.findLastIndex(({ type }) => type === 'step-start')
 }

@@ -14,6 +14,8 @@ import { applyRequest, parseRequest } from './chat-request.ts'
 export interface RunInput {
   /** The JSON of a `ChatRequest`. */
   readonly request: string
+  /** The user who has asked, who need not own the chat and its run. Release 0.6 omits it. */
+  readonly userId?: string
   /** The `data` of the user's grant, which a run does not have by itself. */
   readonly userData: unknown
   /** The id of the answer, unless the run continues an earlier one. */
@@ -59,8 +61,13 @@ export class Chats {
     if (waiting !== undefined) return waiting
     if (chat.isAnswering && (await this.hasEnded(chat.runId ?? '')))
       chat = await this.withAnswer(chat)
-    const { isAnswering = false, messages, runId = null } = chat
-    return { messages, runId, isAnswering }
+    const { failure, isAnswering = false, messages, runId = null } = chat
+    return {
+      messages,
+      runId,
+      isAnswering,
+      ...(failure?.runId === runId && { error: failure.message }),
+    }
   }
 
   async hasEnded(runId: string): Promise<boolean> {

@@ -101,7 +101,9 @@ export class Decisions {
         rule === true || (await rule(input, call as never)) ? 'user-approval' : NO_APPROVAL
       return (await this.#approval(call, decide)) !== NO_APPROVAL
     }
-    return { ...tool, needsApproval }
+    // A spread alone would lose the definition of a tool that calls others.
+    const { experimental_toolCaller } = Object(tool)
+    return { ...tool, needsApproval, experimental_toolCaller }
   }
 
   async #approval<Status>({ toolCallId }: OfCall, decide: () => Status): Promise<Awaited<Status>> {

@@ -4,11 +4,17 @@
  */
 export type {
   AnswerOptions,
+  AnswerTurn,
   ChatKey,
   ChatOptions,
+  ChatQuestion,
   ChatStore,
   ChatTurn,
+  ChatWorker,
+  ChatWriter,
   StoredChat,
+  WrittenPart,
 } from './chat-api.ts'
 export { UnsupportedSdkError } from './sdk-version.ts'
 export { serveChat } from './serve-chat.ts'
+export { UserFacingError } from './user-facing-error.ts'

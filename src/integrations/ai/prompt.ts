@@ -5,13 +5,17 @@
  */
 import { convertToModelMessages, type ModelMessage, type ToolSet, type UIMessage } from 'ai'
 import { isToolPart, type ToolPart } from '../ai-client/index.ts'
+import type { AnswerOptions } from './chat-api.ts'
 
 type Part = UIMessage['parts'][number]
 
 const INTERRUPTED =
   'The call was interrupted before its result was stored. It may have taken effect, so check that before you repeat it.'
 
-export function promptOf(messages: readonly UIMessage[], tools: ToolSet): Promise<ModelMessage[]> {
+export function promptOf(
+  messages: readonly UIMessage[],
+  { convertDataPart, tools = {} }: AnswerOptions,
+): Promise<ModelMessage[]> {
   const usable = messages.map((message, at) => {
     if (message.role !== 'assistant') return message
     const steps = stepsOf(message.parts)
@@ -23,7 +27,7 @@ export function promptOf(messages: readonly UIMessage[], tools: ToolSet): Promis
     })
     return { ...message, parts }
   })
-  return convertToModelMessages(usable, { tools })
+  return convertToModelMessages(usable, { tools, ...(convertDataPart && { convertDataPart }) })
 }
 
 export function isForBrowser(call: ToolPart, tools: ToolSet): boolean {
@@ -61,8 +65,8 @@ function usableIn(step: readonly Part[], isLast: boolean): Part[] {
     return part.state === 'output-error' || part.state === 'output-denied'
   })
   if (parts.some(isResult)) return parts.flatMap((part) => (isCut(part) ? plainText(part) : part))
-  const texts = parts.flatMap(plainText)
-  return [{ type: 'step-start' }, ...texts]
+  const rest = parts.flatMap((part) => (part.type.startsWith('data-') ? part : plainText(part)))
+  return [{ type: 'step-start' }, ...rest]
 }
 
 /** Whether a part is something that the model has completed, apart from its reasoning. */

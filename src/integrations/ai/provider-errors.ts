@@ -1,24 +1,31 @@
 /** Decides what follows from the errors of the AI SDK and its providers. */
 import { NonRetryableError } from '../../client.ts'
+import { RpcError, retryAfterMs } from '../../core/wire/browser.ts'
+import type { ChatOptions } from './chat-api.ts'
+import { userFacingMessage } from './user-facing-error.ts'
 
 /** These errors are raised before a request is sent, and another attempt would raise them again. */
 const MISTAKES =
   /^AI_(?:InvalidArgument|InvalidPrompt|LoadAPIKey|LoadSetting|MessageConversion|MissingToolResults|NoSuchModel|UnsupportedFunctionality)Error$/
 const OF_PROVIDER = /^(?:AI_(?:APICall|Retry|StreamProvider|LoadAPIKey)Error|Gateway\w*Error)$/
+/** An error inside a stream has no headers, so OpenAI and Azure name the wait in its message. */
+const WAIT_IN_MESSAGE = /(?:try again in|retry after) (?:(\d{1,3})m)?([\d.]{1,12}) ?(ms|s)/i
+/** An `RpcError` with one of these codes says that the request itself is refused. */
+const REFUSALS = [400, 401, 402, 403, 404]
+const MODEL_FAILED = 'the model call failed'
 
 interface ProviderError {
   readonly name?: string
+  readonly message?: string
   readonly code?: unknown
   readonly statusCode?: number
   readonly isRetryable?: boolean
   readonly responseBody?: string
 }
 
-/**
- * Returns the error that the step of a model call throws. The step finds a `Retry-After` in its
- * cause.
- */
-export function modelFailure(cause: unknown): Error {
+/** Returns the error that the step of a model call throws. */
+export function modelFailure(cause: unknown, hook: ChatOptions['retryAfterMs']): Error {
+  if (cause instanceof NonRetryableError) return cause
   const {
     code,
     isRetryable,
@@ -30,8 +37,26 @@ export function modelFailure(cause: unknown): Error {
   const isOutOfQuota = `${code} ${responseBody}`.includes('insufficient_quota')
   // A connection that breaks after the status 200 is also marked as not retryable.
   const isRefused = isRetryable === false && statusCode >= 400
-  const isFinal = isOutOfQuota || isRefused || MISTAKES.test(name)
-  return new (isFinal ? NonRetryableError : Error)('the model call failed', { cause })
+  const isFinal = isOutOfQuota || MISTAKES.test(name) || userFacingMessage(cause) !== undefined
+  const providerPauseMs = hook?.(cause) ?? (isFinal ? undefined : askedWaitMs(cause))
+  if (providerPauseMs !== undefined && providerPauseMs >= 0)
+    return Object.assign(new Error(MODEL_FAILED, { cause }), { providerPauseMs })
+  return new (isFinal || isRefused ? NonRetryableError : Error)(MODEL_FAILED, { cause })
+}
+
+/** Returns the error that a step throws if the application cannot choose the options. */
+export function optionsFailure(cause: unknown): unknown {
+  const isRefused = cause instanceof RpcError && REFUSALS.includes(cause.rpcCode)
+  return isRefused ? new NonRetryableError('the answer was refused', { cause }) : cause
+}
+
+function askedWaitMs(error: unknown): number | undefined {
+  const ms = retryAfterMs(error, Date.now(), { readsRetryAfterMember: true })
+  if (ms > 0) return ms
+  const { code, message, statusCode } = Object(error) as ProviderError
+  if (statusCode !== 429 && code !== 'rate_limit_exceeded') return undefined
+  const [, minutes = 0, amount, unit] = WAIT_IN_MESSAGE.exec(String(message)) ?? []
+  return 60_000 * Number(minutes) + Number(amount) * (unit === 'ms' ? 1 : 1_000) || undefined
 }
 
 /** Whether the message of an error is the provider's, and so may name a key or an account. */

@@ -3,8 +3,10 @@
  * so `stopWhen`, `prepareStep` and approvals work as they do without MPREG. Its model and its tools
  * are wrapped, so that it pauses before each model call, and again before that call's tools.
  */
+import { setMaxListeners } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import {
+  type Experimental_ToolCallerTool,
   gateway,
   isStepCount,
   type LanguageModel,
@@ -17,26 +19,31 @@ import {
   wrapLanguageModel,
 } from 'ai'
 import { NonRetryableError } from '../../client.ts'
-import type { AnswerOptions } from './chat-api.ts'
+import { unlessAborted } from '../../core/base/index.ts'
+import { LoopCallbacks, type ToldEvents } from './callbacks.ts'
+import type { AnswerOptions, WrittenPart } from './chat-api.ts'
 import type { Decisions } from './decisions.ts'
-import { addPart, isWhole, type ModelPart, type ModelResponse, revived } from './model-reply.ts'
+import {
+  addPart,
+  isWhole,
+  type ModelExchange,
+  type ModelPart,
+  type ModelResponse,
+  revived,
+  splitDeltas,
+} from './model-reply.ts'
+import { keepPart, type PartWriter } from './part-writer.ts'
 import { outcomeOf, resultOf, type ToolOutcome } from './tool-outcome.ts'
+import { END_OF_REPLY, isEndOfReply, Transforms } from './transforms.ts'
 
 const STEPS_MAX = 20
-const CALLBACK = /^(?:experimental_)?on[A-Z]/
-
-/**
- * It follows the content of a reply through the SDK and the application's transforms, which may
- * delay that content. A ping is the one kind of part that leaves no trace in the result.
- */
-const END_OF_REPLY = { type: 'ping', isEndOfReply: true } as const
-/** The same, as a part for which `toUIMessageStream` has a chunk. */
+/** Stands for {@link END_OF_REPLY}, as a part for which `toUIMessageStream` has a chunk. */
 const END_OF_REPLY_KIND = 'mpreg.end-of-reply'
 
 export interface ToolRequest {
   readonly toolName: string
   readonly toolCallId: string
-  /** The place of the call in its reply, from 1. It is 0 for a call that another tool makes. */
+  /** The place of the call in its reply, from 1. */
   readonly place: number
   /** It rejects only if the loop has been aborted. */
   execute(): Promise<ToolOutcome>
@@ -55,10 +62,30 @@ type LoopEvent =
   | { readonly type: 'failed'; readonly error: unknown }
   | { readonly type: 'wants-model' | 'replied' | 'ended' }
 
-export class SdkLoop {
-  /** While it is true, the application's callbacks are not called. */
-  isMuted: boolean
+export interface LoopInit {
+  readonly options: AnswerOptions
+  readonly messages: ModelMessage[]
   readonly decisions: Decisions
+  /** One for each model call that this process has made for the answer. The loop adds its own. */
+  readonly exchanges: ModelExchange[]
+  readonly told: ToldEvents
+  readonly writer: PartWriter
+  /** If true, no callback is called before `callbacks.endReplay`. */
+  readonly isReplay: boolean
+}
+
+type Tool = ToolSet[string]
+
+export class SdkLoop {
+  readonly decisions: Decisions
+  readonly callbacks: LoopCallbacks
+  /** Resolves when the SDK's stream has ended, in whatever way. */
+  readonly ended: Promise<void>
+  readonly #writer: PartWriter
+  readonly #transforms = new Transforms()
+  readonly #options: AnswerOptions
+  readonly #exchanges: ModelExchange[]
+  #modelCalls = 0
   readonly #abort = new AbortController()
   /** The events that no phase has taken yet. They are at most those of one model call. */
   readonly #events: LoopEvent[] = []
@@ -68,23 +95,43 @@ export class SdkLoop {
   #finishReply: (() => void) | undefined
   /** The ids of the tool calls in the latest reply. */
   #callIds: string[]
-  /** The SDK goes on to end its step and its answer after an error, although a retry follows. */
-  #hasFailed = false
+  /** The loop fails with the first of these, once the SDK has made the calls that follow it. */
+  readonly #errors: unknown[] = []
+  #isWhole = false
 
-  constructor(options: AnswerOptions, messages: ModelMessage[], decisions: Decisions) {
+  constructor({ decisions, exchanges, isReplay, messages, options, told, writer }: LoopInit) {
     this.decisions = decisions
-    this.isMuted = decisions.isReplay
+    this.callbacks = new LoopCallbacks(told)
+    if (!isReplay) void this.callbacks.endReplay()
+    this.#writer = writer
+    // Each running tool listens to this signal.
+    setMaxListeners(0, this.#abort.signal)
+    this.#options = options
+    this.#exchanges = exchanges
     const { stopWhen = isStepCount(STEPS_MAX) } = options
     const latest = messages.findLast(({ role }) => role === 'assistant')?.content
     this.#callIds = callIdsIn(typeof latest === 'object' ? latest : [])
-    this.#stream(decisions.applyTo({ ...options, stopWhen }), messages).then(
-      () => this.#emit({ type: 'ended' }),
-      (error: unknown) => this.#emit({ type: 'failed', error }),
-    )
+    const applied = this.callbacks.applyTo(decisions.applyTo({ ...options, stopWhen }))
+    this.ended = writer
+      .capture(this.#emitChunk, () => this.#stream(applied, messages))
+      .then(
+        () => this.#emit({ type: 'ended' }),
+        (error: unknown) => this.#emit({ type: 'failed', error }),
+      )
   }
 
-  /** Aborts the model and the tools. The present phase rejects. */
-  abort(error: unknown): void {
+  get hasFailed(): boolean {
+    return this.#errors.length > 0 || this.#abort.signal.aborted
+  }
+
+  /**
+   * Aborts the model and the tools. The present phase rejects.
+   * @param what Only the end of the `answer` reaches the application's callbacks.
+   */
+  abort(error: unknown, what: 'attempt' | 'answer' = 'attempt'): void {
+    this.callbacks.noteAbort(what === 'answer')
+    // Work that a tool has left running goes on after a whole answer, as without MPREG.
+    if (this.#abort.signal.aborted || this.#isWhole) return
     this.#events.length = 0
     this.#emit({ type: 'failed', error })
     this.#abort.abort(error)
@@ -93,9 +140,13 @@ export class SdkLoop {
   /**
    * Makes the next model call, and writes its chunks.
    * @param stored The reply that stands in for the call.
-   * @returns The whole reply. It rejects if the call fails or is cut off.
+   * @returns The reply, and whether a transform has ended the answer. It rejects if the call fails
+   *   or is cut off.
    */
-  async runModel(write: WriteChunk, stored?: readonly ModelPart[]): Promise<ModelPart[]> {
+  async runModel(
+    write: WriteChunk,
+    stored?: readonly ModelPart[],
+  ): Promise<{ readonly reply: ModelPart[]; readonly isLast: boolean }> {
     const reply: ModelPart[] = []
     for (;;) {
       const request = this.#modelRequest
@@ -103,7 +154,8 @@ export class SdkLoop {
       request?.respond(this.#respond(request, reply, stored))
       const event = await this.#next()
       if (event.type === 'chunk') await write(event.chunk)
-      else if (event.type === 'replied') return reply
+      else if (event.type === 'replied') return { reply, isLast: false }
+      else if (event.type === 'ended' && !stored) return { reply, isLast: true }
       else if (event.type !== 'wants-model') throw changedError()
     }
   }
@@ -118,7 +170,7 @@ export class SdkLoop {
   ): Promise<boolean> {
     let isStepOpen = this.#finishReply !== undefined
     this.#finishReply?.()
-    while (isStepOpen || this.#modelRequest === undefined) {
+    while (isStepOpen || this.#modelRequest === undefined || this.#transforms.isStopped) {
       const event = await this.#next()
       if (event.type === 'ended') return true
       if (event.type === 'tool')
@@ -139,49 +191,80 @@ export class SdkLoop {
 
   #emit(event: LoopEvent): void {
     if (this.#abort.signal.aborted) return
-    this.#events.push(event)
+    if (this.#transforms.isStopped && (event.type === 'replied' || event.type === 'tool')) return
+    const isFailure = this.#errors.length > 0 && event.type !== 'chunk'
+    this.#events.push(isFailure ? { type: 'failed', error: this.#failure() } : event)
     this.#wake?.()
   }
 
+  /** A guardrail that stops the stream with an error does not ask for another attempt. */
+  #failure(): unknown {
+    const [cause] = this.#errors
+    if (!this.#transforms.isStopped) return cause
+    return new NonRetryableError('a transform has stopped the answer with an error', { cause })
+  }
+
+  readonly #emitChunk = (chunk: UIMessageChunk): void => this.#emit({ type: 'chunk', chunk })
+
   async #stream(options: AnswerOptions, messages: ModelMessage[]): Promise<void> {
+    // Readers stop at this chunk, so it must exist, and must follow what `onEnd` writes.
+    let finish: UIMessageChunk = { type: 'finish', finishReason: 'interrupted' }
+    let isBroken = false
+    for await (const chunk of this.#chunksOf(options, messages)) {
+      // The rest is read only so that the SDK makes its last calls.
+      isBroken ||= chunk.type === 'error' || chunk.type === 'abort'
+      if (isBroken) continue
+      if (chunk.type === 'finish') finish = chunk
+      else if (isMark(chunk)) this.#emit({ type: 'replied' })
+      else if (chunk.type === 'start') {
+        // The run has already begun the message, with its id.
+        const { messageMetadata } = chunk
+        if (messageMetadata != null) this.#emitChunk({ type: 'message-metadata', messageMetadata })
+      } else this.#emitChunk(chunk)
+    }
+    if (this.hasFailed) return
+    // Calls are held back here only if a transform has swallowed their error.
+    await this.callbacks.release()
+    this.#emitChunk(finish)
+    this.#isWhole = !this.#transforms.isStopped
+  }
+
+  #chunksOf(options: AnswerOptions, messages: ModelMessage[]): ReadableStream<UIMessageChunk> {
     const { messageMetadata, sendReasoning = true, sendSources = false, ...others } = options
-    const { prepareStep } = options
+    const { onChunk, prepareStep } = options
     const tools = options.tools && this.#pausingTools(options.tools)
     const { stream } = streamText({
-      ...this.#muted(others),
-      onError: async (event) => {
-        this.#hasFailed ||= !this.#abort.signal.aborted
-        if (!this.isMuted) await options.onError?.(event)
-      },
+      ...others,
       ...(tools && { tools }),
       messages,
       maxRetries: 0,
       abortSignal: this.#abort.signal,
+      experimental_transform: this.#transforms.around(options.experimental_transform),
+      onChunk: (event) => (isEndOfReply(event.chunk) ? undefined : onChunk?.(event)),
       prepareStep: async (step) => {
         const prepared = await prepareStep?.(step)
         return { ...prepared, model: this.#pausingModel(prepared?.model ?? step.model) }
       },
     })
-    const errors: unknown[] = []
-    const chunks = toUIMessageStream({
-      stream: stream.pipeThrough(watching(errors)),
+    return toUIMessageStream({
+      stream: stream.pipeThrough(this.#watching()),
       ...(tools && { tools }),
       sendReasoning,
       sendSources,
-      messageMetadata: ({ part }) => (isEndOfReply(part) ? undefined : messageMetadata?.({ part })),
+      messageMetadata: ({ part }) => (isMark(part) ? undefined : messageMetadata?.({ part })),
     })
-    for await (const chunk of chunks) {
-      if (chunk.type === 'error') throw errors[0]
-      if (chunk.type === 'abort') throw new Error(`the AI SDK has given up: ${chunk.reason}`)
-      if (chunk.type !== 'start')
-        this.#emit(isEndOfReply(chunk) ? { type: 'replied' } : { type: 'chunk', chunk })
-      // The run has already begun the message, with its id.
-      else if (chunk.messageMetadata != null)
-        this.#emit({
-          type: 'chunk',
-          chunk: { type: 'message-metadata', messageMetadata: chunk.messageMetadata },
-        })
-    }
+  }
+
+  /** Collects the errors, whose chunks have only a text, and makes the end of a reply visible. */
+  #watching() {
+    return new TransformStream<TextStreamPart<ToolSet>, TextStreamPart<ToolSet>>({
+      transform: (part, controller) => {
+        if (part.type === 'error') this.#errors.push(part.error)
+        if (part.type === 'abort' && !this.#transforms.isStopped)
+          this.#errors.push(new Error(`the AI SDK has given up: ${part.reason}`))
+        controller.enqueue(isEndOfReply(part) ? { type: 'custom', kind: END_OF_REPLY_KIND } : part)
+      },
+    })
   }
 
   #pausingModel(given: LanguageModel): LanguageModel {
@@ -203,9 +286,20 @@ export class SdkLoop {
     reply: ModelPart[],
     stored: readonly ModelPart[] | undefined,
   ): Promise<ModelResponse> {
-    const response = stored ? { stream: stored.map(revived) } : await call()
-    const stream = ReadableStream.from(this.#relay(response.stream, reply))
-    return { ...response, stream }
+    const {
+      experimental_include,
+      experimental_transform,
+      include = experimental_include,
+    } = this.#options
+    const at = this.#modelCalls++
+    let parts: AsyncIterable<ModelPart> | ModelPart[]
+    if (stored) parts = (experimental_transform ? stored.flatMap(splitDeltas) : stored).map(revived)
+    else {
+      const { stream, ...exchange } = await this.#writer.capture(this.#emitChunk, call)
+      this.#exchanges[at] = include?.requestBody ? exchange : { ...exchange, request: {} }
+      parts = stream
+    }
+    return { ...this.#exchanges[at], stream: ReadableStream.from(this.#relay(parts, reply)) }
   }
 
   async *#relay(
@@ -233,37 +327,60 @@ export class SdkLoop {
   }
 
   #pausingTools(tools: ToolSet): ToolSet {
-    const entries = Object.entries(tools).map(([toolName, tool]) => {
-      const execute = async (input: never, options: { readonly toolCallId: string }) => {
-        const { toolCallId } = options
-        const { promise, resolve: settle } = Promise.withResolvers<ToolOutcome>()
-        const run = () => this.#execute(toolCallId, () => tool.execute?.(input, options as never))
-        const place = this.#callIds.indexOf(toolCallId) + 1
-        this.#emit({ type: 'tool', request: { toolName, toolCallId, place, execute: run }, settle })
-        return resultOf(await promise)
+    const entries = Object.entries(tools).map(([name, tool]) => {
+      let caller = (tool as Partial<Experimental_ToolCallerTool>).experimental_toolCaller
+      if (caller?.type === 'local') {
+        const local = caller
+        // A tool that calls others is one step, so it gets them as the application has given them.
+        const bind = (inner: ToolSet) => {
+          const given = Object.fromEntries(Object.entries(tools).filter(([key]) => key in inner))
+          return this.#pausingTool(name, local.bind(given) as Tool)
+        }
+        caller = { ...local, bind }
       }
-      return [toolName, { ...this.#muted(tool), ...(tool.execute && { execute }) }]
+      return [
+        name,
+        { ...this.#pausingTool(name, tool), ...(caller && { experimental_toolCaller: caller }) },
+      ]
     })
     return Object.fromEntries(entries)
   }
 
-  async #execute(toolCallId: string, execute: () => unknown): Promise<ToolOutcome> {
-    const outcome = await outcomeOf(execute, (output = null) => {
-      this.#abort.signal.throwIfAborted()
-      const chunk = { type: 'tool-output-available', toolCallId, preliminary: true } as const
-      this.#emit({ type: 'chunk', chunk: { ...chunk, output: structuredClone(output) } })
-    })
-    // The error of an aborted tool is not its result, so another worker must run it again.
-    if (!('output' in outcome)) this.#abort.signal.throwIfAborted()
-    return outcome
+  #pausingTool(toolName: string, tool: Tool): Tool {
+    const execute = async (input: never, options: { readonly toolCallId: string }) => {
+      const { toolCallId } = options
+      const { promise, resolve: settle } = Promise.withResolvers<ToolOutcome>()
+      const call = { toolName, toolCallId, input, dynamic: tool.type === 'dynamic' }
+      const run = () => this.#execute(call, () => tool.execute?.(input, options as never))
+      const place = this.#callIds.indexOf(toolCallId) + 1
+      this.#emit({ type: 'tool', request: { toolName, toolCallId, place, execute: run }, settle })
+      return resultOf(await unlessAborted(promise, this.#abort.signal))
+    }
+    return { ...this.callbacks.gated(tool), ...(tool.execute && { execute }) } as Tool
   }
 
-  #muted<T extends object>(options: T): T {
-    const isSilent = (name: string) => this.isMuted || (this.#hasFailed && !name.endsWith('Error'))
-    const callbacks = Object.entries(options)
-      .filter(([name, value]) => CALLBACK.test(name) && typeof value === 'function')
-      .map(([name, call]) => [name, (event: unknown) => (isSilent(name) ? undefined : call(event))])
-    return { ...options, ...Object.fromEntries(callbacks) }
+  async #execute(call: object, execute: () => unknown): Promise<ToolOutcome> {
+    const written: WrittenPart[] = []
+    const write = (part: WrittenPart) => {
+      keepPart(written, part)
+      this.#emitChunk(part)
+    }
+    const show = (output: unknown = null) => {
+      this.#abort.signal.throwIfAborted()
+      const part = {
+        ...call,
+        type: 'tool-result',
+        output: structuredClone(output),
+        preliminary: true,
+      }
+      this.#writer.capture(this.#emitChunk, () =>
+        this.#transforms.insert(part as TextStreamPart<ToolSet>),
+      )
+    }
+    const outcome = await this.#writer.capture(write, () => outcomeOf(execute, show))
+    // The error of an aborted tool is not its result, so another worker must run it again.
+    if (!('output' in outcome)) this.#abort.signal.throwIfAborted()
+    return written.length > 0 ? { ...outcome, written } : outcome
   }
 }
 
@@ -274,22 +391,10 @@ export function changedError(): Error {
   )
 }
 
-/** Collects the errors, whose chunks have only a text, and makes the end of a reply visible. */
-function watching(errors: unknown[]) {
-  return new TransformStream<TextStreamPart<ToolSet>, TextStreamPart<ToolSet>>({
-    transform(part, controller) {
-      if (part.type === 'error') errors.push(part.error)
-      controller.enqueue(
-        'isEndOfReply' in part ? { type: 'custom', kind: END_OF_REPLY_KIND } : part,
-      )
-    },
-  })
-}
-
 function callIdsIn(parts: readonly { readonly type: string; readonly toolCallId?: string }[]) {
   return parts.flatMap(({ toolCallId = '', type }) => (type === 'tool-call' ? toolCallId : []))
 }
 
-function isEndOfReply(part: object): boolean {
+function isMark(part: object): boolean {
   return 'kind' in part && part.kind === END_OF_REPLY_KIND
 }

@@ -13,11 +13,11 @@ const PIECE_CHARACTERS = 120_000
 export type StoredValue = string | { readonly key: string; readonly count: number }
 
 export class StoredValues {
-  readonly #run: WorkflowRun
+  readonly #run: Pick<WorkflowRun, 'step'>
   /** An execution may ask for each step only once, so it keeps the texts that it has seen. */
   readonly #texts = new Map<string, string>()
 
-  constructor(run: WorkflowRun) {
+  constructor(run: Pick<WorkflowRun, 'step'>) {
     this.#run = run
   }
 

@@ -1,10 +1,12 @@
 /** Runs a tool, and turns what it returns or throws into a value that can be stored. */
+import type { WrittenPart } from './chat-api.ts'
 import { isProviderError } from './provider-errors.ts'
 
-export type ToolOutcome =
+export type ToolOutcome = { readonly written?: readonly WrittenPart[] } & (
   | { readonly output?: unknown }
   | { readonly error: { readonly name: string; readonly message: string; readonly stack: unknown } }
   | { readonly thrown: unknown }
+)
 
 /** @param show Gets each preliminary result of a tool that yields several. */
 export async function outcomeOf(

@@ -43,7 +43,7 @@ export class ConsumerCalls {
   readonly log: LogScope
   readonly queue: string
   readonly subscriberId: string
-  readonly waitsForRetryAfter: boolean
+  readonly flags: DefaultFlags | undefined
   readonly #deps: ConsumerDeps
   readonly #onError: ConsumeOptions['onError']
 
@@ -53,7 +53,7 @@ export class ConsumerCalls {
     this.log = env.log.scope('client.api')
     this.queue = queue
     this.subscriberId = consumerId(deps.uniqueId?.() ?? env.random.ulid(), program)
-    this.waitsForRetryAfter = deps.flags?.waitsForRetryAfter === true
+    this.flags = deps.flags
     this.#deps = deps
     this.#onError = onError
   }

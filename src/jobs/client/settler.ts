@@ -126,7 +126,8 @@ export class Settler<T> {
     }
     const { clock, random } = this.#calls.env
     const nowMs = clock.wall() * 1000
-    const askedMs = this.#calls.waitsForRetryAfter ? retryAfterMs(error, nowMs) : 0
+    const { flags } = this.#calls
+    const askedMs = flags?.waitsForRetryAfter ? retryAfterMs(error, nowMs, flags) : 0
     const report: JobFailureReport = {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),

@@ -33,7 +33,9 @@ export class Permit {
     this.#env = env
     this.#client = client
     this.#limit = limit
-    this.#pauseAskedBy = flags.waitsForRetryAfter ? retryAfterMs : tooManyRequestsMs
+    this.#pauseAskedBy = flags.waitsForRetryAfter
+      ? (error, nowMs) => retryAfterMs(error, nowMs, flags)
+      : tooManyRequestsMs
     this.#id = env.random.ulid()
     this.#askedMs = env.clock.monotonic()
   }

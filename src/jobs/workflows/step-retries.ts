@@ -41,7 +41,7 @@ export function retryAfterFailure(
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined
-  const askedMs = flags.waitsForRetryAfter ? retryAfterMs(error, clock.wall() * 1000) : 0
+  const askedMs = flags.waitsForRetryAfter ? retryAfterMs(error, clock.wall() * 1000, flags) : 0
   const total = { count: (postponed?.count ?? 0) + 1, ms: (postponed?.ms ?? 0) + askedMs }
   const isFree = askedMs > 0 && total.count <= POSTPONED_MAX.count && total.ms <= POSTPONED_MAX.ms
   const failures = attempt - (postponed?.count ?? 0)

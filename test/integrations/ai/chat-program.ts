@@ -42,15 +42,19 @@ serveChat(node, {
       renameSync(fileOf('next'), fileOf('chat'))
     },
   },
-  async answer() {
+  async answer({ writer }) {
     // This file makes one replay wait for ever.
     if (existsSync(fileOf('hold'))) await new Promise(() => rmSync(fileOf('hold')))
+    const noted = (data: string, result: string) => () => {
+      writer.write({ type: 'data-note', data })
+      return result
+    }
     return {
       model: realModel('anthropic', providerUrl),
       tools: {
-        report: logged('report', () => '🌧"'.repeat(200_000)),
+        report: logged('report', noted('reported', '🌧"'.repeat(200_000))),
         wait: logged('wait', waitForGo),
-        pay: logged('pay', () => 'receipt'),
+        pay: logged('pay', noted('paid', 'receipt')),
         ship: logged('ship', waitForGo),
       },
       toolApproval: {

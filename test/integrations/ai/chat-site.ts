@@ -24,8 +24,8 @@ export async function startSite(
   given?: Pick<Node, 'untyped'>,
 ) {
   const node = given?.untyped ?? (await createNode(QUIET))
-  const { store = memoryStore() } = options
-  serveChat(given ?? node, { modelSteps: { retryDelayMs: 1 }, ...options, store })
+  const { ownerOf, store = memoryStore() } = options
+  const worker = serveChat(given ?? node, { modelSteps: { retryDelayMs: 1 }, ...options, store })
   const { host, server } = await serve(createServer())
   node.attach(server, {
     authenticate: ({ token = '' }) => ({
@@ -33,6 +33,10 @@ export async function startSite(
       data: { plan: `plan of ${token}` },
       call: ['chat.*'],
       jobs: ['workflow.chat'],
+    }),
+    ...(ownerOf && {
+      canFollow: async (user, { owner }) =>
+        owner !== undefined && owner === (await ownerOf(user, 'first')),
     }),
   })
   await node.start()
@@ -49,8 +53,10 @@ export async function startSite(
     client,
     clientOf,
     node,
+    store,
     stored,
     url,
+    worker,
     open: (init?: ChatInit<UIMessage>) => openPage(client, 'first', init),
   }
 }

@@ -1067,6 +1067,7 @@ describe('the server', () => {
     expect(readFileSync(path.join(folder, 'tools'), 'utf8')).toBe('report wait wait ')
     expect(JSON.stringify(requests[2]) === JSON.stringify(requests[1])).toBe(true)
     expect(occurrences(requests[2], '🌧')).toBe(200_000)
+    expect(occurrences(page.messages, 'data-note')).toBe(1)
     expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
   })
 
@@ -1086,6 +1087,7 @@ describe('the server', () => {
     await sent
     expect(callsIn(await openPage(client, 'first')).map(({ state }) => state)).toEqual(states)
     expect(readFileSync(path.join(folder, 'tools'), 'utf8')).toBe('report wait ')
+    expect(occurrences((await openPage(client, 'first')).messages, 'data-note')).toBe(1)
   })
 
   it('does not deny an approved payment that was made before a crash', async () => {
@@ -1104,6 +1106,8 @@ describe('the server', () => {
     await sent
     expect(callsIn(page)).toMatchObject([{ output: 'receipt' }, { output: 'waited' }])
     expect(occurrences(requests[1], 'receipt')).toBe(1)
+    expect(occurrences(page.messages, 'data-note')).toBe(1)
+    expect((await openPage(client, 'first')).messages).toEqual(asJson(page.messages))
   })
 })
 

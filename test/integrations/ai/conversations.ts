@@ -35,7 +35,7 @@ const oneIn = (count: number) => sometimes(fc.constant(true), fc.constant(false)
 const upTo = <T>(maxLength: number, item: fc.Arbitrary<T>, minLength = 0) =>
   fc.array(item, { minLength, maxLength })
 
-const words = upTo(
+export const words = upTo(
   6,
   fc.constantFrom('Oslo', 'it is', '"so"', 'a\\b', 'größer', '雨', '🌧️', '\nok'),
   1,
@@ -81,7 +81,7 @@ const reply = fc
     const sound = calls.filter((call) => !finish || !('tool' in call) || call.tool !== 'ship')
     return { blocks: [...thought, ...texts, ...picture, ...sound], ...(finish && { finish }) }
   })
-const fault = fc.oneof(
+export const fault = fc.oneof(
   fc.record({
     blocks: reply.map(({ blocks = [] }) => blocks),
     fault: fc.constantFrom('cut', 'reset', 'error'),
@@ -123,7 +123,7 @@ const conversation = fc.record({
 })
 type Conversation = typeof conversation extends fc.Arbitrary<infer T> ? T : never
 
-function toolsFor(script: Script, log: unknown[]): ToolSet {
+export function toolsFor(script: Script, log: { push(line: string): unknown }): ToolSet {
   const inputSchema = z.object({ order: z.number() })
   const logged = <T>(result: (order: number) => T) => ({
     inputSchema,

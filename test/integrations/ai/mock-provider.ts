@@ -25,6 +25,8 @@ export class Script {
   readonly url: string
   readonly model: ReturnType<typeof realModel>
   readonly requests: Record<string, unknown>[] = []
+  /** The values of the header `x-team` in those requests. */
+  readonly teams = new Set<unknown>()
   /** The numbers of the requests, from 0, whose connection closed before their reply had ended. */
   readonly closedEarly: number[] = []
   readonly #replyTo: (index: number) => Reply | undefined
@@ -40,6 +42,7 @@ export class Script {
 
   async answer(body: string, response: ServerResponse): Promise<void> {
     const index = this.requests.push(JSON.parse(body)) - 1
+    this.teams.add(response.req.headers['x-team'])
     const reply = this.#replyTo(index) ?? { status: 400, code: 'the_script_has_ended' }
     const { blocks = [], code = 'failed', fault, status } = reply
     if (status !== undefined) {

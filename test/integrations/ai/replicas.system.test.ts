@@ -3,14 +3,14 @@ import { getRequestListener } from '@hono/node-server'
 import { tool } from 'ai'
 import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { serveChat } from '../../../src/ai.ts'
+import { type ChatOptions, serveChat } from '../../../src/ai.ts'
 import { dialOverHttp } from '../../../src/core/client/http-connection.ts'
 import { connectWith, createHandler, createNode, defineContract } from '../../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { OWN_GLOBALS } from '../../node/web/web-world.ts'
 import { serve } from '../../support/http-server.ts'
 import { asJson, memoryStore, openPage, QUIET, startSite, textsOf } from './chat-site.ts'
-import { NEVER, startProvider } from './mock-provider.ts'
+import { NEVER, type Script, startProvider } from './mock-provider.ts'
 
 it.runIf(isPostgresNeeded)(
   'hands an answer to another replica in a deploy, and stops it there',
@@ -102,3 +102,48 @@ it.runIf(isPostgresNeeded)('shows a waiting question that follows a refused one'
   await Promise.all([sent, reloaded.resumed])
   for (const { messages } of [first, reloaded]) expect(textsOf(messages)).toEqual(['First?', 'One'])
 })
+
+it.runIf(isPostgresNeeded)(
+  'closes what each replica has opened, while a limit moves answers between them',
+  async () => {
+    const database = await createPostgresServer()
+    onTestFinished(() => database.dispose())
+    await database.start()
+    const scriptOf = await startProvider()
+    const call = { blocks: [{ tool: 'find', input: {} }] }
+    const scripts = Array.from({ length: 6 }, () =>
+      scriptOf('chat', [call, { status: 500 }, call, { blocks: [{ text: 'Found.' }] }]),
+    )
+    const clients: { closings: number }[] = []
+    const events = scripts.map((): string[] => [])
+    const options: ChatOptions = {
+      store: memoryStore(),
+      concurrency: 1,
+      modelSteps: { limit: { name: 'model', perSecond: 10 }, retryDelayMs: 1 },
+      answer({ chatId }) {
+        const client = { closings: 0 }
+        clients.push(client)
+        const note = (event: string) => void events[Number(chatId)]?.push(event)
+        const execute = () => note(client.closings ? 'closed tool' : 'tool')
+        return {
+          model: (scripts[Number(chatId)] as Script).model,
+          tools: { find: tool({ inputSchema: z.object({}), execute }) },
+          timeout: { totalMs: 900_000, stepMs: 800_000 },
+          onStart: () => note('start'),
+          onError: () => note('error'),
+          onAbort: () => note('abort'),
+          onEnd: ({ steps }) => note(`end ${steps.length}`),
+          onClose: () => client.closings++,
+        }
+      },
+    }
+    const startReplica = async () =>
+      startSite(options, await createNode({ ...QUIET, databaseUrl: database.url }))
+    const [{ worker }] = [await startReplica(), await startReplica()]
+    await Promise.all(
+      scripts.map((_, at) => worker.ask({ user: { id: 'ada' }, chatId: `${at}`, text: 'Where?' })),
+    )
+    expect(events).toEqual(scripts.map(() => ['start', 'tool', 'tool', 'end 3']))
+    await expect.poll(() => clients).toEqual(clients.map(() => ({ closings: 1 })))
+  },
+)

@@ -53,9 +53,15 @@ it.each([
 ])('passes the tests of chats with the %s version', async (_, packages) => {
   const node = await copyWith(packages)
   const vitest = path.join(root, 'node_modules/vitest/vitest.mjs')
-  const testing = node(vitest, 'run', 'ai/chat.system', 'ai/conversations.system')
+  const testing = node(
+    vitest,
+    'run',
+    'ai/chat.system',
+    'ai/conversations.system',
+    'ai/whole-answers.system',
+  )
   const { stderr, stdout } = await testing.catch((error) => error)
-  expect(stdout, stderr).toMatch(/Test Files +2 passed \(2\)/)
+  expect(stdout, stderr).toMatch(/Test Files +3 passed \(3\)/)
 })
 
 it('refuses the version before it, and says what to install', async () => {

@@ -14,8 +14,12 @@ const refusal = (seconds: number, status = 429) =>
 const MODEL: StepLimit = { name: 'model' }
 
 /** Runs one step that throws these errors in turn. Returns when each attempt began. */
-async function attemptsOf(errors: unknown[], options: StepOptions) {
-  const { fabric, node, start } = await setUp(RECOMMENDED)
+async function attemptsOf(
+  errors: unknown[],
+  options: StepOptions,
+  settings: Parameters<typeof setUp>[0] = RECOMMENDED,
+) {
+  const { fabric, node, start } = await setUp(settings)
   const begunMs: number[] = []
   const ask = () =>
     begunMs.push(fabric.nowMs) <= errors.length && Promise.reject(errors[begunMs.length - 1])
@@ -30,7 +34,7 @@ async function attemptsOf(errors: unknown[], options: StepOptions) {
 }
 
 describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (limit) => {
-  it.each([429, 503, 529])('is waited for after a %i, and uses no retry', async (status) => {
+  it.each([403, 429, 503, 529])('is waited for after a %i, and uses no retry', async (status) => {
     const refusals = Array(4).fill(refusal(12, status))
     const { end, gapsMs } = await attemptsOf([...refusals, new Error('other'), refusals[0]], {
       limit,
@@ -45,6 +49,19 @@ describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (li
       false,
       true,
     ])
+  })
+
+  it.each([
+    ['0.6', 'failed'],
+    ['0.7', 'answered'],
+  ] as const)('as a member leaves a step with the defaults %s %s', async (defaults, expected) => {
+    const errors = Array(2).fill(Object.assign(new Error('later'), { retryAfter: 12 }))
+    const { end, gapsMs } = await attemptsOf(
+      errors,
+      { limit, retries: 1 },
+      { ...RECOMMENDED, defaults },
+    )
+    expect([end, Math.min(...gapsMs) >= 12_000]).toEqual([expected, defaults === '0.7'])
   })
 
   it('is waited for if it is a date', async () => {

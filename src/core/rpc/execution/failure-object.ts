@@ -58,7 +58,7 @@ export function failureObject(error: unknown, withStack: boolean): RpcErrorObjec
 export function withCause(object: RpcErrorObject, error: unknown, nowMs: number): RpcErrorObject {
   const pause = carriedPause(error, nowMs)
   if (object.code !== RPC_CODES.executionFailed)
-    return pause.providerPauseMs === undefined ? object : { ...object, cause: pause }
+    return Object.keys(pause).length === 0 ? object : { ...object, cause: pause }
   const stored: Record<string, unknown> = { ...plainError(storedError(error)), ...pause }
   const { message: _, name: __, ...facts } = stored
   // The node's own refusals keep the form that all implementations share.

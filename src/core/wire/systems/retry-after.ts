@@ -1,10 +1,16 @@
-/** Finds the pause that a provider has asked for with the header `Retry-After`. */
+/** Finds the pause that a provider has asked for, with `Retry-After` or in another form. */
+import type { DefaultFlags } from '../../base/index.ts'
 
 /** The longest pause that a provider can ask for. */
 export const LIMIT_PAUSE_MS_MAX = 900_000
 
-/** Too Many Requests (RFC 6585), Service Unavailable (RFC 9110), and Anthropic's Overloaded. */
-const STATUSES: readonly unknown[] = [429, 503, 529]
+/**
+ * GitHub's status for its rate limits, Too Many Requests (RFC 6585), Service Unavailable (RFC
+ * 9110), and Anthropic's Overloaded.
+ */
+const STATUSES: readonly unknown[] = [403, 429, 503, 529]
+/** Google's APIs send no header, but a `google.rpc.RetryInfo` in the body. */
+const RETRY_INFO = /"retryDelay\\?": ?\\?"([\d.]{1,30})s/
 const DEPTH_MAX = 5
 /** The pause for a header of 0 or a date in the past, which would otherwise cause a busy loop. */
 const AT_ONCE_MS = 1_000
@@ -15,9 +21,15 @@ type Members = Readonly<Record<string, unknown>>
  * Returns the member with which the copy of an error carries its pause to another thread or node.
  * The headers themselves stay behind, because they may hold secrets.
  */
-export function carriedPause(thrown: unknown, nowMs: number): { providerPauseMs?: number } {
+export function carriedPause(
+  thrown: unknown,
+  nowMs: number,
+): { providerPauseMs?: number; retryAfter?: number } {
   const providerPauseMs = retryAfterMs(thrown, nowMs)
-  return providerPauseMs > 0 ? { providerPauseMs } : {}
+  if (providerPauseMs > 0) return { providerPauseMs }
+  // The flags of the caller decide whether this member counts.
+  const retryAfter = retryAfterMs(thrown, nowMs, { readsRetryAfterMember: true }) / 1000
+  return retryAfter > 0 ? { retryAfter } : {}
 }
 
 /**
@@ -26,9 +38,18 @@ export function carriedPause(thrown: unknown, nowMs: number): { providerPauseMs?
  * `RetryError` has `lastError`.
  * @param nowMs Unix milliseconds.
  */
-export function retryAfterMs(thrown: unknown, nowMs: number): number {
+export function retryAfterMs(
+  thrown: unknown,
+  nowMs: number,
+  flags?: Pick<DefaultFlags, 'readsRetryAfterMember'>,
+): number {
   return pauseMsIn(thrown, 0, (error) => {
-    const ms = Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs))
+    const forms = [
+      Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs)),
+      retryInfoMs(error),
+      flags?.readsRetryAfterMember ? delayMs(error.retryAfter, nowMs) : Number.NaN,
+    ]
+    const ms = forms.find((one) => one >= 0) ?? Number.NaN
     return ms === 0 ? AT_ONCE_MS : ms
   })
 }
@@ -57,7 +78,7 @@ function pauseMsIn(thrown: unknown, depth: number, read: (error: Members) => num
 
 /** Returns NaN for another status, or if no header can be read. See RFC 9110, section 10.2.3. */
 function askedMs(error: Members, statuses: readonly unknown[], nowMs: number): number {
-  if (!statuses.includes(error.status) && !statuses.includes(error.statusCode)) return Number.NaN
+  if (!hasStatus(error, statuses)) return Number.NaN
   const headers: { get?(name: string): unknown } = Object(error.headers ?? error.responseHeaders)
   const header = (name: string) =>
     String(
@@ -66,8 +87,29 @@ function askedMs(error: Members, statuses: readonly unknown[], nowMs: number): n
     ) || 'empty'
   const ms = Number(header('retry-after-ms'))
   if (ms >= 0) return ms
-  const text = header('retry-after')
-  if (!Number.isNaN(Number(text))) return 1000 * Number(text)
   // The provider's clock may differ from this one.
-  return Math.max(0, Date.parse(text) - (Date.parse(header('date')) || nowMs))
+  return delayMs(header('retry-after'), timeOf(header('date')) || nowMs)
+}
+
+/** The AI SDK has the body as `responseBody`, and Google's own SDK has it in the message. */
+function retryInfoMs(error: Members): number {
+  const body = hasStatus(error, STATUSES) ? String(error.responseBody ?? error.message) : ''
+  // Google also names a short delay for a quota that is spent until the next day.
+  return body.includes('PerDay') ? Number.NaN : 1000 * Number(RETRY_INFO.exec(body)?.[1])
+}
+
+function hasStatus({ status, statusCode }: Members, statuses: readonly unknown[]): boolean {
+  return statuses.includes(status) || statuses.includes(statusCode)
+}
+
+/** Reads a number of seconds or a date. Returns NaN for anything else. */
+function delayMs(value: unknown, nowMs: number): number {
+  const text = String(value) || 'empty'
+  if (!Number.isNaN(Number(text))) return 1000 * Number(text)
+  return Math.max(0, (value instanceof Date ? value.getTime() : timeOf(text)) - nowMs)
+}
+
+/** The `asctime` form ends with its year and names no zone, but is in UTC (RFC 9110, 5.6.7). */
+function timeOf(date: string): number {
+  return Date.parse(date.replace(/:\d\d \d{4}$/, '$& GMT'))
 }

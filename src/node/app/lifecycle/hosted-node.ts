@@ -3,6 +3,7 @@
  * starts and stops that node.
  */
 import type { FastifyInstance } from 'fastify'
+import type { LogScope } from '../../../core/base/index.ts'
 import type { SettingsInput } from '../../../core/settings/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { Attachment, AttachOptions } from '../web/attach-api.ts'
@@ -50,6 +51,10 @@ export interface HostedLifecycle {
   stopConsumers(): void
   /** Ends the long polls and streams of route handlers, and lets their calls finish. */
   endPolls(): void
+  /** A node that stops awaits these after its consumers. They must not reject. */
+  readonly cleanUps: Set<() => Promise<void>>
+  /** The log for failures of the application's hooks. */
+  readonly log: LogScope
 }
 
 export function lifecycleOf(node: Node): HostedLifecycle {

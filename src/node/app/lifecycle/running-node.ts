@@ -183,6 +183,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #retractUrl: Cancel | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
+  readonly cleanUps = new Set<() => Promise<void>>()
   /** Undefined if the application handles signals itself. */
   #programStop: ProgramStop | undefined
 
@@ -455,6 +456,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const worker = this.#client.workflow(...given)
     this.#contract.checkWorkflowName(given[0])
     return worker
+  }
+
+  get log() {
+    return this.#env.log.scope('client.api')
   }
 
   get workflows(): Node['workflows'] {
@@ -778,6 +783,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (leaving) await leaving
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
+    for (const cleanUp of this.cleanUps) await cleanUp()
     const handedOver = this.#monitoring?.degradations.leave()
     if (handedOver) await handedOver
     this.#client.drain()

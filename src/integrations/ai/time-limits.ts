@@ -1,0 +1,66 @@
+/**
+ * The SDK's limits for a whole answer and for a whole step. Its own timers would begin again with
+ * each retry, so these limits are sleeps of the run, which race against the work.
+ */
+import type { WorkflowRun } from '../../client.ts'
+import type { AnswerOptions } from './chat-api.ts'
+
+export interface AnswerTimeLimits {
+  readonly totalMs?: number | undefined
+  readonly stepMs?: number | undefined
+}
+
+/** Separates these limits from those that the SDK enforces itself. */
+export function splitTimeout({ timeout }: AnswerOptions) {
+  const all: Exclude<typeof timeout, number> =
+    typeof timeout === 'number' ? { totalMs: timeout } : timeout
+  const { stepMs, totalMs, ...ofSdk } = all ?? {}
+  return { ofRun: { stepMs, totalMs } satisfies AnswerTimeLimits, ofSdk }
+}
+
+export class TimedRun {
+  readonly #root: WorkflowRun
+  #branch: WorkflowRun
+  #timeout: DOMException | undefined
+
+  constructor(run: WorkflowRun) {
+    this.#root = run
+    this.#branch = run
+  }
+
+  /** The error of the limit that has been reached, if any. */
+  get timeout(): DOMException | undefined {
+    return this.#timeout
+  }
+
+  /** Whether the user or a limit has stopped the answer. */
+  get isStopped(): boolean {
+    return this.#root.isCancelled || this.#timeout !== undefined
+  }
+
+  /** Begins a step under the present limits. */
+  readonly step: WorkflowRun['step'] = (...given) => this.#branch.step(...given)
+
+  /** Rejects with {@link timeout} if the work takes longer. Calls may nest, but not overlap. */
+  async within<T>(name: string, ms: number | undefined, work: () => Promise<T>): Promise<T> {
+    if (ms == null) return work()
+    const outer = this.#branch
+    try {
+      const first = await outer.race({
+        answer: (branch) => {
+          this.#branch = branch
+          return work()
+        },
+        limit: async (branch) => {
+          await branch.sleep(name, ms)
+          if (!branch.isCancelled)
+            this.#timeout ??= new DOMException(`the time limit of ${ms} ms is over`, 'TimeoutError')
+        },
+      })
+      if (first.name === 'limit') throw this.#timeout
+      return first.value as T
+    } finally {
+      this.#branch = outer
+    }
+  }
+}
