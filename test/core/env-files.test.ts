@@ -7,6 +7,7 @@ import fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
 import { readEnvFiles } from '../../src/core/env-files/index.ts'
 
+const WITH_NEXT = { 'package.json': '{"dependencies":{"next":"16"}}' }
 const base = mkdtempSync(path.join(tmpdir(), 'mpreg-env-'))
 afterAll(() => rmSync(base, { recursive: true, force: true }))
 
@@ -70,7 +71,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', (
   const before = { ...process.env }
   fc.assert(
     fc.property(folders, environments, (files, environment) => {
-      const folder = folderWith({ ...files, 'package.json': '{"dependencies":{"next":"16"}}' })
+      const folder = folderWith({ ...files, ...WITH_NEXT })
       const expected = readByNext(folder, environment)
       if (expected) expect(read(folder, environment)).toEqual(expected)
       else expect(() => read(folder, environment)).toThrow('refers to itself')
@@ -81,7 +82,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', (
 })
 
 it('names a file with a circle of references, and does not go on to the next', () => {
-  const folder = folderWith({ '.env.local': 'URL=$URL', '.env': 'URL=production' })
+  const folder = folderWith({ '.env.local': 'URL=$URL', '.env': 'URL=production', ...WITH_NEXT })
   expect(() => read(folder)).toThrow('.env.local has a reference that cannot be expanded')
 })
 
@@ -95,4 +96,12 @@ it('keeps the dollar signs of a password in a package without Next.js', () => {
   const text = `HOST=db\nSELF=\${SELF}\nURL=pa$word$@$HOST:\${PORT:-5432}`
   const folder = folderWith({ 'package.json': '{}', '.env': text })
   expect(read(folder)).toEqual({ HOST: 'db', SELF: `\${SELF}`, URL: 'pa$word$@db:5432' })
+})
+
+it('follows references between all files in a folder without Next.js', () => {
+  const folder = folderWith({
+    '.env.local': 'DB=$HOST/dev',
+    '.env': 'HOST=h$x\nDB=x\nURL=pa$word@$DB',
+  })
+  expect(read(folder)).toEqual({ DB: 'h$x/dev', HOST: 'h$x', URL: 'pa$word@h$x/dev' })
 })

@@ -9,6 +9,13 @@ interface FileVariable {
   readonly file: string
 }
 
+type FileVariables = Map<string, FileVariable>
+
+interface EnvFile {
+  readonly file: string
+  readonly text: string
+}
+
 interface EnvFileOptions {
   readonly environment: Readonly<NodeJS.ProcessEnv>
   /** The mode whose files are read unless `NODE_ENV` names one. */
@@ -30,15 +37,41 @@ export function readEnvFiles({
 }: EnvFileOptions): ReadonlyMap<string, FileVariable> {
   const mode = MODES.find((one) => one === environment.NODE_ENV) ?? defaultMode
   const local = mode === 'test' ? [] : ['.env.local']
-  const found = new Map<string, FileVariable>()
+  const files = [`.env.${mode}.local`, ...local, `.env.${mode}`, '.env'].flatMap((file) => {
+    const text = textOf(path.join(folder, file))
+    return text === undefined ? [] : [{ file, text }]
+  })
+  if (files.length === 0) return new Map()
+  return usesNext(folder) ? readAsNext(files, environment) : readLeniently(files, environment)
+}
+
+function readAsNext(files: readonly EnvFile[], environment: NodeJS.ProcessEnv): FileVariables {
+  const found: FileVariables = new Map()
   const known = { ...environment }
-  for (const file of [`.env.${mode}.local`, ...local, `.env.${mode}`, '.env']) {
-    const written = textOf(path.join(folder, file))
-    if (written === undefined) continue
-    const text = isPackageWithoutNext(folder) ? withLiteralDollars(file, written, known) : written
+  for (const { file, text } of files)
     for (const [name, value] of addVariables(file, text, known)) found.set(name, { value, file })
-  }
   return found
+}
+
+/** A reference also finds the variables of later files, and stays as it is if it finds none. */
+function readLeniently(
+  [first, ...rest]: readonly EnvFile[],
+  known: NodeJS.ProcessEnv,
+): FileVariables {
+  if (first === undefined) return new Map()
+  const { file, text } = first
+  // The library would expand these values a second time, so their dollar signs are escaped.
+  const adding = (found: FileVariables): NodeJS.ProcessEnv => ({
+    ...known,
+    ...Object.fromEntries(
+      Array.from(found, ([name, { value }]) => [name, value.replaceAll('$', '\\$')]),
+    ),
+  })
+  const readFirst = (visible: NodeJS.ProcessEnv): FileVariables =>
+    readAsNext([{ file, text: withLiteralDollars(file, text, visible) }], visible)
+  const later = readLeniently(rest, adding(readFirst(known)))
+  const own = readFirst(adding(later))
+  return new Map([...own, ...readLeniently(rest, adding(own))])
 }
 
 /** Adds a file's variables to `known`, and returns those that are new. */
@@ -84,10 +117,10 @@ function withLiteralDollars(file: string, text: string, known: NodeJS.ProcessEnv
   )
 }
 
-function isPackageWithoutNext(folder: string): boolean {
+function usesNext(folder: string): boolean {
   const manifest = textOf(path.join(folder, 'package.json'))
   // In a workspace, a package may name Next.js only in its scripts.
-  return manifest !== undefined && !/"next"\s*:|\bnext (?:dev|build|start)\b/.test(manifest)
+  return manifest !== undefined && /"next"\s*:|\bnext (?:dev|build|start)\b/.test(manifest)
 }
 
 function textOf(file: string): string | undefined {
