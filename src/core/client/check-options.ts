@@ -68,14 +68,21 @@ const CALL: OptionRules<ClusterCallOptions & CallOptions> = {
   idempotent: is.flag,
   ingress: is.texts,
 }
+const CONNECT = {
+  ...CONNECTION_RULES,
+  url: is.text,
+  reconnect: is.flag,
+  failFast: is.flag,
+  onState: is.callback,
+} satisfies OptionRules<ClientOptions>
+export const SUBSCRIBE_RULES = {
+  backlogSeconds: is.seconds,
+  onGap: is.callback,
+  onLost: is.callback,
+  presence: is.anything,
+  queueMax: is.count,
+} satisfies OptionRules<SubscribeOptions & { queueMax?: number }>
 const RULES = {
-  connect: {
-    ...CONNECTION_RULES,
-    url: is.text,
-    reconnect: is.flag,
-    failFast: is.flag,
-    onState: is.callback,
-  } satisfies OptionRules<ClientOptions>,
   call: CALL,
   stream: {
     ...CALL,
@@ -92,13 +99,7 @@ const RULES = {
     signal: is.abortSignal,
     idempotent: is.flag,
   } satisfies OptionRules<RequestOptions & { idempotent?: boolean }>,
-  subscribe: {
-    backlogSeconds: is.seconds,
-    onGap: is.callback,
-    onLost: is.callback,
-    presence: is.anything,
-    queueMax: is.count,
-  } satisfies OptionRules<SubscribeOptions & { queueMax?: number }>,
+  subscribe: SUBSCRIBE_RULES,
   watchPresence: { onLost: is.callback } satisfies OptionRules<WatchPresenceOptions>,
   publishWithReply: {
     headers: is.anything,
@@ -107,10 +108,15 @@ const RULES = {
 } as const satisfies Record<string, Rules>
 
 /** @throws {InvalidOptionError} If an option is missing, unknown or invalid. */
-export function checkOptions(where: keyof typeof RULES, given: object): void {
-  if (where === 'connect')
-    requireOption(where, given, 'url', 'the URL of a node, such as ws://127.0.0.1:10000')
-  checkByRules(where, given, RULES[where])
+export function checkOptions(where: keyof typeof RULES | 'connect', given: object): void {
+  if (where === 'connect') checkConnectOptions(given)
+  else checkByRules(where, given, RULES[where])
+}
+
+/** The lite client calls this directly, so that its bundle omits the rules of other methods. */
+export function checkConnectOptions(given: object): void {
+  requireOption('connect', given, 'url', 'the URL of a node, such as ws://127.0.0.1:10000')
+  checkByRules('connect', given, CONNECT)
 }
 
 /** @throws {InvalidOptionError} If an option is unknown or invalid. */

@@ -14,6 +14,7 @@ import {
 } from '../transport/browser.ts'
 import {
   CALL_INTERRUPTED,
+  encodeLabelledCall,
   InvalidOptionError,
   isPollFrame,
   POLL_BATCH_ROLE,
@@ -23,7 +24,6 @@ import {
   RPC_CODES,
   withPollWait,
 } from '../wire/browser.ts'
-import { encodeCall, NO_TARGET } from './call-frame.ts'
 import { HEARTBEAT_PREFIX } from './heartbeat.ts'
 import { HttpPolls } from './http-polls.ts'
 import type { ClientOptions, Dial } from './options.ts'
@@ -179,7 +179,7 @@ class HttpConnection implements Connection {
   }
 
   #heartbeat(limits: readonly AbortSignal[]): Promise<Reply> {
-    return this.#post(encodeCall(`${HEARTBEAT_PREFIX}open`, 'echo', [null], NO_TARGET), limits)
+    return this.#post(encodeLabelledCall(`${HEARTBEAT_PREFIX}open`, 'echo', '[null]'), limits)
   }
 
   async #call(frame: string, limits?: readonly AbortSignal[]): Promise<string> {

@@ -4,13 +4,14 @@
  */
 
 import { valueIn } from '../../core/client/answer.ts'
-import { encodeCall } from '../../core/client/call-frame.ts'
 import {
+  checkByRules,
   checkCallback,
+  checkConnectOptions,
   checkFunctionName,
   checkName,
-  checkOptions,
   checkPatterns,
+  SUBSCRIBE_RULES,
 } from '../../core/client/check-options.ts'
 import type {
   WorkflowChunk,
@@ -28,7 +29,7 @@ import type {
   Subscription,
 } from '../../core/client/topics/subscription.ts'
 import { dialNativeWebSocket } from '../../core/transport/browser.ts'
-import { workflowQueue } from '../../core/wire/browser.ts'
+import { encodeJson, encodeLabelledCall, workflowQueue } from '../../core/wire/browser.ts'
 import type { Job, JobOwner } from '../../jobs/client/job-api.ts'
 import { JobHandles } from '../../jobs/client/job-handle.ts'
 import { type LiteClient, LiteNodeClient, type LiteOptions } from './lite-client.ts'
@@ -80,7 +81,7 @@ export async function openLiteJobClient(
   dial: Dial,
   options: LiteJobOptions,
 ): Promise<LiteJobClient> {
-  checkOptions('connect', options)
+  checkConnectOptions(options)
   const client = new LiteJobNodeClient(dial, options)
   await client.opened
   return client as unknown as LiteJobClient
@@ -118,7 +119,7 @@ class LiteJobNodeClient extends LiteNodeClient {
   ): Promise<Subscription> {
     checkPatterns(patterns)
     checkCallback('the receiver of messages', receive)
-    checkOptions('subscribe', options)
+    checkByRules('subscribe', options, SUBSCRIBE_RULES)
     return super.subscribe(patterns, this.#checks?.receiving(receive) ?? receive, options)
   }
 
@@ -128,6 +129,7 @@ class LiteJobNodeClient extends LiteNodeClient {
 
   async #callQueue(options: CallOptions, fun: string): Promise<unknown> {
     const u = this.env.random.ulid()
-    return valueIn(await this.ask(u, encodeCall(u, fun, [], options), 'call', options))
+    const frame = encodeLabelledCall(u, fun, encodeJson(options.kwargs))
+    return valueIn(await this.ask(u, frame, 'call', options))
   }
 }

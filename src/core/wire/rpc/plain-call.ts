@@ -60,9 +60,13 @@ export function encodePlainCall(u: string, fun: string, argsText: string): strin
   return `{"role":"rpc","cmds":[{"name":"@call","fun":${quoted(fun)},"args":${argsText}}],"u":"${u}"}`
 }
 
-/** Encodes a call whose command is named by the request's id, which no argument can refer to. */
+/**
+ * Encodes a call whose command is named by the request's id, which no argument can refer to.
+ * @param argsText A JSON array, or an object of named arguments.
+ */
 export function encodeLabelledCall(u: string, fun: string, argsText: string): string {
-  return `{"role":"rpc","cmds":[{"name":"${u}","fun":${quoted(fun)},"args":${argsText}}],"u":"${u}"}`
+  const member = argsText.startsWith('{') ? 'kwargs' : 'args'
+  return `{"role":"rpc","cmds":[{"name":"${u}","fun":${quoted(fun)},"${member}":${argsText}}],"u":"${u}"}`
 }
 
 /**
