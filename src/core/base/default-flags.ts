@@ -70,7 +70,7 @@ export const DEFAULT_FLAGS = {
   waitsForRetryAfter: {
     since: '0.6',
     subject: 'An error with [`Retry-After`](jobs.md#retry-after)',
-    on: 'With the status 403, 429, 503 or 529, the step or job waits for that time, and uses no retry. The limit of such a step pauses.',
+    on: 'With the status 429, 503 or 529, the step or job waits for that time, and uses no retry. The limit of such a step pauses.',
     off: 'It uses a retry like any other error. Only a limit pauses, and only for the status 429.',
   },
   keepsNumericCodes: {
@@ -97,11 +97,12 @@ export const DEFAULT_FLAGS = {
     on: 'The first is sent, and then only a more severe one.',
     off: 'Each is sent.',
   },
-  readsRetryAfterMember: {
+  readsFurtherWaitForms: {
     since: '0.7',
-    subject: 'An error of a job or a step with the member [`retryAfter`](jobs.md#retry-after)',
-    on: 'It is a number of seconds or a date, and counts like the header `Retry-After`.',
-    off: 'It is ignored.',
+    subject:
+      'An error of a job or a step that names its wait [in another form](jobs.md#retry-after)',
+    on: "A member `retryAfter`, Google's `retryDelay` and the header of a 403 count like `Retry-After` in a 429.",
+    off: 'They are ignored.',
   },
   abortsMovedAnswers: {
     since: '0.7',

@@ -51,7 +51,7 @@ export function optionsFailure(cause: unknown): unknown {
 }
 
 function askedWaitMs(error: unknown): number | undefined {
-  const ms = retryAfterMs(error, Date.now(), { readsRetryAfterMember: true })
+  const ms = retryAfterMs(error, Date.now(), { readsFurtherWaitForms: true })
   if (ms > 0) return ms
   const { code, message, statusCode } = Object(error) as ProviderError
   if (statusCode !== 429 && code !== 'rate_limit_exceeded') return undefined

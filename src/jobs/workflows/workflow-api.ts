@@ -44,7 +44,7 @@ export type { Workflows } from './start-api.ts'
 export interface StepOptions {
   /**
    * How often the step is tried again after it has thrown. Default 3. With `defaults`, an error
-   * with `Retry-After` and the status 403, 429, 503 or 529 uses no retry, unless this is 0.
+   * with `Retry-After` and the status 429, 503 or 529 uses no retry, unless this is 0.
    */
   readonly retries?: number | undefined
   /**

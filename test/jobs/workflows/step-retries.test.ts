@@ -34,7 +34,7 @@ async function attemptsOf(
 }
 
 describe.each([undefined, MODEL])('Retry-After in a step with the limit %j', (limit) => {
-  it.each([403, 429, 503, 529])('is waited for after a %i, and uses no retry', async (status) => {
+  it.each([429, 503, 529])('is waited for after a %i, and uses no retry', async (status) => {
     const refusals = Array(4).fill(refusal(12, status))
     const { end, gapsMs } = await attemptsOf([...refusals, new Error('other'), refusals[0]], {
       limit,

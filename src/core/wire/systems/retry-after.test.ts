@@ -31,10 +31,19 @@ describe('the pause of an error', () => {
       expect([cause, new Error('outer', { cause })].map(pauseOf)).toEqual([ms, ms])
   })
 
-  it.each([403, 429, 503, 529])('is read for the status %i', (status) => {
+  it.each([429, 503, 529])('is read for the status %i', (status) => {
     const headers = { 'retry-after': '3' }
     expect(pauseOf({ status, headers })).toBe(3_000)
     expect(pauseOf({ statusCode: status, responseHeaders: headers })).toBe(3_000)
+  })
+
+  it.each([
+    { status: 403, headers: { 'retry-after': '3' } },
+    { status: 429, message: '{"retryDelay":"3s"}' },
+  ])('is read from %j only under its flag', (error) => {
+    expect([retryAfterMs(error, 0, { readsFurtherWaitForms: true }), pauseOf(error)]).toEqual([
+      3_000, 0,
+    ])
   })
 
   it('takes a date without a zone as UTC', () => {
@@ -54,7 +63,7 @@ describe('the pause of an error', () => {
         { status: 429, message: JSON.stringify({ message: bodyOf('RequestsPerMinute') }) },
         { statusCode: 429, responseBody: bodyOf('RequestsPerDay') },
         { statusCode: 400, responseBody: bodyOf('RequestsPerMinute') },
-      ].map(pauseOf),
+      ].map((error) => retryAfterMs(error, 0, { readsFurtherWaitForms: true })),
     ).toEqual([1_500, 1_500, 0, 0])
   })
 
@@ -73,7 +82,7 @@ describe('the pause of an error', () => {
       const nowMs = Date.parse(NOW)
       for (const error of [{ retryAfter }, carriedPause({ retryAfter }, nowMs)])
         expect([
-          retryAfterMs(error, nowMs, { readsRetryAfterMember: true }),
+          retryAfterMs(error, nowMs, { readsFurtherWaitForms: true }),
           pauseOf(error),
         ]).toEqual([ms, 0])
     },

@@ -4,11 +4,10 @@ import type { DefaultFlags } from '../../base/index.ts'
 /** The longest pause that a provider can ask for. */
 export const LIMIT_PAUSE_MS_MAX = 900_000
 
-/**
- * GitHub's status for its rate limits, Too Many Requests (RFC 6585), Service Unavailable (RFC
- * 9110), and Anthropic's Overloaded.
- */
-const STATUSES: readonly unknown[] = [403, 429, 503, 529]
+/** Too Many Requests (RFC 6585), Service Unavailable (RFC 9110), and Anthropic's Overloaded. */
+const STATUSES: readonly unknown[] = [429, 503, 529]
+/** GitHub answers with this status when a rate limit is reached. */
+const FORBIDDEN = 403
 /** Google's APIs send no header, but a `google.rpc.RetryInfo` in the body. */
 const RETRY_INFO = /"retryDelay\\?": ?\\?"([\d.]{1,30})s/
 const DEPTH_MAX = 5
@@ -28,7 +27,7 @@ export function carriedPause(
   const providerPauseMs = retryAfterMs(thrown, nowMs)
   if (providerPauseMs > 0) return { providerPauseMs }
   // The flags of the caller decide whether this member counts.
-  const retryAfter = retryAfterMs(thrown, nowMs, { readsRetryAfterMember: true }) / 1000
+  const retryAfter = retryAfterMs(thrown, nowMs, { readsFurtherWaitForms: true }) / 1000
   return retryAfter > 0 ? { retryAfter } : {}
 }
 
@@ -41,14 +40,16 @@ export function carriedPause(
 export function retryAfterMs(
   thrown: unknown,
   nowMs: number,
-  flags?: Pick<DefaultFlags, 'readsRetryAfterMember'>,
+  flags?: Pick<DefaultFlags, 'readsFurtherWaitForms'>,
 ): number {
   return pauseMsIn(thrown, 0, (error) => {
-    const forms = [
-      Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs)),
-      retryInfoMs(error),
-      flags?.readsRetryAfterMember ? delayMs(error.retryAfter, nowMs) : Number.NaN,
-    ]
+    const forms = [Number(error.providerPauseMs ?? askedMs(error, STATUSES, nowMs))]
+    if (flags?.readsFurtherWaitForms)
+      forms.push(
+        askedMs(error, [FORBIDDEN], nowMs),
+        retryInfoMs(error),
+        delayMs(error.retryAfter, nowMs),
+      )
     const ms = forms.find((one) => one >= 0) ?? Number.NaN
     return ms === 0 ? AT_ONCE_MS : ms
   })

@@ -193,7 +193,7 @@ export class NodeLimits {
       this.#host.env.log
         .scope('queue')
         .warn(
-          `limit '${name}' is paused for ${((state.pausedUntilMs - nowMs) / 1000).toFixed(1)} s, because a step got a 403, 429, 503 or 529 with Retry-After. If you often exceed the provider's rate, lower the limit`,
+          `limit '${name}' is paused for ${((state.pausedUntilMs - nowMs) / 1000).toFixed(1)} s, because a step got a 429, 503 or 529 with Retry-After. If you often exceed the provider's rate, lower the limit`,
         )
     return true
   }
