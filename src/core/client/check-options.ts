@@ -144,7 +144,7 @@ export function connectOptions(target: string | ClientOptions, second: unknown):
   if (!is.object.holds(second)) return options
   // Release 0.2.0 ignored the second argument, so what is wrong in it must not fail the program.
   const valid = Object.entries(second as object).filter(([name, value]) => {
-    const problem = optionProblem('connect', { [name]: value }, RULES.connect)
+    const problem = optionProblem('connect', { [name]: value }, CONNECT)
     if (problem !== undefined) console.warn(`mpreg ignores an option: ${problem}`)
     return problem === undefined
   })
