@@ -45,7 +45,11 @@ function chunksOfCall(part: ToolPart): object[] {
     if (approved !== undefined)
       chunks.push({ type: 'tool-approval-response', approvalId, approved, reason })
   }
-  const result = { ...call, providerMetadata: part.resultProviderMetadata }
+  const result = {
+    ...call,
+    providerMetadata: (part as Extract<ToolPart, { state: 'output-available' }>)
+      .resultProviderMetadata,
+  }
   if (part.state === 'output-denied') chunks.push({ type: 'tool-output-denied', toolCallId })
   if (part.state === 'output-error')
     chunks.push({ type: 'tool-input-error', ...result, input, errorText: part.errorText })
