@@ -9,6 +9,7 @@
 import './core/platform/node-version.ts'
 import { readEnvFiles } from './core/env-files/index.ts'
 
-const defaultMode = process.argv.includes('--dev') ? 'development' : 'production'
-for (const [name, { value }] of readEnvFiles({ environment: process.env, defaultMode }))
-  process.env[name] ??= value
+// As under `next start`, neither the shell nor a file can put a worker into development.
+const mode = process.argv.includes('--dev') ? 'development' : 'production'
+const environment = { ...process.env, NODE_ENV: process.env.NODE_ENV === 'test' ? 'test' : mode }
+for (const [name, { value }] of readEnvFiles({ environment })) process.env[name] ??= value

@@ -18,7 +18,7 @@ function folderWith(files: Record<string, string | Buffer>): string {
 }
 
 function read(folder: string, environment: NodeJS.ProcessEnv = {}): object {
-  const found = readEnvFiles({ defaultMode: 'development', environment, folder })
+  const found = readEnvFiles({ environment, folder })
   return Object.fromEntries(Array.from(found, ([name, { value }]) => [name, value]))
 }
 
@@ -81,7 +81,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', (
   expect({ ...process.env }).toEqual(before)
 })
 
-it('names a file with a circle of references, and does not go on to the next', () => {
+it('names a file with a circular reference, and does not go on to the next', () => {
   const folder = folderWith({ '.env.local': 'URL=$URL', '.env': 'URL=production', ...WITH_NEXT })
   expect(() => read(folder)).toThrow('.env.local has a reference that cannot be expanded')
 })
@@ -104,4 +104,9 @@ it('follows references between all files in a folder without Next.js', () => {
     '.env': 'HOST=h$x\nDB=x\nURL=pa$word@$DB',
   })
   expect(read(folder)).toEqual({ DB: 'h$x/dev', HOST: 'h$x', URL: 'pa$word@h$x/dev' })
+})
+
+it('keeps the dollar sign of a password that a reference inserts', () => {
+  const folder = folderWith({ '.env': 'OWN=pa$word\nURL=$OWN:$SHELL_PW:\\$OWN' })
+  expect(read(folder, { SHELL_PW: 'a$b' })).toEqual({ OWN: 'pa$word', URL: 'pa$word:a$b:$OWN' })
 })

@@ -16,7 +16,9 @@ export const mpreg = createNextNode({
   settings: { defaults: '0.7' },
   // Check your own session here. Until you do, only `next dev` admits anyone.
   authenticate: () =>
-    isNextDev() ? { id: 'developer', call: ['chat.*'], jobs: ['workflow.chat'] } : undefined,
+    process.env.NODE_ENV === 'development' && isNextDev()
+      ? { id: 'developer', call: ['chat.*'], jobs: ['workflow.chat'] }
+      : undefined,
   setup(node) {
     serveChat(node, { store: openStore(), answer: { model, tools: { track } } })
   },

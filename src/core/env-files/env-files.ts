@@ -18,11 +18,14 @@ interface EnvFile {
 
 interface EnvFileOptions {
   readonly environment: Readonly<NodeJS.ProcessEnv>
-  /** The mode whose files are read unless `NODE_ENV` names one. */
-  readonly defaultMode: 'development' | 'production'
   readonly folder?: string
 }
 
+/**
+ * Stands for a literal dollar sign, because the library expands an inserted value again. No
+ * variable can contain this character.
+ */
+const DOLLAR = '\0'
 const MODES = ['development', 'production', 'test']
 
 /**
@@ -31,18 +34,25 @@ const MODES = ['development', 'production', 'test']
  * @throws {FileError} If a file exists and cannot be read. A later file may name another database.
  */
 export function readEnvFiles({
-  defaultMode,
   environment,
   folder = '.',
 }: EnvFileOptions): ReadonlyMap<string, FileVariable> {
-  const mode = MODES.find((one) => one === environment.NODE_ENV) ?? defaultMode
+  const mode = MODES.find((one) => one === environment.NODE_ENV) ?? 'development'
   const local = mode === 'test' ? [] : ['.env.local']
   const files = [`.env.${mode}.local`, ...local, `.env.${mode}`, '.env'].flatMap((file) => {
     const text = textOf(path.join(folder, file))
     return text === undefined ? [] : [{ file, text }]
   })
   if (files.length === 0) return new Map()
-  return usesNext(folder) ? readAsNext(files, environment) : readLeniently(files, environment)
+  if (usesNext(folder)) return readAsNext(files, environment)
+  const masked = Object.entries(environment).map(([name, value]) => [
+    name,
+    value?.replaceAll('$', DOLLAR),
+  ])
+  const found = readLeniently(files, Object.fromEntries(masked))
+  for (const [name, { file, value }] of found)
+    found.set(name, { file, value: value.replaceAll(DOLLAR, '$') })
+  return found
 }
 
 function readAsNext(files: readonly EnvFile[], environment: NodeJS.ProcessEnv): FileVariables {
@@ -60,12 +70,9 @@ function readLeniently(
 ): FileVariables {
   if (first === undefined) return new Map()
   const { file, text } = first
-  // The library would expand these values a second time, so their dollar signs are escaped.
   const adding = (found: FileVariables): NodeJS.ProcessEnv => ({
     ...known,
-    ...Object.fromEntries(
-      Array.from(found, ([name, { value }]) => [name, value.replaceAll('$', '\\$')]),
-    ),
+    ...Object.fromEntries(Array.from(found, ([name, { value }]) => [name, value])),
   })
   const readFirst = (visible: NodeJS.ProcessEnv): FileVariables =>
     readAsNext([{ file, text: withLiteralDollars(file, text, visible) }], visible)
@@ -105,16 +112,18 @@ function addVariables(
 }
 
 /**
- * Escapes each reference that has no value. Next.js would drop it, but Node.js and dotenv keep it,
+ * Masks each reference that has no value. Next.js would drop it, but Node.js and dotenv keep it,
  * so in other projects it may be a part of a password.
  */
 function withLiteralDollars(file: string, text: string, known: NodeJS.ProcessEnv): string {
   const unexpanded = addVariables(file, text.replaceAll('$', '\\$'), { ...known })
   const hasValue = (name: string): boolean =>
     Object.hasOwn(known, name) || unexpanded.get(name)?.match(`\\$\\{?${name}\\b(?!:-)`) === null
-  return text.replace(/(?<!\\)\$\{?(\w*)(:-)?/g, (reference, name: string, withDefault?: string) =>
-    withDefault || hasValue(name) ? reference : `\\${reference}`,
-  )
+  return text
+    .replaceAll('\\$', DOLLAR)
+    .replace(/\$\{?(\w*)(:-)?/g, (reference, name: string, withDefault?: string) =>
+      withDefault || hasValue(name) ? reference : DOLLAR + reference.slice(1),
+    )
 }
 
 function usesNext(folder: string): boolean {

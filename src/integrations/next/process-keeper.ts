@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { type KeptOptions, NodeKeeper } from './node-keeper.ts'
 import { ownServer, statusAt } from './own-server.ts'
-import { noteCompiledForDev } from './surroundings.ts'
 
 /** Next.js evaluates the application's module once for each bundle, and again after each edit. */
 const KEEPER = Symbol.for('mpreg.next-node')
@@ -36,7 +35,6 @@ export function keeperWith(options: KeptOptions): NodeKeeper {
 export function startThroughRoute(path: string): void {
   if (typeof path !== 'string' || !/^\/(?!\/)/.test(path))
     throw new InvalidOptionError("startThroughRoute needs the route's path, such as '/mpreg'")
-  noteCompiledForDev()
   // The keeper is created inside a request, whose context its jobs must not inherit.
   holder[STARTER] = AsyncLocalStorage.bind((options: KeptOptions) => {
     const keeper = new NodeKeeper(options)

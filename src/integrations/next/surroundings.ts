@@ -6,10 +6,7 @@ import { nextVersionProblem } from '../../core/platform/next-version.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 
 const { env: variables } = process
-
-/** Each bundle of Next.js may have its own copy of this module. */
-const IS_COMPILED_FOR_DEV = Symbol.for('mpreg.next-node.is-compiled-for-dev')
-const holder = globalThis as { [IS_COMPILED_FOR_DEV]?: true }
+const DEV_SCRIPT = /[\\/]dist[\\/]server[\\/]lib[\\/]start-server\.js$/
 
 /**
  * Returns whether this process is a development server of Next.js. Unlike a check of `NODE_ENV`, it
@@ -17,15 +14,10 @@ const holder = globalThis as { [IS_COMPILED_FOR_DEV]?: true }
  */
 export function isNextDev(): boolean {
   if (variables.NODE_ENV !== 'development' || isNextBuild()) return false
-  // The command `next` sets this variable, and runs `next start` in its own process.
-  if (variables.NEXT_RUNTIME === 'nodejs') return !process.argv.includes('start')
-  // Only a custom server that never calls startThroughRoute needs the private variable of 16.2.
-  return holder[IS_COMPILED_FOR_DEV] === true || variables.__NEXT_DEV_SERVER === '1'
-}
-
-/** In a custom server, only the application's compiled code knows the mode. */
-export function noteCompiledForDev(): void {
-  holder[IS_COMPILED_FOR_DEV] = true
+  // Only `next dev` forks this script. `next start` serves in its own process.
+  const isForked = variables.NEXT_RUNTIME === 'nodejs' && DEV_SCRIPT.test(process.argv[1] ?? '')
+  // A custom server has no such sign. From Next.js 16.2 on, it has this variable.
+  return isForked || variables.__NEXT_DEV_SERVER === '1'
 }
 
 export function isNextBuild(): boolean {

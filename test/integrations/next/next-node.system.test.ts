@@ -79,10 +79,11 @@ it('an old Next.js gets one sentence', async () => {
 })
 
 it.for([
-  ['next dev', true, { NEXT_RUNTIME: 'nodejs' }],
+  ['next/dist/server/lib/start-server.js', true, { NEXT_RUNTIME: 'nodejs' }],
   ['next start', false, { NEXT_RUNTIME: 'nodejs' }],
   ['next build', false, { NEXT_RUNTIME: 'nodejs', NEXT_PHASE: 'phase-production-build' }],
   ['worker.ts', false, {}],
+  ['spawned-worker.ts', false, { NEXT_RUNTIME: 'nodejs' }],
 ] as const)('with NODE_ENV=development, %s is in development: %s', ([command, is, variables]) => {
   for (const [name, value] of Object.entries({ NODE_ENV: 'development', ...variables }))
     vi.stubEnv(name, value)

@@ -191,13 +191,18 @@ describe('the routes', () => {
     'follow basePath and trailingSlash of Next.js at %s',
     async (path) => {
       const { handler, run } = await start({ path })
-      async function statusAt(start: string, end = '', marks: object = { nextUrl: {} }) {
+      async function statusAt(
+        start: string,
+        end = '',
+        marks: object = { nextUrl: { basePath: '/shop' } },
+      ) {
         const url = `http://127.0.0.1${start}/status/workflow.import/${run.id}${end}`
         return (await handler(Object.assign(new Request(url, { headers: BEARER }), marks))).status
       }
       for (const start of ['/mpreg', '/shop/mpreg'])
         expect([await statusAt(start), await statusAt(start, '/')]).toEqual([200, 200])
       expect(await statusAt('/mpreg/mpreg')).toBe(404)
+      expect(await statusAt('/shop/public/mpreg')).toBe(404)
       expect(await statusAt('/other/mpreg', '', {})).toBe(404)
     },
   )

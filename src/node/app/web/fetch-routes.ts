@@ -143,15 +143,16 @@ export class FetchRoutes {
 
 /**
  * Returns the request's path as if Next.js had no `basePath` and no `trailingSlash`. The URL and
- * `path` may each have the `basePath` or lack it, so only the last segment of `path` counts.
+ * `path` may each have the `basePath` or lack it. Any other prefix is refused, because it could
+ * lead a request around the application's middleware.
  */
 function pathnameOf(request: Request, url: URL, path: string): string {
   if (!('nextUrl' in request)) return url.pathname
   const pathname = url.pathname.replace(/\/$/, '')
-  const segment = path.slice(path.lastIndexOf('/'))
-  const at = pathname.indexOf(`${segment}/`)
-  if (at === -1 || pathname.startsWith(`${path}/`)) return pathname
-  return path + pathname.slice(at + segment.length)
+  const tails = Array.from(path.matchAll(/\//g), ({ index }) => path.slice(index))
+  const whole = `${Object(request.nextUrl).basePath ?? ''}${path}`
+  const start = [whole, ...tails].find((one) => pathname.startsWith(`${one}/`))
+  return start === undefined ? pathname : path + pathname.slice(start.length)
 }
 
 /** RFC 9110, section 15.5.6, requires the header `Allow`. */

@@ -13,7 +13,7 @@ export interface NextOptions {
 
 export type ComputedOption = 'basePath' | 'pageExtensions'
 
-/** Matches a comment, a string, a word or one other sign. An open one ends with the text. */
+/** Matches a comment, a string, a word or one other character. An open one ends with the text. */
 const TOKEN =
   /\/\/.*|\/\*(?:[^*]|\*(?!\/))*(?:\*\/)?|'(?:[^'\\\n]|\\.)*'?|"(?:[^"\\\n]|\\.)*"?|`[^`]*`?|[\w$]+|\\?\S/g
 const DEFAULT_EXTENSIONS = ['tsx', 'ts', 'jsx', 'js']

@@ -99,8 +99,8 @@ export function withSourceExtensions(stem: string): string[] {
 
 function alternativesIn({ next, sources }: Project, file: string): string[] {
   const stem = sources + stemOf(file)
-  const ofNext = FOUND_BY_NEXT.test(file) ? next.pageExtensions : []
-  return [...ofNext.map((extension) => `${stem}.${extension}`), ...withSourceExtensions(stem)]
+  if (!FOUND_BY_NEXT.test(file)) return withSourceExtensions(stem)
+  return next.pageExtensions.map((extension) => `${stem}.${extension}`)
 }
 
 function stemOf(file: string): string {

@@ -78,7 +78,7 @@ function databaseOfFiles(): Database | undefined {
 
 function envFiles(): ReturnType<typeof readEnvFiles> {
   try {
-    return readEnvFiles({ environment: process.env, defaultMode: 'development' })
+    return readEnvFiles({ environment: process.env })
   } catch (error) {
     if (!(error instanceof FileError)) throw error
     const lines = [`${error.message}.`, 'Name a node with --url or MPREG_URL instead.']
