@@ -134,6 +134,24 @@ it('has the stack frame of a job', async () => {
   expect(bad_case?.attributes.map(({ name }) => name)).toContain('frame')
 })
 
+it('names the release on which the failed runs began, if the good ones all end later', async () => {
+  const { compare, fabric, load, program } = await setUp(1)
+  const trial = (release: string) => async (run: WorkflowRun) => {
+    const first = await run.step('plan', () => release)
+    await run.sleep('trial', 30_000)
+    if (first !== release) throw new Error('the plan is out of date')
+  }
+  const old = (await program('app', 0, { release: 'r1' })).workflow('trial', trial('r1'))
+  const start = () => fabric.node(0).workflows.start('trial', null)
+  await fabric.settle(old.ready)
+  await load(25, 500, start)
+  await fabric.settle(old.stop())
+  ;(await program('app', 0, { release: 'r2' })).workflow('trial', trial('r2'), quiet)
+  await load(55, 500, start)
+  const { differences } = await compare('run', 'trial', 80)
+  expect(differences[0]).toMatchObject({ name: 'first_release', value: 'r1', is_clear: true })
+})
+
 it('says that only the runs fail which began on the previous release', async () => {
   const { compare, fabric, load, problems, program } = await setUp(1)
   const trial = (plan: object) => async (run: WorkflowRun) => {

@@ -115,8 +115,12 @@ function differencesIn(
   { bad, good, isConcurrent }: Groups,
   isCompared: (attribute: CaseAttribute) => boolean,
 ): Difference[] {
+  const hasCrossed = hasCrossedDeploy(bad, good)
   const isFair = ({ name, source }: CaseAttribute): boolean =>
-    isConcurrent || source !== 'work' || !OF_DEPLOYS.has(name)
+    isConcurrent ||
+    source !== 'work' ||
+    !OF_DEPLOYS.has(name) ||
+    (name === FIRST_RELEASE && hasCrossed)
   const narrowed = ({ attributes }: WorkCase) => ({
     attributes: attributes.filter((one) => isCompared(one) && isFair(one)),
   })
@@ -124,6 +128,19 @@ function differencesIn(
   return differencesBetween(bad.map(narrowed), good.map(narrowed)).filter(
     (one) => !isExplainedByTime(one, byTime),
   )
+}
+
+/**
+ * Whether the bad runs began before the release on which they ended, while most good ones ended on
+ * it too. After a quick deploy, such groups follow each other, and the deploy is what divides them.
+ */
+function hasCrossedDeploy(bad: readonly WorkCase[], good: readonly WorkCase[]): boolean {
+  const labelOf = ({ attributes }: WorkCase, wanted: string): unknown =>
+    attributes.find(({ name, source }) => source === 'work' && name === wanted)?.value
+  const releases = new Set(bad.map((one) => labelOf(one, 'release')))
+  const beside = good.filter((one) => releases.has(labelOf(one, 'release')))
+  const haveCrossed = bad.every((one) => !releases.has(labelOf(one, FIRST_RELEASE)))
+  return haveCrossed && !releases.has(undefined) && 2 * beside.length > good.length
 }
 
 /** Among clear differences, what the work was given comes before what it has made of that. */
