@@ -102,11 +102,12 @@ class RunTransport implements ChatTransport<UIMessage> {
     this.#server = server
     this.#chatId = chatId
     this.#known = new ServerKnowledge(messages)
+    const ended = error ? 'failed' : 'read'
     if (runId !== null)
       this.#latest = {
         id: runId,
         earlier: continuedIn(messages),
-        state: isAnswering ? 'unread' : 'read',
+        state: isAnswering ? 'unread' : ended,
         error,
       }
   }

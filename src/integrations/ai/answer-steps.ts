@@ -30,13 +30,13 @@ import type { ToolOutcome } from './tool-outcome.ts'
 /** An answer that has ended early is saved after this time, even if a callback has not returned. */
 const REPORT_MS = 10_000
 
-/** Its methods read the application's data, so they are called only inside steps. */
+/** Its async methods read the application's data, so they are called only inside steps. */
 export interface AnswerSource extends AnswerOpener {
   /**
    * Release 0.6 may have worked on such a run. It gets no step `options` before its stored steps,
    * because a Stop would then hide those. So the SDK enforces its time limits.
    */
-  readonly isFromOlderRelease: boolean
+  isFromOlderRelease(beginning: AnswerBeginning): boolean
   messages(): Promise<UIMessage[]>
 }
 
@@ -97,6 +97,7 @@ export class AnswerSteps {
   readonly #phases: (ModelPhase | ToolsPhase)[] = []
   /** The latest of the steps before the first phase that has ended. */
   #stage: 'question' | 'options' | 'start' = 'question'
+  #isFromOlderRelease = false
   #openTools: OpenTools | undefined
   /** The error of the latest attempt. A failed step has only a copy, without the class. */
   #thrown: unknown
@@ -115,7 +116,7 @@ export class AnswerSteps {
 
   async execute(beginning: AnswerBeginning): Promise<void> {
     const run = this.#run
-    const { stepMs, totalMs } = await this.#optionsStep()
+    const { stepMs, totalMs } = await this.#optionsStep(beginning)
     this.#stage = 'options'
     await run.within('time-limit', totalMs, async () => {
       let hasEnded = beginning === 'continued' && (await this.#toolsStep(0))
@@ -205,10 +206,11 @@ export class AnswerSteps {
     return { ...this.#options.modelSteps, limit: undefined }
   }
 
-  async #optionsStep(): Promise<AnswerTimeLimits> {
+  async #optionsStep(beginning: AnswerBeginning): Promise<AnswerTimeLimits> {
     const { answer: given } = this.#options
-    if (this.#source.isFromOlderRelease) return {}
     if (typeof given !== 'function' && given.timeout === undefined) return {}
+    this.#isFromOlderRelease = this.#source.isFromOlderRelease(beginning)
+    if (this.#isFromOlderRelease) return {}
     const choose = (step: Step) =>
       this.#writing(step, async (answer, connect) => {
         connect()
@@ -422,7 +424,7 @@ export class AnswerSteps {
   ): Promise<SdkLoop> {
     answer.dropLoop()
     const given = await this.#optionsOf(answer, signal)
-    const options = this.#source.isFromOlderRelease
+    const options = this.#isFromOlderRelease
       ? given
       : { ...given, timeout: splitTimeout(given).ofSdk }
     const messages = await promptOf(await this.#source.messages(), options)

@@ -32,7 +32,7 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   /**
    * Returns the id under which a chat is stored and its runs are started, such as that of the
    * user's team, or undefined to refuse the user. By default it is the user's id. The node's
-   * `canFollow` must let the user follow the runs of that owner.
+   * `canFollow` must ask the `canFollow` of the chat's worker.
    */
   readonly ownerOf?:
     | ((user: User, chatId: string) => string | undefined | PromiseLike<string | undefined>)
@@ -55,10 +55,16 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
 export interface ChatWorker extends WorkflowWorker {
   /**
    * Adds a question to a chat, after any answer that is under way. It resolves with the answer when
-   * that has ended, was stopped or waits for an approval. If the answer fails, it rejects with a
-   * `NonRetryableError`.
+   * that is complete or waits for an approval.
+   * @throws {NonRetryableError} If the answer has failed, was stopped or has been replaced.
+   * @throws {RpcError} With code 409 if an earlier answer waits for an approval.
    */
   ask(question: ChatQuestion): Promise<UIMessage>
+  /**
+   * Returns whether a job is a run of a chat that the user owns or shares. Pass it as the node's
+   * `canFollow`. It returns false for the jobs of other queues.
+   */
+  canFollow(user: User, job: { readonly queue: string; readonly id: string }): Promise<boolean>
 }
 
 /** A question that the server asks in the name of a user. */
@@ -105,7 +111,7 @@ export interface ChatTurn {
   readonly chatId: string
   /**
    * The `body` that the browser has passed to `sendMessage`. Nothing has checked it. An answer
-   * keeps it after an approval or a result of the browser, unless that has a `body` of its own.
+   * keeps it after an approval or a result from the same user, unless that has a `body` of its own.
    */
   readonly body: unknown
 }
@@ -142,7 +148,16 @@ export interface StoredChat {
   /** It is true until that answer has been added to the messages. */
   readonly isAnswering?: boolean | undefined
   /** The `body` of the latest request, for as long as its answer can be continued. */
-  readonly body?: unknown
+  readonly body?:
+    | {
+        readonly value: unknown
+        readonly userId: string
+        readonly runId: string
+        readonly answerId: string
+      }
+    | undefined
+  /** How the answers to the questions of `ask` have ended, by the ids of their messages. */
+  readonly endings?: Readonly<Record<string, 'completed' | 'failed' | 'stopped'>> | undefined
   /** What the user reads about the failure of a run. It counts only while that is the latest. */
   readonly failure?: { readonly runId: string; readonly message: string } | undefined
 }

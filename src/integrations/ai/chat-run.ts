@@ -13,9 +13,16 @@ import {
   AnswerSteps,
   writeChunk,
 } from './answer-steps.ts'
-import type { AnswerOptions, ChatKey, ChatOptions, ChatTurn, ChatWriter } from './chat-api.ts'
+import type {
+  AnswerOptions,
+  ChatKey,
+  ChatOptions,
+  ChatTurn,
+  ChatWriter,
+  StoredChat,
+} from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
-import type { Chats, RunInput } from './chats.ts'
+import { ASKED_PREFIX, type Chats, type RunInput } from './chats.ts'
 import type { EarlyEnd, OpenAnswers } from './open-answers.ts'
 import { isForBrowser } from './prompt.ts'
 import { userFacingMessage } from './user-facing-error.ts'
@@ -63,8 +70,10 @@ export class ChatRun implements AnswerSource {
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
   }
 
-  get isFromOlderRelease(): boolean {
-    return this.#input.userId === undefined
+  isFromOlderRelease(beginning: AnswerBeginning): boolean {
+    if (this.#input.userId === undefined || beginning === 'new') return true
+    // Both releases store `continued`, because release 0.6 runs approved tools only for that value.
+    return beginning === 'continued' && !this.#run.patched('options-step')
   }
 
   async execute(): Promise<void> {
@@ -93,12 +102,28 @@ export class ChatRun implements AnswerSource {
     )
   }
 
+  /** The user who has made the request, who need not own the chat. */
+  get #userId(): string {
+    const { userId: owner } = this.#key
+    return this.#options.ownerOf ? (this.#input.userId ?? owner) : owner
+  }
+
   async #turn(): Promise<ChatTurn> {
-    const { chatId, userId: owner } = this.#key
-    const { userData: data, userId = owner } = this.#input
-    const id = this.#options.ownerOf ? userId : owner
-    const { body } = this.#inheritsBody ? await this.#chats.load(this.#key) : this.#request
-    return { user: data === undefined ? { id } : { id, data }, chatId, body }
+    const { userData: data } = this.#input
+    const id = this.#userId
+    const body = this.#inheritsBody
+      ? this.#inheritedBody(await this.#chats.load(this.#key))
+      : this.#request.body
+    return { user: data === undefined ? { id } : { id, data }, chatId: this.#key.chatId, body }
+  }
+
+  /**
+   * A body may hold a secret of its author. Release 0.6 copies the field through its own runs, so
+   * it counts only if the latest run has stored it.
+   */
+  #inheritedBody({ body, runId }: StoredChat): unknown {
+    if (!body || body.userId !== this.#userId || body.runId !== runId) return undefined
+    return body.answerId === this.#request.after ? body.value : undefined
   }
 
   /** `useChat` sends no `body` with an approval, but the answer must go on as it has begun. */
@@ -164,8 +189,8 @@ export class ChatRun implements AnswerSource {
     const stored = await this.#chats.load(this.#key)
     let { messages } = stored
     if (stored.runId !== runId || !stored.isAnswering) {
-      const { body: earlier, failure: _, ...chat } = await this.#chats.withAnswer(stored)
-      const body = this.#inheritsBody ? earlier : this.#request.body
+      const { body: _, failure: __, ...chat } = await this.#chats.withAnswer(stored)
+      const value = this.#inheritsBody ? this.#inheritedBody(stored) : this.#request.body
       const { tools = {} } = this.#request.replies?.length
         ? await this.#steps.answerOptions(step)
         : {}
@@ -179,17 +204,18 @@ export class ChatRun implements AnswerSource {
           this.#answers.close(this, { is: 'failed', cause: error })
         return 'refused'
       }
+      const answerId = lastAnswerId(messages) ?? this.answerId
       await this.#chats.save(this.#key, {
         ...chat,
         messages,
         runId,
         isAnswering: true,
-        ...(body !== undefined && { body }),
+        ...(value !== undefined && { body: { value, userId: this.#userId, runId, answerId } }),
+        ...(chat.endings && { endings: endingsOf(messages.slice(0, -1), chat) }),
       })
     }
     this.#messages = messages
-    const last = messages.at(-1)
-    const continued = last?.role === 'assistant' ? last.id : undefined
+    const continued = lastAnswerId(messages)
     await writeChunk(step, { type: 'start', messageId: continued ?? this.#input.answerId })
     return continued === undefined ? 'asked' : 'continued'
   }
@@ -199,9 +225,12 @@ export class ChatRun implements AnswerSource {
     const chat = await this.#chats.load(this.#key)
     if (chat.runId === runId && chat.isAnswering) {
       const { body, ...answered } = await this.#chats.withAnswer(chat)
+      const id = lastAnswerId(answered.messages) ?? ''
+      const endings: StoredChat['endings'] = { ...chat.endings, [id]: end?.is ?? 'completed' }
       const canContinue = end !== undefined || endsWithCall(answered.messages)
       await this.#chats.save(this.#key, {
         ...answered,
+        ...(id.startsWith(ASKED_PREFIX) && { endings }),
         ...(canContinue && body !== undefined && { body }),
         ...(this.#explanation && { failure: { runId, message: this.#explanation } }),
       })
@@ -213,6 +242,20 @@ export class ChatRun implements AnswerSource {
         'the store has returned a chat without its runId or isAnswering: store the whole value that save is given',
       )
   }
+}
+
+function lastAnswerId(messages: readonly UIMessage[]): string | undefined {
+  const last = messages.at(-1)
+  return last?.role === 'assistant' ? last.id : undefined
+}
+
+/** Keeps only the endings of these messages, so that a removed or continued answer has none. */
+function endingsOf(
+  messages: readonly UIMessage[],
+  { endings = {} }: StoredChat,
+): StoredChat['endings'] {
+  const ids = new Set(messages.map(({ id }) => id))
+  return Object.fromEntries(Object.entries(endings).filter(([id]) => ids.has(id)))
 }
 
 function endsWithCall(messages: readonly UIMessage[]): boolean {

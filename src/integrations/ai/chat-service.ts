@@ -4,12 +4,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { UIMessage } from 'ai'
 import { NonRetryableError, type OperationRefusedError } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
-import { InvalidOptionError, ownerOfJob } from '../../core/wire/index.ts'
+import { InvalidOptionError, ownerOfJob, workflowOfQueue } from '../../core/wire/index.ts'
 import type { Node } from '../../node/app/index.ts'
-import { type ChatPiece, type ChatRequest, type ChatView, splitText } from '../ai-client/index.ts'
+import {
+  type ChatPiece,
+  type ChatRequest,
+  type ChatView,
+  isToolPart,
+  splitText,
+} from '../ai-client/index.ts'
 import type { ChatKey, ChatOptions, ChatQuestion } from './chat-api.ts'
 import { checkChatId, checkIsCurrent, parseRequest, refusal } from './chat-request.ts'
-import { type Chats, nextRunId, type RunInput } from './chats.ts'
+import { ASKED_PREFIX, type Chats, nextRunId, type RunInput } from './chats.ts'
 
 const UNUSED_SIGNAL = { signal: 'asked', value: null }
 const CONFLICT_PAUSE_MS = 100
@@ -38,15 +44,16 @@ export class ChatService {
   }
 
   /** Returns the id of the run that answers the request. */
-  async send(user: User, text: string): Promise<string> {
+  async send(user: User, text: string, answerId: string = randomUUID()): Promise<string> {
     const { workflows } = this.#node
     const request = await parseRequest(text)
     const { chatId } = request
     const key = await this.#keyOf(user, chatId)
     const input: RunInput = {
+      chatId,
       request: text,
       userData: user.data,
-      answerId: randomUUID(),
+      answerId,
       userId: user.id,
     }
     const fairKey = this.#options.fairKey?.(user) ?? user.id
@@ -68,12 +75,19 @@ export class ChatService {
   }
 
   async stop(user: User, runId: unknown): Promise<void> {
-    if (typeof runId !== 'string' || !(await this.#mayStop(user, runId)))
+    if (typeof runId !== 'string' || !(await this.#hasAccess(user, runId)))
       throw refusal(
         403,
         'only the user who has asked, or one who shares the chat, can stop an answer',
       )
     await this.#node.workflows.get(this.#name, runId).cancel('the user has stopped the answer')
+  }
+
+  async canFollow(
+    user: User,
+    job: { readonly queue: string; readonly id: string },
+  ): Promise<boolean> {
+    return workflowOfQueue(job.queue) === this.#name && this.#hasAccess(user, job.id)
   }
 
   async ask(question: ChatQuestion): Promise<UIMessage> {
@@ -85,29 +99,46 @@ export class ChatService {
     const key = await this.#keyOf(user, checkChatId(chatId))
     // Browsers see the id of the message, and the key may say more than they should know.
     const id = createHash('sha256').update(idempotencyKey).digest('base64url')
+    const answerId = ASKED_PREFIX + id
     let ownRunId: string | undefined
     for (;;) {
       signal?.throwIfAborted()
       const view = await this.#chats.view(key)
       const at = view.messages.findIndex((message) => message.id === id)
       const isLatest = at >= 0 && !view.messages.slice(at + 1).some(({ role }) => role === 'user')
-      if (view.isAnswering && (at < 0 || isLatest)) await this.#failureOf(view.runId, signal)
+      // While a later request waits, the run before it may not have stored its ending yet.
+      if (view.isAnswering && (at < 0 || isLatest || view.isWaiting))
+        await this.#endOf(view.runId, signal)
       else if (at >= 0 || ownRunId !== undefined) {
-        const cause = await this.#failureOf(ownRunId ?? (isLatest ? view.runId : null), signal)
-        return checkedAnswer(at < 0 ? undefined : view.messages[at + 1], cause)
-      } else ownRunId = await this.send(user, requestOf(question, id, view)).catch(ignoreConflict)
+        const { cause, state } = await this.#endOf(isLatest ? view.runId : ownRunId, signal)
+        // A run stores no ending if it is cancelled by force, or if release 0.6 ends it.
+        const ending = (await this.#chats.load(key)).endings?.[answerId] ?? state
+        return checkedAnswer(
+          view.messages.find((one) => one.id === answerId),
+          ending,
+          cause,
+        )
+      } else {
+        checkNoOpenApproval(view)
+        const request = requestOf(question, id, view)
+        ownRunId = await this.send(user, request, answerId).catch(ignoreConflict)
+      }
     }
   }
 
-  /** Waits for the end of a run. A run that was stopped or has been pruned has not failed. */
-  async #failureOf(runId: string | null, signal: AbortSignal | undefined): Promise<unknown> {
-    if (runId === null) return undefined
+  /** Waits for the end of a run. */
+  async #endOf(
+    runId: string | null | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<{ readonly state: string; readonly cause?: unknown }> {
+    if (!runId) return { state: 'unknown' }
     const run = this.#node.workflows.get(this.#name, runId)
     try {
-      return void (await run.result({ signal }))
-    } catch (error) {
-      if (!(await this.#chats.hasEnded(runId))) throw error
-      return ['failed', 'expired'].includes((await run.status()).state) ? error : undefined
+      await run.result({ signal })
+      return { state: 'completed' }
+    } catch (cause) {
+      if (!(await this.#chats.hasEnded(runId))) throw cause
+      return { state: (await run.status()).state, cause }
     }
   }
 
@@ -119,14 +150,13 @@ export class ChatService {
     throw new InvalidOptionError('ownerOf must return a text, or undefined to refuse the user')
   }
 
-  async #mayStop(user: User, runId: string): Promise<boolean> {
+  async #hasAccess(user: User, runId: string): Promise<boolean> {
     const { ownerOf } = this.#options
     const owner = ownerOfJob(runId)?.id
     if (owner === user.id) return true
     if (ownerOf === undefined || owner === undefined) return false
-    const { queue } = this.#node.workflows.get(this.#name, runId)
-    const input = (await this.#node.jobs.details(queue, runId))?.payload as RunInput | undefined
-    return input != null && (await ownerOf(user, JSON.parse(input.request).chatId)) === owner
+    const chatId = await this.#chats.chatIdOf(runId)
+    return chatId !== undefined && (await ownerOf(user, chatId)) === owner
   }
 }
 
@@ -143,10 +173,20 @@ function requestOf({ body, chatId, text }: ChatQuestion, id: string, view: ChatV
   } satisfies ChatRequest)
 }
 
-function checkedAnswer(message: UIMessage | undefined, cause: unknown): UIMessage {
-  if (cause !== undefined) throw new NonRetryableError('the answer of the chat failed', { cause })
-  if (message?.role === 'assistant') return message
-  throw new NonRetryableError('the question or its answer has been removed from the chat')
+/** A new question would supersede the call that the user has yet to decide on. */
+function checkNoOpenApproval({ messages }: ChatView): void {
+  const calls = messages.at(-1)?.parts.filter(isToolPart) ?? []
+  if (calls.some(({ state }) => state === 'approval-requested'))
+    throw refusal(409, 'the chat waits for an approval: ask again when the user has decided')
+}
+
+function checkedAnswer(message: UIMessage | undefined, ending: string, cause: unknown): UIMessage {
+  if (message !== undefined && ending === 'completed') return message
+  let problem = 'is not known to be complete'
+  if (ending === 'failed' || ending === 'expired') problem = 'failed'
+  else if (ending === 'stopped' || ending === 'cancelled') problem = 'was stopped'
+  else if (message === undefined) problem = 'has been removed or replaced'
+  throw new NonRetryableError(`the answer of the chat ${problem}`, { cause })
 }
 
 /** The queue refuses the id of a run that it has pruned within the last minutes. */

@@ -12,6 +12,11 @@ import type { ChatKey, ChatStore, StoredChat } from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
 
 export interface RunInput {
+  /**
+   * It must be the first member, because a completed run keeps only the beginning of its input.
+   * Release 0.6 omits it.
+   */
+  readonly chatId?: string
   /** The JSON of a `ChatRequest`. */
   readonly request: string
   /** The user who has asked, who need not own the chat and its run. Release 0.6 omits it. */
@@ -22,6 +27,10 @@ export interface RunInput {
   readonly answerId: string
 }
 
+/** The id of an answer to `ask` is this prefix and the id of its question. */
+export const ASKED_PREFIX = 'answer-to-'
+
+const LEADING_CHAT_ID = /^\{"chatId":("(?:[^"\\]|\\.)*")/
 const RUN_ID_CHARACTERS = 26
 /** A page that loads waits this long for the end of an answer that a new question has stopped. */
 const STOPPED_WAIT_MS = 2_000
@@ -68,6 +77,15 @@ export class Chats {
       isAnswering,
       ...(failure?.runId === runId && { error: failure.message }),
     }
+  }
+
+  /** Returns undefined for an unknown run, and for a completed one that release 0.6 has started. */
+  async chatIdOf(runId: string): Promise<string | undefined> {
+    const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)
+    const input = details?.payload as RunInput | null | undefined
+    if (input) return JSON.parse(input.request).chatId
+    const json = LEADING_CHAT_ID.exec(details?.kept_input?.json ?? '')?.[1]
+    return json === undefined ? undefined : JSON.parse(json)
   }
 
   async hasEnded(runId: string): Promise<boolean> {

@@ -38,8 +38,8 @@ export function modelFailure(cause: unknown, hook: ChatOptions['retryAfterMs']):
   // A connection that breaks after the status 200 is also marked as not retryable.
   const isRefused = isRetryable === false && statusCode >= 400
   const isFinal = isOutOfQuota || MISTAKES.test(name) || userFacingMessage(cause) !== undefined
-  const providerPauseMs = hook?.(cause) ?? (isFinal ? undefined : askedWaitMs(cause))
-  if (providerPauseMs !== undefined && providerPauseMs >= 0)
+  const providerPauseMs = hookWaitMs(cause, hook) ?? (isFinal ? undefined : askedWaitMs(cause))
+  if (providerPauseMs !== undefined)
     return Object.assign(new Error(MODEL_FAILED, { cause }), { providerPauseMs })
   return new (isFinal || isRefused ? NonRetryableError : Error)(MODEL_FAILED, { cause })
 }
@@ -48,6 +48,16 @@ export function modelFailure(cause: unknown, hook: ChatOptions['retryAfterMs']):
 export function optionsFailure(cause: unknown): unknown {
   const isRefused = cause instanceof RpcError && REFUSALS.includes(cause.rpcCode)
   return isRefused ? new NonRetryableError('the answer was refused', { cause }) : cause
+}
+
+function hookWaitMs(error: unknown, hook: ChatOptions['retryAfterMs']): number | undefined {
+  try {
+    const ms = hook?.(error)
+    return typeof ms === 'number' && ms >= 0 ? ms : undefined
+  } catch {
+    // The hook gets errors of every shape, and its own error must not hide the provider's.
+    return undefined
+  }
 }
 
 function askedWaitMs(error: unknown): number | undefined {

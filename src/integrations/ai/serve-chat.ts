@@ -65,6 +65,7 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   // A scope that is replaced stops this very object.
   return Object.assign(worker, {
     ask: (question: ChatQuestion) => service.ask(question),
+    canFollow: service.canFollow.bind(service),
     async stop() {
       await stopWorker()
       await closeAnswers()

@@ -34,10 +34,7 @@ export async function startSite(
       call: ['chat.*'],
       jobs: ['workflow.chat'],
     }),
-    ...(ownerOf && {
-      canFollow: async (user, { owner }) =>
-        owner !== undefined && owner === (await ownerOf(user, 'first')),
-    }),
+    ...(ownerOf && { canFollow: worker.canFollow }),
   })
   await node.start()
   onTestFinished(() => node.stop())

@@ -175,6 +175,15 @@ describe('what an answer opens', () => {
   )
 })
 
+it('keeps its time limit through a wait after an approval', async () => {
+  const { events, page } = await chatWith([use('pay'), LATER], ({ body }) =>
+    body ? { timeout: 500 } : {},
+  )
+  await page.sendMessage({ text: 'Pay.' })
+  await approve(page, { body: {} })
+  expect(events).toEqual(['open', 'end', 'close', 'open', 'abort 0', 'close'])
+})
+
 describe('a time limit', () => {
   const find = tool({
     inputSchema,
@@ -307,6 +316,17 @@ describe('an error for the user', () => {
     expect([reloaded.status, (await open()).status]).toEqual(['ready', 'ready'])
   })
 
+  it('lets a reloaded page remove the failed turn', async () => {
+    const { open, page, stored } = await chatWith([say('Now.')], ({ body }) =>
+      body ? refuse() : {},
+    )
+    await page.sendMessage({ text: 'Where?' }, { body: {} })
+    const reloaded = await open()
+    reloaded.messages = []
+    await reloaded.sendMessage({ text: 'When?' })
+    expect(textsOf((await stored())?.messages)).toEqual(['When?', 'Now.'])
+  })
+
   it('comes from onError, which gets the original error', async () => {
     const onError = (error: unknown) => {
       if (error instanceof RpcError) return error.message
@@ -372,6 +392,65 @@ it('lets a team read, approve and stop the answers of a shared chat, and keeps o
   expect([textsOf(ada.messages), users]).toEqual([textsOf(bob.messages), ['ada', 'bob']])
 })
 
+it('lets a member follow only the runs of the chats that are shared, also after their end', async () => {
+  const { client, clientOf, store, worker } = await chatWith(
+    [say('Ours'), say('Mine')],
+    undefined,
+    {
+      ownerOf: ({ id }, chatId) => (chatId === 'first' ? 'ada' : id),
+    },
+  )
+  async function runOf(chatId: string) {
+    await (await openPage(client, chatId)).sendMessage({ text: 'Whose? '.repeat(500) })
+    return (await store.load({ userId: 'ada', chatId }))?.runId ?? ''
+  }
+  const [shared, own] = [await runOf('first'), await runOf('private')]
+  const bob = await clientOf('bob')
+  expect(await bob.job('workflow.chat', shared).status()).toMatchObject({ state: 'completed' })
+  expect(await bob.job('workflow.chat', own).status()).toMatchObject({ state: 'unknown' })
+  expect(await worker.canFollow({ id: 'bob' }, { queue: 'mails', id: shared })).toBe(false)
+})
+
+it.each(['another member', 'a later run'])('does not pass a stored body to %s', async (heir) => {
+  const bodies: unknown[] = []
+  const { clientOf, page, store, stored } = await chatWith(
+    [use('pay'), say('Paid.')],
+    ({ body }) => ({ instructions: `${bodies.push(body)}` }),
+    { ownerOf: () => 'ada' },
+  )
+  await page.sendMessage({ text: 'Pay.' }, { body: { key: 'secret' } })
+  // A run of release 0.6 replaces the `runId`, and copies the fields that it does not know.
+  const copied = { messages: [], ...(await stored()), runId: 'later' }
+  if (heir === 'a later run') await store.save({ userId: 'ada', chatId: 'first' }, copied)
+  await approve(await openPage(await clientOf(heir === 'a later run' ? 'ada' : 'bob'), 'first'))
+  expect(bodies).toEqual([{ key: 'secret' }, undefined])
+})
+
+it.each([
+  ['new', 'model-1'],
+  ['continued', 'tools-0'],
+])('adds no step to a run in which release 0.6 has stored %s and %s', async (beginning, name) => {
+  const { answer, client, node, store, worker } = await chatWith([])
+  await worker.stop()
+  const older = node.workflow('chat', async (run) => {
+    await run.step('question', () => beginning)
+    await run.step(name, () => ({ isLast: true }))
+    throw new Error('interrupted')
+  })
+  const request = { chatId: 'first', runId: null, messages: [], replies: [] }
+  const id = String(await client.call('chat.send', JSON.stringify(request)))
+  const run = node.workflows.get('chat', id)
+  await expect(run.result()).rejects.toThrow('interrupted')
+  await older.stop()
+  for (const action of ['load', 'send', 'stop']) node.unregister(`chat.${action}`)
+  serveChat(node, { store, answer })
+  await run.retry()
+  await run.result()
+  const steps = (await node.jobs.details(run.queue, id))?.steps.map((step) => step.name)
+  expect(steps).toContain('save')
+  expect(steps).not.toContain('options')
+})
+
 describe('a question of the server', () => {
   const question = { user: { id: 'ada' }, chatId: 'first', text: 'Draft a reply.' }
 
@@ -392,6 +471,38 @@ describe('a question of the server', () => {
     const page = await open()
     await approve(page)
     expect(textsOf(page.messages)).toEqual([question.text, 'Looking. Paid.'])
+  })
+
+  it.each<[string, Reply, Partial<AnswerOptions>]>([
+    ['failed', { status: 401 }, {}],
+    ['was stopped', LATER, { timeout: 50 }],
+  ])('says that its answer %s, also after a later question', async (ending, reply, more) => {
+    const { model } = (await startProvider())('chat', [reply])
+    const { worker } = await chatWith([say('Two')], ({ body }) => (body ? { ...more, model } : {}))
+    const ask = () => worker.ask({ ...question, body: {}, idempotencyKey: 'first' })
+    await expect(ask()).rejects.toThrow(ending)
+    await worker.ask(question)
+    await expect(ask()).rejects.toThrow(ending)
+  })
+
+  it('keeps its answer after a later question, but not after an edit', async () => {
+    const { open, stored, worker } = await chatWith([say('One'), say('Two'), say('Other')])
+    const ask = () => worker.ask({ ...question, idempotencyKey: 'first' })
+    const answer = await ask()
+    await worker.ask(question)
+    expect(await ask()).toEqual(answer)
+    const page = await open()
+    await page.sendMessage({ text: 'Edited.', messageId: page.messages[0]?.id ?? '' })
+    await expect(ask()).rejects.toThrow('replaced')
+    expect((await stored())?.endings).toEqual({})
+  })
+
+  it('is refused while an approval is open', async () => {
+    const { page, worker } = await chatWith([use('pay'), say('Paid.'), say('Draft')])
+    await page.sendMessage({ text: 'Pay.' })
+    await expect(worker.ask(question)).rejects.toMatchObject({ rpcCode: 409 })
+    await approve(page)
+    expect(textsOf([await worker.ask(question)])).toEqual(['Draft'])
   })
 
   it('takes its turn after other answers, and rejects if its own fails', async () => {
@@ -446,6 +557,13 @@ describe("a provider's wait", () => {
     const { model } = (await startProvider())('chat', [])
     const wrapStream = () => Promise.reject(Object.assign(new Error('later'), { retryAfter: 600 }))
     await expectPause(wrapLanguageModel({ model, middleware: { wrapStream } }))
+  })
+
+  it.each<[string, (error: unknown) => number]>([
+    ['throws', (error) => Object(error).missing.wait],
+    ['returns NaN', () => Number.NaN],
+  ])('is read from the usual forms if the hook %s', async (_, retryAfterMs) => {
+    await expectPause((await startProvider())('chat', [LATER]).model, { retryAfterMs })
   })
 
   it('is found by the hook in any other form', async () => {
