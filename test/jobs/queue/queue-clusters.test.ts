@@ -157,7 +157,10 @@ describe('a message for three clusters on real sockets', () => {
     expect(queuesAt(2).get('prices')?.statistics().current_queue_size).toBe(2)
 
     await fabric.crash(2)
-    const failed = await send('--clusters', 'lyon,oslo,rome', '--quorum', '1', '--timeout', '3')
+    const sendToAll = () => send('--clusters', 'lyon,oslo,rome', '--quorum', '1', '--timeout', '3')
+    let failed = await sendToAll()
+    // On a busy machine, the command may time out before the node's verdict arrives.
+    while (failed.stderr.includes('It is not known whether')) failed = await sendToAll()
     expect(failed.code).toBe(1)
     expect(JSON.parse(failed.stdout)).toMatchObject({
       error_code: 'consensus_timeout',
