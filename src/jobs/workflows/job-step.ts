@@ -192,14 +192,18 @@ export class ChildJobStep extends OpenStep {
    * The first offer belongs to the same move as the submission. A worker that stopped between the
    * two could leave the run to one of release 0.5.0, which would never make it.
    */
-  async #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
+  #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
     const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))
     // The child gets this offer in its headers, so it must be withdrawn if the step is left
     // meanwhile.
     const lent = this.#lending?.dueOffer({}, true)?.lent
-    const change = await this.#persist(planned, submit)
-    const offer = change && (this.#dueOffer(change) ?? this.#dueOffer({ ...change, lent }))
-    return change && offer ? this.#lend(change, offer) : change
+    const start = async (turn?: Promise<unknown>): Promise<StepChange | undefined> => {
+      const change = await this.#persist(planned, submit)
+      if (turn !== undefined) await turn
+      const offer = change && (this.#dueOffer(change) ?? this.#dueOffer({ ...change, lent }))
+      return change && offer ? this.#lend(change, offer) : change
+    }
+    return lent === undefined ? start() : this.host.store.offers.run(planned.job.queue_name, start)
   }
 
   /**

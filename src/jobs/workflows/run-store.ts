@@ -23,6 +23,7 @@ import {
   storedOriginOf,
 } from '../wire/browser.ts'
 import { HISTORY_CHARACTERS_MAX, History, noteName, type PlacedRecord } from './history.ts'
+import { OfferOrder } from './offer-order.ts'
 import { RunRequests } from './run-requests.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -34,6 +35,7 @@ const CHARACTERS_MAX = 2 * HISTORY_CHARACTERS_MAX
 export class RunStore {
   readonly #env: Env
   readonly history: History
+  readonly offers = new OfferOrder()
   #requests: RunRequests
   /** The number of lists of records that are stored, and the text of the last one. */
   #lists = 0
