@@ -73,7 +73,7 @@ export const METRIC_EVENTS: Readonly<Record<string, string | Readonly<Record<str
   log_lines: {
     CRITICAL: 'many failing calls',
     INFO: 'peers join',
-    WARNING: 'stall',
+    WARNING: 'log lines',
     DEBUG: 'log lines',
     SUCCESS: 'nothing',
     TRACE: 'nothing',

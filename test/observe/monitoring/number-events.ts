@@ -5,6 +5,7 @@
  */
 import { type Client, connect } from '../../../src/client-node.ts'
 import { TIMESERIES_METRICS } from '../../../src/core/wire/index.ts'
+import { lifecycleOf } from '../../../src/node/app/index.ts'
 import { bridgedTo, waitUntil } from '../../../src/testing.ts'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { openSession, type WireSession } from '../../core/interop/wire-session.ts'
@@ -300,6 +301,7 @@ export async function createScene(): Promise<Scene> {
       },
       async 'log lines'() {
         await node.json('/log', { method: 'POST', body: JSON.stringify({ level: 'DEBUG' }) })
+        lifecycleOf(node.node).log.warn('a warning that no earlier one suppresses')
         await client.call('good', 1)
       },
       async 'new settings'() {
