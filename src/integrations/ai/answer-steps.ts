@@ -18,11 +18,12 @@ import { telemetryOf } from './callbacks.ts'
 import type { AnswerOptions, ChatOptions } from './chat-api.ts'
 import { type Decided, Decisions } from './decisions.ts'
 import type { ModelPart } from './model-reply.ts'
-import type { AnswerOpener, EarlyEnd, OpenAnswer, OpenAnswers } from './open-answers.ts'
+import type { AnswerOpener, EarlyEnd, OpenAnswer } from './open-answer.ts'
+import type { OpenAnswers } from './open-answers.ts'
 import { isWrittenPart } from './part-writer.ts'
 import { promptOf } from './prompt.ts'
 import { modelFailure, optionsFailure } from './provider-errors.ts'
-import { changedError, SdkLoop, type ToolRequest } from './sdk-loop.ts'
+import { changedError, type SdkLoop, type ToolRequest } from './sdk-loop.ts'
 import { type StoredValue, StoredValues } from './stored-values.ts'
 import { type AnswerTimeLimits, splitTimeout, TimedRun } from './time-limits.ts'
 import type { ToolOutcome } from './tool-outcome.ts'
@@ -32,11 +33,6 @@ const REPORT_MS = 10_000
 
 /** Its async methods read the application's data, so they are called only inside steps. */
 export interface AnswerSource extends AnswerOpener {
-  /**
-   * Release 0.6 may have worked on such a run. It gets no step `options` before its stored steps,
-   * because a Stop would then hide those. So the SDK enforces its time limits.
-   */
-  isFromOlderRelease(beginning: AnswerBeginning): boolean
   messages(): Promise<UIMessage[]>
 }
 
@@ -50,6 +46,15 @@ export interface AnswerDeps {
  * 0.6 stores `new` in place of `asked`, and such a run has no step `start`.
  */
 export type AnswerBeginning = 'asked' | 'continued' | 'new'
+
+interface AnswerOrigin {
+  readonly beginning: AnswerBeginning
+  /**
+   * Release 0.6 may have worked on such a run. It gets no step `options` before its stored steps,
+   * because a Stop would then hide those. So the SDK enforces its time limits.
+   */
+  readonly isFromOlderRelease: boolean
+}
 
 /** The result of a step `model-N`. */
 interface ModelPhase {
@@ -114,9 +119,10 @@ export class AnswerSteps {
     return this.#run.timeout !== undefined
   }
 
-  async execute(beginning: AnswerBeginning): Promise<void> {
+  async execute({ beginning, isFromOlderRelease }: AnswerOrigin): Promise<void> {
     const run = this.#run
-    const { stepMs, totalMs } = await this.#optionsStep(beginning)
+    this.#isFromOlderRelease = isFromOlderRelease
+    const { stepMs, totalMs } = await this.#optionsStep()
     this.#stage = 'options'
     await run.within('time-limit', totalMs, async () => {
       let hasEnded = beginning === 'continued' && (await this.#toolsStep(0))
@@ -164,11 +170,11 @@ export class AnswerSteps {
     reason: unknown,
     signal: AbortSignal,
   ): Promise<void> {
-    if (answer.pausedAfter !== undefined && !this.#pausedLoopOf(answer)) answer.dropLoop()
+    answer.dropLoopUnlessAt(this.#position)
     answer.loop?.abort(reason, 'answer')
     if (![options, ...telemetryOf(options)].some(({ onAbort }) => onAbort)) return
     await answer.loop?.ended
-    if (answer.told.hasEnded || !this.#hasHistory) return
+    if (answer.hasReportedEnd || !this.#hasHistory) return
     const loop = await this.#newLoop(answer, signal)
     await this.#replay(loop)
     await loop.callbacks.endReplay()
@@ -206,10 +212,9 @@ export class AnswerSteps {
     return { ...this.#options.modelSteps, limit: undefined }
   }
 
-  async #optionsStep(beginning: AnswerBeginning): Promise<AnswerTimeLimits> {
+  async #optionsStep(): Promise<AnswerTimeLimits> {
     const { answer: given } = this.#options
     if (typeof given !== 'function' && given.timeout === undefined) return {}
-    this.#isFromOlderRelease = this.#source.isFromOlderRelease(beginning)
     if (this.#isFromOlderRelease) return {}
     const choose = (step: Step) =>
       this.#writing(step, async (answer, connect) => {
@@ -352,10 +357,10 @@ export class AnswerSteps {
     return this.#use(async (answer) => {
       try {
         const result = await work(answer, () => answer.writer.connect(output))
-        answer.writer.disconnect(output, true)
+        answer.writer.disconnect(output, { isKept: true })
         return result
       } catch (error) {
-        answer.writer.disconnect(output, this.#run.isStopped)
+        answer.writer.disconnect(output, { isKept: this.#run.isStopped })
         throw error
       }
     })
@@ -377,10 +382,8 @@ export class AnswerSteps {
     return this.#stage === 'start' || this.#phases.length > 0
   }
 
-  /** A loop is useless if its last step was not stored, or if another worker has gone on. */
-  #pausedLoopOf({ loop, pausedAfter }: OpenAnswer): SdkLoop | undefined {
-    const isCurrent = this.#hasHistory && pausedAfter === positionAfter(this.#phases)
-    return isCurrent && !loop?.hasFailed ? loop : undefined
+  get #position(): string | undefined {
+    return this.#hasHistory ? positionAfter(this.#phases) : undefined
   }
 
   /** Runs one phase in a loop that has run all earlier ones. */
@@ -389,9 +392,9 @@ export class AnswerSteps {
     work: (loop: SdkLoop, connect: () => void) => Promise<T>,
   ): Promise<T> {
     const { signal } = step
+    this.#answers.beginAttempt(this.#source)
     return this.#writing(step, async (answer, connect) => {
-      const paused = this.#pausedLoopOf(answer)
-      answer.pausedAfter = undefined
+      const paused = answer.resumeAt(this.#position)
       const loop = paused ?? (await this.#newLoop(answer, signal))
       const drop = (reason: unknown) =>
         loop.abort(this.#run.timeout ?? reason, this.#run.isStopped ? 'answer' : 'attempt')
@@ -404,11 +407,11 @@ export class AnswerSteps {
         const result = await work(loop, connect)
         // After `stopStream` or an error, the provider or a tool may still be at work.
         if (result.isLast) loop.abort(new Error('the answer has ended'))
-        if (answer.loop === loop)
-          answer.pausedAfter = positionAfter('decided' in result ? [...this.#phases, result] : [])
+        answer.pause(loop, positionAfter('decided' in result ? [...this.#phases, result] : []))
         return result
       } catch (error) {
         drop(error)
+        if (!this.#run.isStopped) await this.#answers.failAttempt(this.#source, loop)
         throw error
       } finally {
         signal.removeEventListener('abort', abort)
@@ -439,10 +442,8 @@ export class AnswerSteps {
     }
     const isChecking = this.#openTools?.round === 0
     const decisions = new Decisions([...stored, ...further], isChecking ? keep : undefined)
-    const { exchanges, told, writer } = answer
     const isReplay = this.#hasHistory || further.length > 0
-    answer.loop = new SdkLoop({ options, messages, decisions, exchanges, told, writer, isReplay })
-    return answer.loop
+    return answer.startLoop({ options, messages, decisions, isReplay })
   }
 
   async #replay(loop: SdkLoop): Promise<void> {

@@ -28,7 +28,7 @@ export class LoopCallbacks {
    * first error on. Its calls are then held back, because they count only if no retry follows.
    */
   #state: 'replaying' | 'live' | 'failing' | 'stopping' | 'dropped' = 'replaying'
-  readonly #held: (() => unknown)[] = []
+  readonly #held: { readonly call: () => unknown; readonly isFailure: boolean }[] = []
   /** The latest beginnings that each integration of telemetry has missed during the replay. */
   readonly #missed = new Map<string, () => unknown>()
 
@@ -44,15 +44,16 @@ export class LoopCallbacks {
     await callAll([...this.#missed.values()])
   }
 
-  /** @param isStop Whether the whole answer ends, so that the application must hear of it. */
-  noteAbort(isStop: boolean): void {
-    if (isStop && this.#state === 'live') this.#state = 'stopping'
-    else if (!isStop || this.#state !== 'stopping') this.#state = 'dropped'
+  /** @param what The application must hear of it only if the whole `answer` ends. */
+  noteAbort(what: 'attempt' | 'answer'): void {
+    const isHeard = what === 'answer' && (this.#state === 'live' || this.#state === 'stopping')
+    this.#state = isHeard ? 'stopping' : 'dropped'
   }
 
-  /** Makes the calls that were held back. */
-  release(): Promise<void> {
-    return callAll(this.#held.splice(0))
+  /** Makes the calls that were held back, or only those about failures, and drops the others. */
+  release(which: 'all' | 'failures' = 'all'): Promise<void> {
+    const held = this.#held.splice(0).filter(({ isFailure }) => isFailure || which === 'all')
+    return callAll(held.map(({ call }) => call))
   }
 
   applyTo(options: AnswerOptions): AnswerOptions {
@@ -69,7 +70,7 @@ export class LoopCallbacks {
   gated<T extends object>(owner: T): T {
     const callbacks = Object.entries(owner)
       .filter(([name, value]) => CALLBACK.test(name) && typeof value === 'function')
-      .map(([name, call]) => [name, this.#gate(name, call)])
+      .map(([name, call]) => [name, this.#gate(name, call, 'application')])
     return { ...owner, ...Object.fromEntries(callbacks) }
   }
 
@@ -80,7 +81,7 @@ export class LoopCallbacks {
       if (typeof member !== 'function') return member
       const call: Callback = member.bind(integration)
       if (!CALLBACK.test(name)) return call
-      const gated = this.#gate(name, call, [])
+      const gated = this.#gate(name, call, 'telemetry')
       return (event: unknown) => {
         if (this.#state === 'replaying' && BEGINNINGS.includes(name))
           this.#missed.set(`${at} ${name}`, () => call(event))
@@ -90,15 +91,17 @@ export class LoopCallbacks {
     return new Proxy({}, { get })
   }
 
-  #gate(name: string, callback: Callback, endings: readonly string[] = ENDINGS): Callback {
+  #gate(name: string, callback: Callback, owner: 'application' | 'telemetry'): Callback {
     return (event) => {
       const call = () => {
-        this.#told.hasEnded ||= endings.includes(name)
+        this.#told.hasEnded ||= owner === 'application' && ENDINGS.includes(name)
         return callback(event)
       }
       const isFailure = FAILURES.includes(name) || Object(event).chunk?.type === 'error'
       if (isFailure && this.#state === 'live') this.#state = 'failing'
-      if (this.#state === 'failing') this.#held.push(call)
+      // Telemetry needs all its calls to end the spans of a failed attempt.
+      if (this.#state === 'failing')
+        this.#held.push({ call, isFailure: isFailure || owner === 'telemetry' })
       return this.#state === 'live' || this.#state === 'stopping' ? call() : undefined
     }
   }

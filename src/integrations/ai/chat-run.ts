@@ -23,7 +23,8 @@ import type {
 } from './chat-api.ts'
 import { applyRequest, parseRequest } from './chat-request.ts'
 import { ASKED_PREFIX, type Chats, type RunInput } from './chats.ts'
-import type { EarlyEnd, OpenAnswers } from './open-answers.ts'
+import type { EarlyEnd } from './open-answer.ts'
+import type { OpenAnswers } from './open-answers.ts'
 import { isForBrowser } from './prompt.ts'
 import { userFacingMessage } from './user-facing-error.ts'
 
@@ -68,12 +69,6 @@ export class ChatRun implements AnswerSource {
     this.#input = input
     this.#request = JSON.parse(input.request)
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
-  }
-
-  isFromOlderRelease(beginning: AnswerBeginning): boolean {
-    if (this.#input.userId === undefined || beginning === 'new') return true
-    // Both releases store `continued`, because release 0.6 runs approved tools only for that value.
-    return beginning === 'continued' && !this.#run.patched('options-step')
   }
 
   async execute(): Promise<void> {
@@ -135,13 +130,15 @@ export class ChatRun implements AnswerSource {
   async #answerAndSave(): Promise<void> {
     const run = this.#run
     let beginning = 'refused' as Beginning
+    let isFromOlderRelease = false
     let end: EarlyEnd | undefined
     let failure: unknown
     try {
       await run.shield(async (run) => {
         beginning = await run.step('question', (step) => this.#saveQuestion(step), STORE_STEPS)
+        isFromOlderRelease = await this.#isFromOlderRelease(run, beginning)
       })
-      if (beginning !== 'refused') await this.#steps.execute(beginning)
+      if (beginning !== 'refused') await this.#steps.execute({ beginning, isFromOlderRelease })
     } catch (error) {
       end = this.#steps.endFor(error)
       failure = error
@@ -159,6 +156,16 @@ export class ChatRun implements AnswerSource {
         if (isAccepted) await run.step('save', () => this.#saveAnswer(early), STORE_STEPS)
       })
     }
+  }
+
+  /**
+   * Both releases store `continued`, because release 0.6 runs approved tools only for that value. A
+   * further step therefore stores whether this code has saved the question. A patch would do the
+   * same, but would keep a worker of release 0.6 from continuing the run after a rollback.
+   */
+  async #isFromOlderRelease(run: WorkflowRun, beginning: Beginning): Promise<boolean> {
+    if (this.#input.userId === undefined || beginning === 'new') return true
+    return beginning === 'continued' && run.step('continue', () => this.#messages === undefined)
   }
 
   async #endEarly(step: Step, end: EarlyEnd): Promise<void> {

@@ -4,10 +4,7 @@
  * worker finds the same options.
  */
 import { type LogScope, unlessAborted } from '../../core/base/index.ts'
-import { callAll, type ToldEvents, telemetryOf } from './callbacks.ts'
-import type { AnswerOptions, ChatWriter } from './chat-api.ts'
-import type { ModelExchange } from './model-reply.ts'
-import { PartWriter } from './part-writer.ts'
+import { type AnswerOpener, type EarlyEnd, OpenAnswer } from './open-answer.ts'
 import type { SdkLoop } from './sdk-loop.ts'
 
 /** Beyond this number, the answer that has waited longest is closed, and later opened again. */
@@ -17,76 +14,21 @@ const CHECK_MS = 5_000
 /** A worker that stops waits this long for the application to close its answers. */
 const CLOSE_MS = 3_000
 
-/** Why an answer has ended before the SDK's loop has. */
-export interface EarlyEnd {
-  readonly is: 'stopped' | 'failed'
-  readonly cause: unknown
-}
-
-export interface AnswerOpener {
-  readonly runId: string
-  /** Unlike the id of a run, it is never used again. */
-  readonly answerId: string
-  chooseOptions(writer: ChatWriter): Promise<AnswerOptions>
-}
-
 export interface OpenAnswersDeps {
   readonly runs: { hasEnded(runId: string): Promise<boolean> }
   readonly log: LogScope
   /** Whether options without `onClose` get `onAbort` when their answer goes on without them. */
   readonly abortsMovedAnswers: boolean
-}
-
-/** One call of the application's function `answer`. */
-export class OpenAnswer {
-  readonly writer = new PartWriter()
-  readonly exchanges: ModelExchange[] = []
-  readonly told: ToldEvents
-  readonly options: Promise<AnswerOptions>
-  /** The latest loop, which may have failed. */
-  loop: SdkLoop | undefined
-  /** If that loop can go on, this identifies the last step that it has run. */
-  pausedAfter: string | undefined
-  /** It is true until the function has returned. */
-  isChoosing = true
-
-  constructor(opener: AnswerOpener) {
-    this.told = { callId: `call-${opener.answerId}`, hasBegun: false, hasEnded: false }
-    this.options = opener.chooseOptions(this.writer).finally(() => {
-      this.isChoosing = false
-    })
-  }
-
-  dropLoop(): void {
-    this.loop?.abort(new Error('the answer no longer needs this call'))
-    this.loop = undefined
-    this.pausedAfter = undefined
-  }
-
-  /** Calls `onAbort` or `onError`, unless a loop has reported the end. */
-  async reportEnd({ cause, is }: EarlyEnd, to: 'all' | 'telemetry' = 'all'): Promise<void> {
-    const options = await this.options
-    const { callId, hasBegun, hasEnded } = this.told
-    if (hasEnded) return
-    this.told.hasEnded = true
-    const listeners = [
-      ...(to === 'all' ? [options] : []),
-      ...(hasBegun ? telemetryOf(options) : []),
-    ]
-    const failure = { callId, error: cause }
-    const abort = { callId, steps: [], reason: cause }
-    await callAll(
-      listeners.map(
-        (one) => () => (is === 'failed' ? one.onError?.(failure) : one.onAbort?.(abort)),
-      ),
-    )
-  }
+  /** If false, the application hears of each failed attempt, and may choose other options. */
+  readonly hidesRetriesOfAnswers: boolean
 }
 
 interface Entry {
   readonly answer: OpenAnswer
   /** The number of attempts that use it. One that has timed out may overlap with the next. */
   users: number
+  /** The execution in which the latest attempt has failed, unless retries are hidden. */
+  failedIn?: WeakRef<AnswerOpener> | undefined
 }
 
 export class OpenAnswers {
@@ -115,6 +57,23 @@ export class OpenAnswers {
     } finally {
       if (--entry.users === 0 && this.#entries.get(key) === entry) this.#wait(key, opener.runId)
     }
+  }
+
+  /** Tells the application of a failed attempt, unless retries are hidden from it. */
+  async failAttempt(opener: AnswerOpener, loop: SdkLoop): Promise<void> {
+    const entry = this.#entries.get(keyOf(opener))
+    if (this.#deps.hidesRetriesOfAnswers || entry?.answer.loop !== loop) return
+    entry.failedIn = new WeakRef(opener)
+    await loop.callbacks.release('failures')
+  }
+
+  /** After a failure that the application has seen, a new execution gets new options. */
+  beginAttempt(opener: AnswerOpener): void {
+    const entry = this.#entries.get(keyOf(opener))
+    if (entry?.failedIn === undefined) return
+    if (entry.failedIn.deref() === opener) entry.answer.forgetReportedEnd()
+    else this.close(opener)
+    entry.failedIn = undefined
   }
 
   /** Does nothing if the answer is not open. Options that are not ready yet are closed later. */

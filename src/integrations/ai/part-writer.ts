@@ -46,8 +46,8 @@ export class PartWriter implements ChatWriter {
     for (const part of this.#unstored) output(part)
   }
 
-  /** @param isKept Whether the output of that attempt counts. */
-  disconnect(output: PartSink, isKept: boolean): void {
+  /** `isKept` says whether the output of that attempt counts. */
+  disconnect(output: PartSink, { isKept }: { readonly isKept: boolean }): void {
     if (this.#output !== output) return
     this.#output = undefined
     if (isKept) this.forget()

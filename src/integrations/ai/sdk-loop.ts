@@ -129,7 +129,7 @@ export class SdkLoop {
    * @param what Only the end of the `answer` reaches the application's callbacks.
    */
   abort(error: unknown, what: 'attempt' | 'answer' = 'attempt'): void {
-    this.callbacks.noteAbort(what === 'answer')
+    this.callbacks.noteAbort(what)
     // Work that a tool has left running goes on after a whole answer, as without MPREG.
     if (this.#abort.signal.aborted || this.#isWhole) return
     this.#events.length = 0

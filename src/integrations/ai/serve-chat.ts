@@ -41,10 +41,10 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
   const { cleanUps, log } = lifecycleOf(node)
+  const flags = defaultFlagsOf(node.settings.defaults)
   // Fixed options have opened nothing for one answer.
-  const abortsMovedAnswers =
-    typeof answer === 'function' && defaultFlagsOf(node.settings.defaults).abortsMovedAnswers
-  const answers = new OpenAnswers({ runs: chats, log, abortsMovedAnswers })
+  const abortsMovedAnswers = typeof answer === 'function' && flags.abortsMovedAnswers
+  const answers = new OpenAnswers({ ...flags, runs: chats, log, abortsMovedAnswers })
   const functions = {
     load: async (call: Call, chatId: unknown, index: number) =>
       service.load(userOf(call), chatId, index),

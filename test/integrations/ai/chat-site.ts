@@ -10,6 +10,10 @@ import { serve } from '../../support/http-server.ts'
 
 export const QUIET = { port: 0, monitoringEnabled: false, logLevel: 'CRITICAL' } as const
 
+export async function nodeWithNewDefaults(): Promise<Node> {
+  return (await createNode({ ...QUIET, defaults: '0.7' })).untyped
+}
+
 export function memoryStore(): ChatStore {
   const rows = new Map<string, string>()
   return {

@@ -1,6 +1,5 @@
 /** What a user of a chat sees when they stop, reload or cheat, and when the provider fails. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { inspect, isDeepStrictEqual } from 'node:util'
 import {
@@ -19,9 +18,8 @@ import { z } from 'zod'
 import { type AnswerOptions, serveChat } from '../../../src/ai.ts'
 import { connect, createNode, defineContract } from '../../../src/index.ts'
 import { connectWithJobs } from '../../../src/lite.ts'
-import { freePorts } from '../../../src/tools/testing/index.ts'
-import { startCommand } from '../../support/run-mpreg.ts'
 import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
+import { crashingSite } from './crashing-site.ts'
 import { NEVER, type Reply, startProvider } from './mock-provider.ts'
 import { SECRET } from './real-model.ts'
 import { APIS, type Api } from './wire-formats.ts'
@@ -57,26 +55,6 @@ function counted(result: (signal: AbortSignal | undefined) => unknown = () => 'd
     return result(abortSignal)
   }
   return { runs, tool: tool({ inputSchema: z.looseObject({}), execute }) }
-}
-
-/** Its `start` starts chat-program.ts, and returns a function that kills it. */
-async function crashingSite(replies: Reply[]) {
-  const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-chat-'))
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }))
-  const { requests, url } = (await startProvider())('anthropic', replies)
-  const [port] = await freePorts(1)
-  async function start() {
-    const program = path.join(import.meta.dirname, 'chat-program.ts')
-    const running = startCommand(process.execPath, [program, folder, `${port}`, url])
-    async function kill() {
-      running.process.kill('SIGKILL')
-      await running.finished
-    }
-    onTestFinished(kill)
-    await running.printed(/ready/)
-    return kill
-  }
-  return { folder, port, requests, start }
 }
 
 describe.each(APIS)('a chat with the API %s', (api) => {

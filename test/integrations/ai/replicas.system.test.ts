@@ -138,7 +138,7 @@ it.runIf(isPostgresNeeded)(
       },
     }
     const startReplica = async () =>
-      startSite(options, await createNode({ ...QUIET, databaseUrl: database.url }))
+      startSite(options, await createNode({ ...QUIET, defaults: '0.7', databaseUrl: database.url }))
     const [{ worker }] = [await startReplica(), await startReplica()]
     await Promise.all(
       scripts.map((_, at) => worker.ask({ user: { id: 'ada' }, chatId: `${at}`, text: 'Where?' })),

@@ -14,7 +14,16 @@ import {
 import { createNode, type Node, RpcError } from '../../../src/index.ts'
 import { OWN_OPTIONS } from '../../../src/integrations/ai/chat-api.ts'
 import { serve } from '../../support/http-server.ts'
-import { asJson, memoryStore, openPage, type Page, QUIET, startSite, textsOf } from './chat-site.ts'
+import {
+  asJson,
+  memoryStore,
+  nodeWithNewDefaults,
+  openPage,
+  type Page,
+  QUIET,
+  startSite,
+  textsOf,
+} from './chat-site.ts'
 import { NEVER, type Reply, startProvider } from './mock-provider.ts'
 import { guardrail, OPTION_CASES } from './option-cases.ts'
 import { realModel } from './real-model.ts'
@@ -69,7 +78,7 @@ async function chatWith(
       ...(await more(turn)),
     }
   }
-  const site = await startSite({ answer, ...options }, node)
+  const site = await startSite({ answer, ...options }, node ?? (await nodeWithNewDefaults()))
   return { ...site, answer, events, script, page: await site.open() }
 }
 
@@ -139,13 +148,13 @@ describe('what an answer opens', () => {
   it.each([
     ['0.7', {}, ['open', 'start', 'close', 'open', 'end', 'close']],
     ['0.7', { onClose: undefined }, ['open', 'start', 'abort 0', 'open', 'end']],
-    ['0.6', { onClose: undefined }, ['open', 'start', 'open', 'end']],
+    ['0.6', { onClose: undefined }, ['open', 'start', 'error', 'open', 'end']],
   ] as const)(
     'is opened again by the next worker (defaults %s, %o)',
     async (defaults, more, expected) => {
       const [node, store] = [(await createNode({ ...QUIET, defaults })).untyped, memoryStore()]
       const traced: string[] = []
-      const names = ['onStart', 'onStepEnd', 'onAbort', 'onEnd']
+      const names = ['onStart', 'onStepEnd', 'onError', 'onAbort', 'onEnd']
       const integrations = Object.fromEntries(names.map((name) => [name, () => traced.push(name)]))
       const choose = ({ writer }: AnswerTurn): Partial<AnswerOptions> => {
         writer.write({ type: 'data-note', data: 'opened' })
@@ -170,7 +179,8 @@ describe('what an answer opens', () => {
         ['opened'],
         expected,
       ])
-      expect(traced).toEqual(['onStart', 'onStepEnd', 'onAbort', 'onStart', 'onStepEnd', 'onEnd'])
+      const left = defaults === '0.7' ? ['onAbort'] : ['onEnd']
+      expect(traced).toEqual(['onStart', 'onStepEnd', ...left, 'onStart', 'onStepEnd', 'onEnd'])
     },
   )
 })
