@@ -86,6 +86,18 @@ it('names a file with a circular reference, and does not go on to the next', () 
   expect(() => read(folder)).toThrow('.env.local has a reference that cannot be expanded')
 })
 
+it.for([WITH_NEXT, {}])('reads a needed variable beside a circular one, with %j', (files) => {
+  const local = `A=$B\nB=$A\nPORT=\${PORT:-1}\nURL=db:$PORT`
+  const folder = folderWith({ '.env.local': local, '.env': 'URL=production', ...files })
+  const found = readEnvFiles({ environment: {}, folder, names: ['URL'] })
+  expect([...found]).toEqual([['URL', { file: '.env.local', value: 'db:1' }]])
+})
+
+it('names a needed variable that depends on a circular one in another file', () => {
+  const folder = folderWith({ '.env.local': 'A=$A', '.env': 'URL=db/$A', 'next.config.ts': '' })
+  expect(() => readEnvFiles({ environment: {}, folder, names: ['URL'] })).toThrow('because URL')
+})
+
 it.for(['utf8', 'utf16le'] as const)('reads %s with a byte order mark', (encoding) => {
   const local = Buffer.from(`\ufeffEMPTY= \r\nURL=db:\${PORT:-5432}\r\n`, encoding)
   const folder = folderWith({ '.env.local': local, '.env': 'URL=production' })

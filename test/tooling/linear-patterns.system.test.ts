@@ -39,7 +39,6 @@ const ALLOWED: readonly (readonly [file: string, start: string, reason: string])
   ['src/observe/tracing/otlp.ts', '^\\s*([^=', 'It reads the configured headers.'],
   ['src/tools/cli/console/output.ts', 'text', 'An operator types it.'],
   ['src/tools/cli/federation/validation.ts', '"(?:', 'It reads a configuration file.'],
-  ['src/tools/cli/init/next-config.ts', '', "They read the project's own next.config."],
   ['src/tools/cli/init/templates.ts', ': [A-Z]', "It reads the package's templates."],
 ]
 

@@ -69,7 +69,7 @@ class HttpConnection implements Connection {
   readonly kind = 'client'
   readonly protocol = 'ws'
   readonly dialed = true
-  readonly remote: string
+  remote: string
   readonly headers = {}
   readonly identity = { method: 'none' } as const
   readonly bufferedBytes = 0
@@ -237,6 +237,8 @@ class HttpConnection implements Connection {
         await response.text()
         response = await post(true)
       }
+      // With `trailingSlash`, Next.js would otherwise redirect every request.
+      if (response.url.endsWith(`${this.remote}/`)) this.remote += '/'
       return { status: response.status, text: await response.text() }
     } catch (cause) {
       const what = `POST ${this.remote} failed: ${Object(cause).message}`

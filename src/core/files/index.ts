@@ -10,6 +10,7 @@
 export { DEVELOPMENT_URL_FILE, developmentUrl } from './development-note.ts'
 export { FilePathError, filePath } from './file-path.ts'
 export { JsonTextError, parseJsonText } from './json-text.ts'
+export { nextConfigIn, usesNext } from './next-project.ts'
 export {
   FileError,
   type FileErrorCode,

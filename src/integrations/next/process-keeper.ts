@@ -44,7 +44,7 @@ export function startThroughRoute(path: string): void {
   holder[KEEPER]?.start()
   loadRoute(`${path.replace(/\/$/, '')}/start`).catch(({ message }: Error) => {
     console.error(
-      `mpreg: the node starts only with the first page that imports it, because the request GET ${path}/start ${message}. Check that the path in instrumentation.ts includes any basePath, and let that request pass any middleware`,
+      `mpreg: the node starts only with the first page that imports it, because the request GET ${path}/start ${message}. Check that the path in instrumentation.ts includes any basePath, and that no middleware, rewrite or redirect takes that request`,
     )
   })
 }

@@ -16,7 +16,8 @@ export function isNextDev(): boolean {
   if (variables.NODE_ENV !== 'development' || isNextBuild()) return false
   // Only `next dev` forks this script. `next start` serves in its own process.
   const isForked = variables.NEXT_RUNTIME === 'nodejs' && DEV_SCRIPT.test(process.argv[1] ?? '')
-  // A custom server has no such sign. From Next.js 16.2 on, it has this variable.
+  // A custom server has no such sign. From Next.js 16.2 on, it has this private variable, which
+  // released applications rely on. If Next.js drops it, such a server counts as production.
   return isForked || variables.__NEXT_DEV_SERVER === '1'
 }
 

@@ -4,12 +4,16 @@ import { NEWEST_NEXT } from './tutorial-project.ts'
 export interface Combination {
   readonly next: string
   readonly bundler: 'Turbopack' | 'webpack'
-  readonly manager: 'npm' | 'pnpm' | 'yarn' | 'bun'
+  /** `yarn` uses Plug'n'Play, which is its default. */
+  readonly manager: 'npm' | 'pnpm' | 'yarn' | 'yarn 1' | 'bun'
   readonly isInWorkspace?: boolean
   readonly isJavaScript?: boolean
   /** The application's only file. It decides on the router, and on the use of `src/`. */
   readonly file: string
   readonly config: Readonly<Record<string, unknown>>
+  /** The application has rewrites, redirects and a middleware that match all other paths. */
+  readonly hasRouting?: boolean
+  readonly skipsBuild?: boolean
   /** CI runs its development server. */
   readonly isInCi?: boolean
 }
@@ -66,6 +70,7 @@ export const COMBINATIONS: readonly Combination[] = [
     bundler: 'Turbopack',
     manager: 'bun',
     isJavaScript: true,
+    hasRouting: true,
     file: 'app/layout.jsx',
     config: {
       basePath: '/my/shop',
@@ -79,14 +84,23 @@ export const COMBINATIONS: readonly Combination[] = [
       productionBrowserSourceMaps: true,
     },
   },
+  {
+    next: NEWEST_NEXT,
+    bundler: 'webpack',
+    manager: 'yarn 1',
+    isJavaScript: true,
+    hasRouting: true,
+    skipsBuild: true,
+    file: 'app/layout.jsx',
+    config: { serverExternalPackages },
+  },
 ]
 
 /** The other members of the type `NextConfig`, by the reason why no combination has them. */
 export const UNTRIED_OPTIONS = {
   "They run the application's own code, or apply only to the files and paths that it names": `
     adapterPath env headers instrumentationClientInject instrumentationInject modularizeImports
-    outputFileTracingExcludes outputFileTracingIncludes outputFileTracingRoot redirects rewrites
-    turbopack webpack`,
+    outputFileTracingExcludes outputFileTracingIncludes outputFileTracingRoot turbopack webpack`,
   'They concern the rendering and caching of pages, or assets that MPREG does not have': `
     cacheHandler cacheHandlers cacheLife cacheMaxMemorySize excludeDefaultMomentLocales expireTime
     generateBuildId generateEtags htmlLimitedBots images partialPrefetching poweredByHeader

@@ -1,9 +1,11 @@
 /** Creates the project of a combination, and adds MPREG with the commands of `mpreg init`. */
 import path from 'node:path'
 import type { Combination } from './combinations.ts'
-import type { TutorialProject } from './tutorial-project.ts'
+import { pinForPnpm, type TutorialProject } from './tutorial-project.ts'
 
 export interface InitAnswer {
+  readonly packageManager: string
+  readonly notes: readonly string[]
   readonly steps: readonly { readonly purpose: string; readonly command: string }[]
   readonly mcp: { mcpServers: { mpreg: { command: string; args: string[] } } }
 }
@@ -12,6 +14,7 @@ const MANAGERS = {
   npm: { tool: undefined, exec: 'npx --no' },
   pnpm: { tool: 'pnpm@10.34.9', exec: 'pnpm exec' },
   yarn: { tool: '@yarnpkg/cli-dist@4.18.1', exec: 'yarn' },
+  'yarn 1': { tool: 'yarn@1.22.22', exec: 'yarn' },
   bun: { tool: 'bun@1.4.4', exec: 'bun run' },
 }
 const TYPES = { '@types/node': '24.19.2', '@types/react': '19.3.4', typescript: '5.9.3' }
@@ -19,29 +22,45 @@ const LAYOUT = `export default function Layout({ children }: { children: React.R
   return <html lang="en"><body>{children}</body></html>
 }`
 const COMPILER_OPTIONS = { strict: true, module: 'esnext', moduleResolution: 'bundler' }
+/** The variable `GREEDY` names the rule that does not leave out the route of MPREG. */
+const ROUTING = {
+  'routing.mjs': `const source = (rule) => process.env.GREEDY === rule ? '/:path*' : '/:path((?!mpreg/|report|_next/).*)'
+export default {
+  redirects: async () => [{ source: source('redirect'), destination: '/report', permanent: false }],
+  rewrites: async () => ({
+    afterFiles: [{ source: source('rewrite'), destination: '/report' }],
+    fallback: [{ source: '/:path*', destination: '/report' }],
+  }),
+}`,
+  'middleware.js': `export function middleware({ url }) {
+  if (process.env.GREEDY === 'middleware') return Response.redirect(new URL('/en', url), 307)
+}`,
+}
 
 export async function setUpExisting(
   project: TutorialProject,
   combination: Combination,
   tarball: string,
 ): Promise<InitAnswer> {
-  const { config, file, isInWorkspace, isJavaScript, manager } = combination
+  const { config, file, hasRouting, isInWorkspace, isJavaScript, manager } = combination
   const { exec, tool } = MANAGERS[manager]
   if (tool !== undefined) {
     project.write({ 'tools/package.json': '{ "allowScripts": { "bun": true } }' })
     await project.run(`cd tools && npm install --prefer-offline ${tool}`)
   }
-  if (manager === 'yarn') {
+  if (exec === 'yarn') {
     const registry = (await project.run('npm config get registry')).trim()
-    project.write({
-      'project/.yarnrc.yml': `nodeLinker: node-modules\nnpmRegistryServer: ${registry}\n`,
-    })
+    project.write(
+      manager === 'yarn'
+        ? { 'project/.yarnrc.yml': `npmRegistryServer: ${registry}\n` }
+        : { 'project/.yarnrc': `registry "${registry}"\ndisable-self-update-check true\n` },
+    )
   }
   project.folder = path.join(project.base, 'project')
   if (isInWorkspace) {
     project.write({
       'package.json': '{ "private": true }',
-      'pnpm-workspace.yaml': 'packages: [apps/*]\n',
+      'pnpm-workspace.yaml': `packages: [apps/*]\n${pinForPnpm()}`,
       'apps/ui/package.json': '{ "name": "ui", "version": "1.0.0" }',
     })
     project.folder = path.join(project.folder, 'apps/web')
@@ -49,14 +68,21 @@ export async function setUpExisting(
   const layout = isJavaScript ? LAYOUT.replace(/: \{.*\}/, '') : LAYOUT
   project.write({
     'package.json': JSON.stringify(manifestOf(combination, tarball)),
-    'next.config.mjs': `export default ${JSON.stringify(config)}`,
+    ...(hasRouting && ROUTING),
+    // Only the loader of Next.js resolves an import without an extension.
+    [isJavaScript ? 'options.mjs' : 'options.ts']: `export default ${JSON.stringify(config)}`,
+    [isJavaScript ? 'next.config.mjs' : 'next.config.ts']: [
+      `import options from './options${isJavaScript ? '.mjs' : ''}'`,
+      hasRouting ? "import routing from './routing.mjs'" : 'const routing = {}',
+      'export default { ...options, ...routing }',
+    ].join('\n'),
     [file]: file.includes('layout') ? layout : 'export default function Home() { return "Home" }',
     ...(!isJavaScript && {
       'tsconfig.json': JSON.stringify({ compilerOptions: COMPILER_OPTIONS }),
     }),
   })
   const cached = { npm_config_prefer_offline: 'true' }
-  await project.run(`${manager} install`, cached)
+  await project.run(`${manager.split(' ')[0]} install`, cached)
   const printed = await project.run(`${exec} mpreg init --json`)
   const answer = JSON.parse(/^\{.*\}$/ms.exec(printed)?.[0] ?? printed) as InitAnswer
   await project.run(

@@ -32,7 +32,7 @@ export function describeCombinations(
   }, timeout)
 
   for (const combination of combinations) {
-    const { bundler, manager, next } = combination
+    const { bundler, hasRouting, manager, next, skipsBuild } = combination
     describe(`Next.js ${next} with ${bundler} and ${manager}`, { shuffle: false, timeout }, () => {
       let project: TutorialProject
       let trial: Trial
@@ -45,17 +45,20 @@ export function describeCombinations(
 
       it('gets commands and paths from mpreg init that work', () => followInit(trial))
       it('shows a run in development, through a restart and an edit', () => develop(trial))
-      if (withBuilds) it('shows a run in production, beside a worker', () => deploy(trial))
+      if (hasRouting) it('says so if a rule takes the requests of its route', () => misroute(trial))
+      if (withBuilds && !skipsBuild)
+        it('shows a run in production, beside a worker', () => deploy(trial))
       if (next === NEWEST_NEXT) it('has no option that is unknown here', () => listOptions(trial))
     })
   }
 }
 
 async function followInit(trial: Trial): Promise<void> {
-  const { mcp, project } = trial
+  const { config, manager, mcp, notes, project } = trial
+  expect(notes[0]).toContain(`is ${config.basePath ?? ''}/mpreg.`)
   expect(await project.run(commandTo(trial, 'Run the test'))).toMatch(/pass 1\n/)
   const [, skill = ''] = /`([^`]*SKILL\.md)`/.exec(project.read('AGENTS.md')) ?? []
-  expect(project.read(skill)).toContain('workflow')
+  if (manager !== 'yarn') expect(project.read(skill)).toContain('workflow')
   const { args, command } = mcp.mcpServers.mpreg
   expect(await project.run(`${command} ${args.join(' ')} --help`)).toMatch(/^Usage: mpreg mcp/)
 }
@@ -100,14 +103,22 @@ async function develop(trial: Trial): Promise<void> {
   await expect
     .poll(outputAfterRequest, { timeout: COMPILE_MS_MAX, interval: 500 })
     .toMatch(/^edited/m)
-  await project.run(`node_modules/.bin/mpreg workflow signal report '${id}' go null`)
+  await project.run(`${programOf(trial, 'mpreg')} workflow signal report '${id}' go null`)
   await page.getByText('The report has 1500 signs.').waitFor()
   expect(await (await fetch(status)).json()).toMatchObject({ state: 'completed' })
   expect(restarted.output().match(/node started/g)).toHaveLength(1)
 }
 
+async function misroute(trial: Trial): Promise<void> {
+  const dev = commandTo(trial, 'Start the server')
+  for (const GREEDY of ['redirect', 'rewrite', 'middleware']) {
+    await using server = await trial.project.start(dev, { GREEDY }, /node started|mpreg: .*\n/)
+    expect(server.output()).toContain('no middleware, rewrite or redirect takes that request')
+  }
+}
+
 async function deploy(trial: Trial): Promise<void> {
-  const { config, manager, project } = trial
+  const { config, packageManager, project } = trial
   const database = await createPostgresServer()
   onTestFinished(() => database.dispose())
   await database.start()
@@ -118,9 +129,11 @@ async function deploy(trial: Trial): Promise<void> {
     // In development, the option lacked the basePath.
     [node]: project.read(node).replace('settings:', `path: '${config.basePath ?? ''}/mpreg', $&`),
   })
-  expect(await project.run(`${manager} run build`)).not.toMatch(/warning|node started|mpreg: /i)
+  expect(await project.run(`${packageManager} run build`)).not.toMatch(
+    /warning|node started|mpreg: /i,
+  )
   const start =
-    config.output === 'standalone' ? copyStandalone(trial) : 'node_modules/.bin/next start'
+    config.output === 'standalone' ? copyStandalone(trial) : `${programOf(trial, 'next')} start`
   // Hosts sometimes set this by mistake, and it must not admit anyone.
   const mistake = { NODE_ENV: 'development' }
   await using server = await startServer(trial, start, mistake)
@@ -128,8 +141,11 @@ async function deploy(trial: Trial): Promise<void> {
   const status = `${server.url}${config.basePath ?? ''}/mpreg/status/workflow.report/1`
   await expect.poll(async () => (await fetch(status)).status).toBe(401)
   const page = await openReports(trial, server)
+  const statuses: number[] = []
+  page.on('response', (response) => statuses.push(response.status()))
   await startReport(page)
   await page.getByText('The report has 1500 words.').waitFor()
+  expect(statuses.filter((one) => one === 308).length).toBeLessThanOrEqual(1)
   await server.signal('SIGTERM')
   expect(server.output()).toContain('node stopped')
 }
@@ -139,7 +155,7 @@ function listOptions({ project }: Trial): void {
   const options = /^export interface NextConfig .*?^\}/ms.exec(types)?.[0].match(/(?<=^ {4})\w+/gm)
   const tried = COMBINATIONS.flatMap(({ config }) => Object.keys(config))
   const untried = Object.values(UNTRIED_OPTIONS).flatMap((names) => names.trim().split(/\s+/))
-  expect(new Set(options)).toEqual(new Set([...tried, ...untried]))
+  expect(new Set(options)).toEqual(new Set([...tried, 'redirects', 'rewrites', ...untried]))
 }
 
 /** Returns the command that starts the copy. */
@@ -155,7 +171,7 @@ function copyStandalone({ config, project }: Trial): string {
 
 /** The node must start before any request. */
 async function startServer({ project }: Trial, command: string, variables = {}): Promise<Server> {
-  const server = await project.start(command, variables, /node started|mpreg: |⨯|Error/)
+  const server = await project.start(command, variables, /node started|^mpreg: /m)
   onTestFinished(async ({ task }) => {
     if (task.result?.errors) console.log(server.output())
     await server.signal('SIGKILL')
@@ -187,6 +203,10 @@ async function startReport(page: Page): Promise<void> {
 
 function commandTo({ steps }: Trial, purpose: string): string {
   return steps.find((step) => step.purpose.startsWith(purpose))?.command as string
+}
+
+function programOf({ manager }: Trial, name: string): string {
+  return manager === 'yarn' ? `yarn run ${name}` : `node_modules/.bin/${name}`
 }
 
 function sourceOf({ file, isJavaScript }: Trial, name: string): string {

@@ -6,9 +6,8 @@ import { once } from 'node:events'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
 import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { packCheckout } from '../../tooling/packed.ts'
@@ -17,7 +16,12 @@ type Variables = Readonly<Record<string, string>>
 
 const CREATE_NEXT_APP = '16.4.3'
 export const NEWEST_NEXT = '16.5.3'
-const OFFLINE = fileURLToPath(new URL('./offline.cjs', import.meta.url))
+/**
+ * npm and pnpm install nothing that was published later, which also pins indirect dependencies.
+ * Advance it when package.json or these tests need a newer package.
+ */
+const PUBLISHED_BEFORE = '2026-12-31'
+const OFFLINE = new URL('./offline.cjs', import.meta.url)
 /** The limit for anything that waits for a compilation. It only ends a test that hangs. */
 export const COMPILE_MS_MAX = 600_000
 
@@ -27,6 +31,12 @@ const tutorial = readFileSync(path.join(root, 'docs/build/tutorial.md'), 'utf8')
 export function commandsWith(text: string): string[] {
   const blocks = Array.from(tutorial.matchAll(/^```sh\n(.*?)\n```$/gms), ([, block = '']) => block)
   return (blocks.find((block) => block.includes(text)) as string).split('\n')
+}
+
+/** Returns the line of pnpm-workspace.yaml that does what the option `before` does in npm. */
+export function pinForPnpm(): string {
+  const minutes = Math.floor((Date.now() - Date.parse(PUBLISHED_BEFORE)) / 60_000)
+  return `minimumReleaseAge: ${Math.max(minutes, 0)}\n`
 }
 
 /** Returns the tutorial's version of a file. */
@@ -86,7 +96,8 @@ export class TutorialProject {
     const options = this.#options({
       PORT: port,
       HOSTNAME: '127.0.0.1',
-      NODE_OPTIONS: `--require ${JSON.stringify(OFFLINE)}`,
+      // Next.js would join a `--require` with that of Plug'n'Play into one path.
+      NODE_OPTIONS: `--import=${OFFLINE}`,
       ...variables,
     })
     const onLoopback = command
@@ -102,8 +113,12 @@ export class TutorialProject {
         process.kill(-(child.pid as number), name)
       return ended
     }
-    const printed = (text: RegExp) =>
-      expect.poll(() => output, { timeout: COMPILE_MS_MAX }).toMatch(text)
+    async function printed(text: RegExp): Promise<void> {
+      const isDecided = () =>
+        output.search(text) >= 0 || (child.stdout.closed && child.stderr.closed)
+      await vi.waitUntil(isDecided, COMPILE_MS_MAX).catch(() => {})
+      expect(output).toMatch(text)
+    }
     await printed(sign).catch((error) => signal('SIGKILL').then(() => Promise.reject(error)))
     return {
       port,
@@ -136,10 +151,13 @@ export class TutorialProject {
       ].join(path.delimiter),
       // create-next-app reads its saved answers from here.
       XDG_CONFIG_HOME: this.base,
+      npm_config_before: PUBLISHED_BEFORE,
       npm_config_yes: 'true',
       npm_config_audit: 'false',
       npm_config_update_notifier: 'false',
       pnpm_config_update_notifier: 'false',
+      // Yarn 1 would take an earlier tarball of the same version from its cache.
+      YARN_CACHE_FOLDER: path.join(this.base, 'yarn-cache'),
       YARN_ENABLE_TELEMETRY: '0',
       DO_NOT_TRACK: '1',
       NEXT_TELEMETRY_DISABLED: '1',

@@ -65,6 +65,19 @@ describe('a client over HTTP', () => {
     expect(await other.cancel()).toBe(true)
   })
 
+  it('is redirected to a trailing slash only once', async () => {
+    const { handler, logIn } = await start()
+    let redirects = 0
+    const host = await serve(async (request) => {
+      if (request.url.endsWith('/')) return handler(Object.assign(request, { nextUrl: {} }))
+      redirects += 1
+      return new Response(null, { status: 308, headers: { location: `${request.url}/` } })
+    })
+    const client = await logIn(undefined, { url: `http://${host}/mpreg` })
+    expect([await client.call('app.me'), await client.call('app.me')]).toEqual(['ada', 'ada'])
+    expect(redirects).toBe(1)
+  })
+
   it('says at once that a subscription needs a WebSocket, and stays usable', async () => {
     const client = await (await start()).logIn()
     await expect(client.subscribe('news', () => {})).rejects.toThrow('need a WebSocket')

@@ -155,8 +155,14 @@ describe('mpreg init', () => {
     [{ 'package.json': 'null' }, /must hold a JSON object/],
     [{ 'package.json': '{ "dependencies": { "next": "^14.2.0" } }' }, /needs Next.js 15 or later/],
     [{ ...NEXT, 'node_modules/next/package.json': '{ "version": "14.1.0" }' }, /has 14.1.0/],
-    [{ ...NEXT, 'next.config.js': "x = { output: 'export' }" }, /no server for a node/],
-    [{ ...NEXT, 'next.config.js': "x = { pageExtensions: ['mdx'] }" }, /Add 'js' to pageExt/],
+    [
+      { ...NEXT, 'next.config.js': "module.exports = { output: 'export' }" },
+      /no server for a node/,
+    ],
+    [
+      { ...NEXT, 'next.config.js': "module.exports = { pageExtensions: ['mdx'] }" },
+      /Add 'js' to pageExt/,
+    ],
     [{ 'package.json': '{' }, /package\.json cannot be read/],
     [{ 'package.json': '{}', workflows: '' }, /contract\.mjs cannot be written/],
   ] as const)('explains why it cannot set up a folder with %j', async ([files, message]) => {
@@ -204,22 +210,29 @@ describe('mpreg init in a workspace', () => {
 
 describe('mpreg init with a next.config', () => {
   it.for([
-    ["{ assetPrefix: 'https://cdn/*', basePath: '/shop' }", '/shop'],
-    ['withMdx({ "basePath": `/a/b`, redirects: () => [{ basePath: false }] })', '/a/b'],
-    ["{ // basePath: '/old',\n /* output: 'export', */ }", ''],
-    ["{ ...(isStatic && { output: 'export', basePath: '/pages' }) }", undefined],
-    ["{ basePath: '/v' + version }", undefined],
-    ['{ basePath }', undefined],
+    ['{ ...shared }', '/shop'],
+    ["async () => ({ basePath: shared.basePath + '/v' + 2 })", '/shop/v2'],
+    ["(console.log('text'), setInterval(() => {}, 1000), shared)", '/shop'],
+    ["() => { if (process.env.IS_STATIC) return { output: 'export' }; return {} }", ''],
+    ['withMissingPlugin(shared)', undefined],
+    ['process.exit(1)', undefined],
   ] as const)('follows %j, or says what to add', async ([config, basePath]) => {
     const folder = projectWith({
       ...NEXT,
-      'next.config.mjs': `export default ${config}`,
+      'next.config.mjs': `import shared from './shared.mjs'\nexport default ${config}`,
+      'shared.mjs': "export default { basePath: '/shop' }",
       'instrumentation.js': '',
     })
     const { stdout } = await mpreg(['init', folder])
-    expect(stdout.includes('computes basePath')).toBe(basePath === undefined)
+    expect(stdout).toContain(basePath === undefined ? 'could not be run' : `is ${basePath}/mpreg.`)
     expect(stdout).toContain(`startThroughRoute('${basePath ?? ''}/mpreg')`)
     expect(filesIn(folder)['app/report/page.jsx']).toContain(`url="${basePath ?? ''}/mpreg"`)
+  })
+
+  it('names the files that could take the requests of the route', async () => {
+    const own = { 'next.config.js': 'exports.rewrites = () => []', 'src/proxy.ts': '' }
+    const { stdout } = await mpreg(['init', projectWith({ ...NEXT, ...own })])
+    expect(stdout.match(/\S+(?= neither rewrites)/g)).toEqual(['src/proxy.ts', 'next.config.js'])
   })
 
   it('gives the files that Next.js looks for one of its pageExtensions', async () => {

@@ -5,9 +5,8 @@ import type { Command } from 'commander'
 import { isJsonMode } from '../output/json-mode.ts'
 import { jsonLine } from '../output/json-output.ts'
 import { CommandFailure, firstLine } from '../output/outcome.ts'
-import type { ComputedOption } from './next-config.ts'
 import { type Change, planFor } from './plan.ts'
-import { type Project, projectIn } from './project.ts'
+import { type Project, projectIn, textIn } from './project.ts'
 import { fileIn } from './templates.ts'
 
 interface Step {
@@ -15,12 +14,6 @@ interface Step {
   readonly command: string
 }
 
-const IF_COMPUTED: Record<ComputedOption, string> = {
-  basePath:
-    "next.config computes basePath. Put its value before '/mpreg' in the call of startThroughRoute, and in the url of MpregProvider.",
-  pageExtensions:
-    'next.config computes pageExtensions. Check that the new files in app/ and the file instrumentation have one of these extensions.',
-}
 const DONE = { create: 'created', append: 'appended to', keep: 'kept', add_by_hand: 'kept' }
 
 export function declareInit(command: Command): void {
@@ -99,9 +92,30 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
   ]
 }
 
-function notesFor({ folder, next }: Project): string[] {
+function notesFor(project: Project): string[] {
+  const { folder, kind } = project
   const place = folder === process.cwd() ? [] : [`Run the commands below in ${folder}.`]
-  return [...next.computed.map((option) => IF_COMPUTED[option]), ...place]
+  return [...(kind === 'nextjs' ? notesOnRoute(project) : []), ...place]
+}
+
+function notesOnRoute(project: Project): string[] {
+  const { basePath, failure, file, hasRoutingRules, pageExtensions } = project.next
+  const middleware = pageExtensions
+    .flatMap((extension) => [`middleware.${extension}`, `proxy.${extension}`])
+    .map((name) => project.sources + name)
+    .filter((name) => textIn(project, name) !== undefined)
+  const routers = [...middleware, ...(hasRoutingRules ? [file] : [])]
+  const onRouters = routers.map(
+    (name) => `Check that ${name} neither rewrites nor redirects the paths under /mpreg.`,
+  )
+  if (file === undefined) return onRouters
+  const remedy = 'put it before /mpreg in startThroughRoute and in the url of MpregProvider'
+  // The file may compute another basePath from the variables of a deployment.
+  const onPath =
+    failure === undefined
+      ? `The route of MPREG is ${basePath}/mpreg. If a deployment has another basePath, ${remedy}.`
+      : `${file} could not be run (${failure}), so its options are unknown. If it has a basePath, ${remedy}. If it has pageExtensions, give one of them to instrumentation and to the new files in app/.`
+  return [onPath, ...onRouters]
 }
 
 function mcpFor({ manager }: Project): object {

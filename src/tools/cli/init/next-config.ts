@@ -1,62 +1,66 @@
 /**
- * Reads the options of next.config that change the files of `mpreg init`. The file is not run: it
- * may need secrets or packages that are missing, and its values may differ between environments.
+ * Gets the options of next.config that change the files of `mpreg init`, by running that file as
+ * `next dev` does. It runs in a child process, because it may print, exit or leave timers behind.
  */
+import { spawnSync } from 'node:child_process'
+import { nextConfigIn } from '../../../core/files/index.ts'
+import { firstLine } from '../output/outcome.ts'
 
 export interface NextOptions {
+  /** The name of the configuration file, if there is one. */
+  readonly file: string | undefined
   readonly basePath: string
   readonly pageExtensions: readonly string[]
-  readonly isStaticExport: boolean
-  /** The options that the file computes. They have their default values here. */
-  readonly computed: readonly ComputedOption[]
+  readonly output?: string
+  readonly hasRoutingRules?: boolean
+  /** Why the file could not be run. The options then have their default values. */
+  readonly failure?: string
 }
 
-export type ComputedOption = 'basePath' | 'pageExtensions'
+const DEFAULTS = { basePath: '', pageExtensions: ['tsx', 'ts', 'jsx', 'js'] }
+const RUN_MS_MAX = 60_000
 
-/** Matches a comment, a string, a word or one other character. An open one ends with the text. */
-const TOKEN =
-  /\/\/.*|\/\*(?:[^*]|\*(?!\/))*(?:\*\/)?|'(?:[^'\\\n]|\\.)*'?|"(?:[^"\\\n]|\\.)*"?|`[^`]*`?|[\w$]+|\\?\S/g
-const DEFAULT_EXTENSIONS = ['tsx', 'ts', 'jsx', 'js']
-
-export function nextOptionsIn(source: string): NextOptions {
-  const tokens = (source.match(TOKEN) ?? []).filter((token) => !/^\/[/*]/.test(token))
-  const values = {
-    basePath: literalOption(tokens, 'basePath', ['']),
-    pageExtensions: literalOption(tokens, 'pageExtensions', DEFAULT_EXTENSIONS),
-  }
-  return {
-    basePath: values.basePath?.[0] ?? '',
-    pageExtensions: values.pageExtensions ?? DEFAULT_EXTENSIONS,
-    isStaticExport: literalOption(tokens, 'output', [])?.[0] === 'export',
-    computed: (['basePath', 'pageExtensions'] as const).filter((name) => !values[name]),
-  }
+/**
+ * The loader of Next.js also reads the `.env` files and compiles TypeScript. Without it, as before
+ * the installation, Node.js imports the file itself. The answer goes to file descriptor 3.
+ */
+const PROGRAM = `
+const phase = 'phase-development-server'
+async function load() {
+  let loader
+  try {
+    loader = require('next/dist/server/config').default
+  } catch {}
+  if (loader) return loader(phase, process.cwd())
+  const { default: config } = await import('./' + process.argv[1])
+  return typeof config === 'function' ? config(phase, { defaultConfig: ${JSON.stringify(DEFAULTS)} }) : config
 }
+load()
+  .then(({ basePath, output, pageExtensions, redirects, rewrites }) => ({
+    basePath: basePath || undefined,
+    output,
+    pageExtensions: pageExtensions?.map(String),
+    hasRoutingRules: Boolean(redirects || rewrites),
+  }))
+  .catch((error) => ({ failure: String(error?.message ?? error).trim().split('\\n')[0] }))
+  .then((answer) => {
+    require('node:fs').writeSync(3, JSON.stringify(answer))
+    process.exit()
+  })`
 
-/** Returns the strings of an option, or undefined unless it is set once, and to a literal. */
-function literalOption(tokens: string[], name: string, fallback: string[]): string[] | undefined {
-  const [at, ...others] = tokens.flatMap((token, index) =>
-    // A rewrite or a redirect has `basePath: false` to opt out of it.
-    (stringIn(token) ?? token) === name && tokens[index + 2] !== 'false' ? index : [],
-  )
-  if (at === undefined) return fallback
-  if (others.length > 0 || tokens[at + 1] !== ':' || isInSpread(tokens, at)) return undefined
-  const end = tokens[at + 2] === '[' ? tokens.indexOf(']', at) : at + 2
-  const parts = tokens.slice(at + 2, end + 1).filter((token) => !['[', ',', ']'].includes(token))
-  const strings = parts.flatMap((token) => stringIn(token) ?? [])
-  const isWhole = [',', '}', 'as'].includes(tokens[end + 1] ?? '')
-  return isWhole && strings.length === parts.length ? strings : undefined
-}
-
-/** Recognises `...(isStatic && { output: 'export' })`, and the same with `?` or `:`. */
-function isInSpread(tokens: string[], at: number): boolean {
-  for (let [index, depth] = [at, 0]; index > 0; index--) {
-    if (tokens[index] === '}') depth++
-    if (tokens[index] === '{' && depth-- === 0)
-      return ['&', '?', ':'].includes(tokens[index - 1] ?? '')
-  }
-  return false
-}
-
-function stringIn(token: string): string | undefined {
-  return /^['"`][^\\$'"`]*['"`]$/.test(token) ? token.slice(1, -1) : undefined
+export function nextOptionsIn(folder: string): NextOptions {
+  const file = nextConfigIn(folder)
+  if (file === undefined) return { ...DEFAULTS, file }
+  const { error, output, signal, status } = spawnSync(process.execPath, ['-e', PROGRAM, file], {
+    cwd: folder,
+    env: { ...process.env, NODE_ENV: 'development' },
+    stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
+    encoding: 'utf8',
+    timeout: RUN_MS_MAX,
+    killSignal: 'SIGKILL',
+  })
+  const answer = output?.[3]
+  if (answer) return { ...DEFAULTS, file, ...JSON.parse(answer) }
+  const failure = error ? firstLine(error) : `it exited with ${signal ?? status}`
+  return { ...DEFAULTS, file, failure }
 }

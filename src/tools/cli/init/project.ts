@@ -1,7 +1,7 @@
 /** Finds out what kind of project a folder holds. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { readTextFileSync } from '../../../core/files/index.ts'
+import { readTextFileSync, usesNext } from '../../../core/files/index.ts'
 import { nextVersionProblem } from '../../../core/platform/next-version.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { installedPackage, manifestIn } from './manifests.ts'
@@ -21,9 +21,6 @@ export interface Project {
   readonly next: NextOptions
 }
 
-/** Next.js takes the first of these that exists. */
-const NEXT_CONFIGS = ['js', 'mjs', 'ts', 'mts'].map((extension) => `next.config.${extension}`)
-
 /** @throws {CommandFailure} If the folder has no readable package.json, or cannot run a node. */
 export function projectIn(folder: string): Project {
   const has = (name: string): boolean => existsSync(path.join(folder, name))
@@ -33,15 +30,13 @@ export function projectIn(folder: string): Project {
     )
   const { dependencies, devDependencies, scripts } = manifestIn(folder)
   const ranges = { ...dependencies, ...devDependencies }
-  const config = NEXT_CONFIGS.find(has)
-  // In some workspaces, only the root names the dependencies.
-  const isNext = 'next' in ranges || config !== undefined
-  const next = nextOptionsIn(config ? readTextFileSync(path.join(folder, config)) : '')
+  const isNext = usesNext(folder)
   const problem = isNext ? nextVersionProblem(nextVersionIn(folder, ranges.next)) : undefined
   if (problem !== undefined) throw new CommandFailure(problem)
-  if (next.isStaticExport)
+  const next = nextOptionsIn(folder)
+  if (next.output === 'export')
     throw new CommandFailure(
-      `${config} has output: 'export', so the application has no server for a node. Remove that option, or run mpreg init in a separate Node.js package.`,
+      `${next.file} has output: 'export', so the application has no server for a node. Remove that option, or run mpreg init in a separate Node.js package.`,
     )
   // Next.js ignores src/ if it finds its routes at the top.
   const isInSrc = has('src') && !(isNext && (has('app') || has('pages')))

@@ -78,7 +78,8 @@ function databaseOfFiles(): Database | undefined {
 
 function envFiles(): ReturnType<typeof readEnvFiles> {
   try {
-    return readEnvFiles({ environment: process.env })
+    const names = [...DATABASE_VARIABLES, 'MPREG_CLUSTER_ID']
+    return readEnvFiles({ environment: process.env, names })
   } catch (error) {
     if (!(error instanceof FileError)) throw error
     const lines = [`${error.message}.`, 'Name a node with --url or MPREG_URL instead.']
