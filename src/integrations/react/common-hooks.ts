@@ -18,7 +18,7 @@ import { CONNECTING, type HookClient, type Open, type Provided, useClient } from
 import { useIsHydrating } from './use-is-hydrating.ts'
 import { useLatest } from './use-latest.ts'
 import { useLive, type Views } from './use-live.ts'
-import { useOutput } from './use-output.ts'
+import { type FollowedJob, useOutput } from './use-output.ts'
 
 const MESSAGES_KEPT = 100
 const MESSAGES: Views<SubscriptionView<Message>> = {
@@ -62,11 +62,10 @@ export function createCommonHooks<C extends HookClient>(
     useConnection: (): Connection<C> => useProvided().connection,
     useSubscription: (patterns: Patterns, options?: SubscriptionOptions<Message>) =>
       useSubscription(useProvided(), patterns, options),
-    useJob: (queue: string, id: string | null | undefined) => useJob(useProvided(), queue, id),
-    useWorkflow: (name: string, id: string | null | undefined) =>
-      useJob(useProvided(), workflowQueue(name), id),
-    useOutput: (queue: string, id: string | null | undefined) =>
-      useOutput(useProvided(), queue, id),
+    useJob: (...job: FollowedJob) => useJob(useProvided(), job),
+    useWorkflow: (...[name, ...run]: FollowedJob) =>
+      useJob(useProvided(), [workflowQueue(name), ...run]),
+    useOutput: (...job: FollowedJob) => useOutput(useProvided(), job),
   }
 }
 
@@ -105,14 +104,12 @@ function useSubscription(
   })
 }
 
-function useJob(
-  provided: Provided,
-  queue: string,
-  id: string | null | undefined,
-): JobView<unknown> {
-  const key = id === null || id === undefined ? undefined : JSON.stringify([queue, id])
+function useJob(provided: Provided, [queue, id, owner]: FollowedJob): JobView<unknown> {
+  const key = id === null || id === undefined ? undefined : JSON.stringify([queue, id, owner?.user])
   return useLive(provided, key, JOB, async ({ client, signal, update }) => {
-    for await (const status of client.job(queue, id as string).watch({ pastEnd: true, signal }))
+    for await (const status of client
+      .job(queue, id as string, owner)
+      .watch({ pastEnd: true, signal }))
       update(({ status: shown }) => ({
         status: isPruned(shown, status) ? shown : status,
         error: undefined,

@@ -5,6 +5,7 @@ import type {
   ClientOptions,
   ClientState,
   Gap,
+  JobOwner,
   JobStatus,
   Member,
   Message,
@@ -127,16 +128,19 @@ export interface Hooks<A> {
   readonly useJob: <Q extends QueueName<A>>(
     queue: Q,
     id: string | null | undefined,
+    owner?: JobOwner,
   ) => JobView<JobResult<A, Q>, JobProgress<A, Q>>
   /** Follows the state, progress and result of each run that has this id, now or later. */
   readonly useWorkflow: <W extends WorkflowName<A>>(
     name: W,
     id: string | null | undefined,
+    owner?: JobOwner,
   ) => JobView<WorkflowResult<A, W>, WorkflowProgress<A, W>>
   /** Follows the output of each job that has this id. The queue of a run is `workflow.NAME`. */
   readonly useOutput: <Q extends QueueName<A> | `workflow.${WorkflowName<A>}`>(
     queue: Q,
     id: string | null | undefined,
+    owner?: JobOwner,
   ) => OutputView<JobChunk<A, Q>>
 }
 

@@ -1,6 +1,6 @@
 /** Owns the connection of a provider. */
 import { useEffect, useMemo, useState } from 'react'
-import type { Client, ClientOptions, Job } from '../../client.ts'
+import type { Client, ClientOptions, Job, JobOwner } from '../../client.ts'
 import { backOff, createLiteEnv, type Env, silentLog } from '../../core/base/index.ts'
 import { dialOverHttp } from '../../core/client/http-connection.ts'
 import type { Dial } from '../../core/client/options.ts'
@@ -11,7 +11,7 @@ import { useLatest } from './use-latest.ts'
 
 /** What the hooks need from a client. */
 export interface HookClient extends Pick<Client, 'close' | 'state' | 'subscribe'> {
-  job(queue: string, id: string): Job
+  job(queue: string, id: string, owner?: JobOwner): Job
 }
 
 /** Connects one kind of client. Only the kind that an application chooses gets into its bundle. */

@@ -1,5 +1,5 @@
 import { useMemo } from 'react'
-import type { Job } from '../../client.ts'
+import type { Job, JobOwner } from '../../client.ts'
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { JobNotFoundError } from '../../jobs/client/job-errors.ts'
 import { isOpenJob } from '../../jobs/wire/browser.ts'
@@ -7,21 +7,26 @@ import type { OutputView } from './hooks-api.ts'
 import type { Provided } from './use-client.ts'
 import { type Feed, useLive, type Views } from './use-live.ts'
 
+export type FollowedJob = [
+  queue: string,
+  id: string | null | undefined,
+  owner?: JobOwner | undefined,
+]
+
 const OUTPUT: Views<OutputView<unknown>> = {
   initial: { chunks: [], state: undefined, reason: undefined, error: undefined },
 }
 
 export function useOutput(
   provided: Provided,
-  queue: string,
-  id: string | null | undefined,
+  [queue, id, owner]: FollowedJob,
 ): OutputView<unknown> {
-  const key = id === null || id === undefined ? undefined : JSON.stringify([queue, id])
+  const key = id === null || id === undefined ? undefined : JSON.stringify([queue, id, owner?.user])
   // biome-ignore lint/correctness/useExhaustiveDependencies: It lasts as long as the hook's state.
   const received = useMemo(() => new ReceivedChunks(), [provided.target, key])
   return useLive(provided, key, OUTPUT, async (feed) => {
     const { client, signal, update } = feed
-    const job = client.job(queue, id as string)
+    const job = client.job(queue, id as string, owner)
     const read = () => readToEnd(job, received, feed, provided.target.env())
     // The component may have been hidden before its last chunks were rendered.
     if (received.offset > 0) update(() => ({ chunks: [...received.values] }))

@@ -258,7 +258,11 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
     expect(network.sockets).toEqual([])
   })
 
-  it.for([{ hooks: 'full' }, { url: '/routes', transport: 'http', hooks: 'lite' }] as Props[])(
+  it.for([
+    { hooks: 'full' },
+    { url: '/routes', transport: 'http', hooks: 'lite' },
+    { url: '/routes', transport: 'http', hooks: 'lite', user: 'ada' },
+  ] as Props[])(
     'follow an id before its run exists, and go on to each later run (%j)',
     async (props) => {
       const { node, render, shows } = await open(props)
@@ -268,7 +272,12 @@ describe.skipIf(skipBrowser)('the React hooks in a browser', () => {
         return verdict === 'unsure' ? run.waitFor('verdict', { step: 'again' }) : verdict
       }).ready
       const send = (value: string) =>
-        node.workflows.startOrSignal('review', null, { id: 'shared', signal: 'verdict', value })
+        node.workflows.startOrSignal('review', null, {
+          id: 'shared',
+          user: props.user,
+          signal: 'verdict',
+          value,
+        })
       await render({ ...props, run: 'shared' })
       await shows({ run: { state: 'unknown' } })
       for (const result of ['fine', 'poor']) {

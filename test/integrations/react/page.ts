@@ -17,6 +17,7 @@ interface Props {
   readonly transport?: 'http'
   readonly order?: string | null
   readonly job?: string | null
+  readonly user?: string
   readonly run?: string | null
   readonly name?: string
   /** The part of the tree that an `<Activity>` hides. */
@@ -28,7 +29,7 @@ const HOOKS = {
   lite: { ...createLiteHooks<Shop>(), usePresence: () => ({ members: [], error: undefined }) },
 }
 
-function Live({ hooks = 'full', job, name, order, run }: Props) {
+function Live({ hooks = 'full', job, name, order, run, user }: Props) {
   const { useConnection, useJob, useOutput, usePresence, useSubscription, useWorkflow } =
     HOOKS[hooks]
   const { state } = useConnection()
@@ -43,8 +44,8 @@ function Live({ hooks = 'full', job, name, order, run }: Props) {
   })
   const lobby = usePresence('lobby', { join: name })
   const { status } = useJob('exports', job)
-  const review = useWorkflow('review', run).status
-  const output = useOutput('workflow.review', run)
+  const review = useWorkflow('review', run, { user }).status
+  const output = useOutput('workflow.review', run, { user })
   const shown = {
     output: run ? [...output.chunks.map((chunk) => chunk.trim()), output.state] : undefined,
     state,
