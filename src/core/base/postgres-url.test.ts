@@ -45,6 +45,7 @@ it.each([
 
 it.each([
   ['mysql://ada:hush@db/shop', 'expected postgres://'],
+  ['file:./hush.sqlite', 'begins with file:'],
   ['db:5432', 'expected postgres://'],
   ["'postgres://ada:hush@db/shop'", 'remove the quotes'],
   ["psql 'postgres://ada:hush@db/shop'", 'psql command'],

@@ -97,6 +97,8 @@ type Pair = readonly [keyword: string, value: string]
 const EXPECTED = 'expected postgres://USER:PASSWORD@HOST:PORT/DATABASE'
 const ESCAPES = 'In a user name, password or database name, write / as %2F and @ as %40'
 const SCHEME = /^postgres(?:ql)?:\/\//i
+const OTHER_SCHEME =
+  /^(?:file|libsql|mariadb|mongodb(?:\+srv)?|mysql|prisma(?:\+postgres)?|sqlite|sqlserver):/i
 const ADDRESS = /^(?:\[([^\]]+)\]|([^:[\]\s]*))(?::(\d*))?$/
 const KEYWORD_PAIR = /([^\s=]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|(?!')((?:[^\s\\]|\\.?)*))\s*/gsy
 const PORT_MAX = 65_535
@@ -107,6 +109,11 @@ export function parsePostgresUrl(given: string): PostgresUrl {
   if (SCHEME.test(text)) return readUri(text.replace(SCHEME, ''))
   if (POSTGRES_KEYWORDS.has(/^(\w+)\s*=/.exec(text)?.[1] ?? ''))
     return { parameters: parametersOf(keywordPairs(text)) }
+  const [other] = OTHER_SCHEME.exec(text) ?? []
+  if (other !== undefined)
+    throw new PostgresUrlError(
+      `${EXPECTED}, but this URL begins with ${other} instead. If it is your application's own database, take the node's from another variable, such as MPREG_DATABASE_URL. A node in development needs none`,
+    )
   if (/^(?:psql\s|['"`])/.test(text))
     throw new PostgresUrlError(`${EXPECTED} alone: remove the quotes or the psql command around it`)
   if (/postgres(?:ql)?:\/\//i.test(text))

@@ -17,6 +17,7 @@ const OPTIONS: OptionRules<KeptOptions> = {
   databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },
   contract: contractRule,
   settings: is.object,
+  separateWorkers: is.flag,
   setup: is.callback,
   authenticate: is.callback,
   jwt: is.object,

@@ -10,6 +10,11 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
   /** Further settings of the node. `MPREG_` variables in the environment override them. */
   readonly settings?: SettingsInput | undefined
   /**
+   * Keeps the work out of the web servers, except under `next dev`. They still serve the functions
+   * of `setup` and start runs, but only processes that call `runWorker` take jobs and messages.
+   */
+  readonly separateWorkers?: boolean | undefined
+  /**
    * Defines workflows, functions and consumers on the started node. Under `next dev`, it runs again
    * after each edit, and replaces what it defined before. Requests wait until it has finished.
    * `isWorker` is true in a process that has called `runWorker`.

@@ -34,6 +34,8 @@ type Outcome =
   | { readonly kind: 'refused'; readonly error: Error }
 
 const SCOPE = 'mpreg/next'
+const SHARING =
+  'Servers and workers can share their work only through PostgreSQL, so set databaseUrl'
 const RETRY_MS = 2_000
 /** A `setup` may take jobs before it fails, so the wait doubles with each failure, up to this. */
 const SETUP_RETRY_MS_MAX = 60_000
@@ -175,7 +177,7 @@ export class NodeKeeper {
   async #open(): Promise<Outcome> {
     if (this.#isStopping) return unavailable('the server is stopping')
     const options = this.#options
-    const { contract, databaseUrl, settings: given, setup, ...login } = options
+    const { contract, databaseUrl, separateWorkers, settings: given, setup, ...login } = options
     const settings: SettingsInput = {
       defaults: '0.6',
       development: isNextDev(),
@@ -184,6 +186,8 @@ export class NodeKeeper {
       ...settingsFromEnvironment(),
     }
     refuseServerless()
+    const isSplit = separateWorkers === true && !settings.development
+    if (isSplit && !settings.databaseUrl) throw new InvalidOptionError(SHARING)
     const before = this.#running
     if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
       await before.node.stop()
@@ -192,6 +196,7 @@ export class NodeKeeper {
     })
     this.#running = { node, settings }
     if (this.#isStopping) return unavailable('the server is stopping')
+    if (isSplit && !this.#isWorker) lifecycleOf(node).stopConsumers()
     if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
       node.stopOnSignals({ servers: [() => this.beginStop()] })
     // An application without a login may have no route, so only its requests get that error.
@@ -228,7 +233,7 @@ async function createDurableNode(given: SettingsInput, contract?: Contract): Pro
   const { databaseUrl, development, persistenceConfig } = node.settings
   if (development || databaseUrl !== null || persistenceConfig !== null) return node
   throw new InvalidOptionError(
-    "the node has no database, so it would lose its work at every restart. Set databaseUrl, usually from DATABASE_URL. A single server with a disk can instead pass settings: { persistenceConfig: { mode: 'sqlite', dataDir } }",
+    "the node has no database, so it would lose its work at every restart. Set databaseUrl, usually from DATABASE_URL. A single server with a disk and no separate worker can instead pass settings: { persistenceConfig: { mode: 'sqlite', dataDir } }",
   )
 }
 
@@ -241,7 +246,8 @@ function failureOf(error: unknown): Outcome {
   if (error instanceof InvalidOptionError || error instanceof SettingsError)
     return { kind: 'refused', error }
   const reason = error instanceof Error ? error.message : String(error)
-  return unavailable(`the node is not ready, and tries again: ${reason}`, error)
+  const remedy = Object(error).code === 'storage_in_use' ? `. ${SHARING}` : ''
+  return unavailable(`the node is not ready, and tries again: ${reason}${remedy}`, error)
 }
 
 function unavailable(message: string, cause?: unknown): Outcome {

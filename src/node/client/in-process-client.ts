@@ -161,6 +161,8 @@ export class InProcessClient extends QueueClient {
     fun: string,
     ...args: unknown[]
   ): Promise<unknown> {
+    // A new consumer asks for work before it can be stopped.
+    if (this.#state !== 'open' && isPoll(fun)) return Promise.reject(stopped())
     return this.#call(
       options,
       fun,

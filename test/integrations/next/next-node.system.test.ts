@@ -31,7 +31,28 @@ it.runIf(isPostgresNeeded)('a worker waits for its database, and stops on SIGTER
   })
 })
 
+it.runIf(isPostgresNeeded)(
+  'a server with separate workers stores runs before the first of them',
+  async () => {
+    const database = await createPostgresServer()
+    onTestFinished(() => database.dispose())
+    await database.start()
+    const server = startProgram(PROGRAM, ['separate'], { DATABASE_URL: database.url })
+    await server.printed(/^stored$/m)
+    startProgram(PROGRAM, ['worker'], { DATABASE_URL: database.url })
+    await server.printed(/^(?:worker|server)$/m)
+    expect(server.stdout).toMatch(/^worker$/m)
+    expect(server.stderr).not.toContain('ERROR')
+  },
+)
+
+it('separate workers are refused without a database', async () => {
+  const { code, stderr } = await programOnDisk('separate').finished
+  expect([code, stderr]).toEqual([1, expect.stringContaining('only through PostgreSQL')])
+})
+
 it.for([
+  ['with another kind of database', { DATABASE_URL: 'file:./db.sqlite' }, 'MPREG_DATABASE_URL'],
   ['without a database', { NODE_ENV: 'development' }, 'the node has no database'],
   ['during the build', { NEXT_PHASE: 'phase-production-build' }, 'no node runs during next build'],
   ['in a serverless function', { VERCEL_REGION: 'fra1' }, 'connect from mpreg/postgres'],

@@ -13,6 +13,7 @@ const mpreg: NextNode = createNextNode({
     host: '127.0.0.1',
     ...(dataDir && { persistenceConfig: { mode: 'sqlite', dataDir } }),
   },
+  separateWorkers: mode === 'separate' || mode === 'worker',
   authenticate: () => undefined,
   async setup(node, { isWorker }) {
     node.workflow('where', () => (isWorker ? 'worker' : 'server'))
@@ -31,6 +32,8 @@ const mpreg: NextNode = createNextNode({
 if (mode === 'hanging' || mode === 'failing') mpreg.start()
 else {
   const node = await (mode === 'worker' ? mpreg.runWorker() : mpreg.node())
-  console.log(await (await node.workflows.start('where', null)).result())
+  const run = await node.workflows.start('where', null)
+  console.log('stored')
+  console.log(await run.result())
 }
 if (mode === 'beside a passive listener') setInterval(() => {}, 1000)

@@ -47,7 +47,7 @@ export interface HostedLifecycle {
    * itself can call its functions, and it can still publish and send until the node stops.
    */
   finishWork(): Promise<void>
-  /** Lets the consumers take no more messages. `stop` waits for their handlers. */
+  /** Lets present and future consumers take no more messages. `stop` waits for their handlers. */
   stopConsumers(): void
   /** Ends the long polls and streams of route handlers, and lets their calls finish. */
   endPolls(): void
