@@ -9,7 +9,12 @@
 import './core/platform/node-version.ts'
 import { readEnvFiles } from './core/env-files/index.ts'
 
+const isTest =
+  process.env.NODE_ENV === 'test' || /\.(?:test|spec)\.\w+$/.test(process.argv[1] ?? '')
 // As under `next start`, neither the shell nor a file can put a worker into development.
-const mode = process.argv.includes('--dev') ? 'development' : 'production'
-const environment = { ...process.env, NODE_ENV: process.env.NODE_ENV === 'test' ? 'test' : mode }
+const workerMode = process.argv.includes('--dev') ? 'development' : 'production'
+const mode = isTest ? 'test' : workerMode
+// The application's modules would otherwise take a production worker for one in development.
+process.env.NODE_ENV ||= mode
+const environment = { ...process.env, NODE_ENV: mode }
 for (const [name, { value }] of readEnvFiles({ environment })) process.env[name] ??= value

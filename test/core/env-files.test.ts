@@ -1,4 +1,5 @@
 /** The reader of `.env` files, held against the loader of Next.js. */
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -121,4 +122,17 @@ it('follows references between all files in a folder without Next.js', () => {
 it('keeps the dollar sign of a password that a reference inserts', () => {
   const folder = folderWith({ '.env': 'OWN=pa$word\nURL=$OWN:$SHELL_PW:\\$OWN' })
   expect(read(folder, { SHELL_PW: 'a$b' })).toEqual({ OWN: 'pa$word', URL: 'pa$word:a$b:$OWN' })
+})
+
+it.for([
+  ['worker.mjs', 'production'],
+  ['worker.mjs --dev', 'development'],
+  ['report.test.mjs', 'test'],
+] as const)('gives %s the files and the NODE_ENV of %s', ([command, mode]) => {
+  const args = command.split(' ')
+  const program = `import '${new URL('../../src/env.ts', import.meta.url)}'
+    console.log(process.env.NODE_ENV, process.env.FROM)`
+  const cwd = folderWith({ [`${args[0]}`]: program, [`.env.${mode}`]: `FROM=${mode}` })
+  const printed = execFileSync(process.execPath, args, { cwd, env: {}, encoding: 'utf8' })
+  expect(printed).toBe(`${mode} ${mode}\n`)
 })

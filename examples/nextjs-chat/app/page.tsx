@@ -11,7 +11,7 @@ function Chat({ opening }: { opening: Promise<OpenedChat> }) {
   const { messages, sendMessage, status, error } = useChat({ ...chat, resume: true, throttle: 50 })
   const isBusy = status === 'submitted' || status === 'streaming'
   return (
-    <form action={(form) => void sendMessage({ text: String(form.get('text')) })}>
+    <form action={(form) => void sendMessage({ text: form.get('text') as string })}>
       {messages.map(({ id, parts }) => (
         <p key={id}>{parts.map((part) => (part.type === 'text' ? part.text : ''))}</p>
       ))}

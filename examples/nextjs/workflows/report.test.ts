@@ -1,10 +1,12 @@
+// The first import reads .env.test and .env, for the modules that your workflow imports.
+import 'mpreg/env'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTestFabric } from 'mpreg/testing'
 import { contract } from './contract'
 import { defineReport } from './report'
 
-test('a report adds up the words of its pages', async (t) => {
+void test('a report adds up the words of its pages', async (t) => {
   const fabric = await createTestFabric({
     nodes: 1,
     seed: 1,

@@ -23,7 +23,7 @@ export interface OpenedChat<Message extends UIMessage = UIMessage> {
   readonly messages: Message[]
   readonly transport: ChatTransport<Message>
   /** Stops the answer on the server. The `stop` of `useChat` only stops reading it. */
-  cancel(): Promise<void>
+  cancel(this: void): Promise<void>
 }
 
 /**

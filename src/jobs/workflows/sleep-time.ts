@@ -19,7 +19,8 @@ export function readSleepTime(given: SleepTime): number | Date {
     (typeof until === 'string' && ISO_TIME.test(until))
   const date = new Date(isTime ? until : Number.NaN)
   if (!Number.isNaN(date.getTime())) return date
-  throw new InvalidOptionError(problemText('sleep needs a time', String(until ?? given)))
+  const shown = 'until' in Object(given) ? `{ until: ${String(until)} }` : String(given)
+  throw new InvalidOptionError(problemText('sleep needs a time', shown))
 }
 
 /**

@@ -39,6 +39,7 @@ it.for([{ until: '2030-01-31T09:00' }, { until: '5000' }, { until: null }, '2030
   async (time) => {
     const { status } = await begin((run) => run.sleep('due', time as never))
     expect((await status()).error).toContain('pass { until }')
+    expect((await status()).error).not.toContain('[object')
   },
 )
 

@@ -71,6 +71,15 @@ describe('mpreg init', () => {
     }
   })
 
+  it.for([
+    ['file:./db.sqlite', 'MPREG_DATABASE_URL'],
+    ['postgres://127.0.0.1:1/app', 'DATABASE_URL'],
+  ])('in a project whose database is %s, uses %s', async ([url, variable]) => {
+    const folder = projectWith({ ...NEXT, '.env': `DATABASE_URL="${url}"` })
+    expect(JSON.stringify(await init(folder))).toContain(`with ${variable} set`)
+    expect(filesIn(folder)['lib/mpreg.js']).toContain(`process.env.${variable},`)
+  })
+
   it('changes no existing text, says what to add, and does nothing the second time', async () => {
     const names = [
       'instrumentation.ts',

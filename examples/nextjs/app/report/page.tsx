@@ -13,16 +13,16 @@ function Report() {
   const progress = status?.progress
 
   // The tab remembers its run, so it follows it again after a reload or a restart of the server.
-  useEffect(() => setRunId(sessionStorage.report), [])
+  useEffect(() => setRunId(sessionStorage.getItem('report') ?? ''), [])
 
   function start() {
     setStartError('')
     client?.call('report.start', { pages: 5 }).then(
       (id) => {
-        sessionStorage.report = id
+        sessionStorage.setItem('report', id)
         setRunId(id)
       },
-      (failure) => setStartError(failure.message),
+      (failure: Error) => setStartError(failure.message),
     )
   }
 
@@ -32,7 +32,7 @@ function Report() {
         Write a report
       </button>
       <p>{status?.result ?? (progress && `${progress.done} of ${progress.total} pages`)}</p>
-      {startError || status?.error || (error ?? connectionError)?.message}
+      {startError || (status?.error ?? (error ?? connectionError)?.message)}
     </main>
   )
 }

@@ -88,7 +88,10 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
     ...(missing.length === 0 ? [] : [install]),
     start,
     ...(has('report.test') ? [...(has('report/page') ? [] : [startRun]), test] : []),
-    { purpose: 'Run a worker in production, with DATABASE_URL set', command: worker },
+    {
+      purpose: `Run a worker in production, with ${project.databaseVariable} set`,
+      command: worker,
+    },
   ]
 }
 

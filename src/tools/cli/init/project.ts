@@ -1,6 +1,8 @@
 /** Finds out what kind of project a folder holds. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
+import { parsePostgresUrl } from '../../../core/base/index.ts'
+import { readEnvFiles } from '../../../core/env-files/index.ts'
 import { readTextFileSync, usesNext } from '../../../core/files/index.ts'
 import { nextVersionProblem } from '../../../core/platform/next-version.ts'
 import { CommandFailure } from '../output/outcome.ts'
@@ -17,6 +19,8 @@ export interface Project {
   /** The packages that package.json names. */
   readonly packages: readonly string[]
   readonly devScript: string | undefined
+  /** It is not `DATABASE_URL` if the project uses that for another kind of database. */
+  readonly databaseVariable: string
   readonly manager: PackageManager
   readonly next: NextOptions
 }
@@ -47,6 +51,7 @@ export function projectIn(folder: string): Project {
     sources: isInSrc ? 'src/' : '',
     packages: Object.keys(ranges),
     devScript: typeof scripts?.dev === 'string' ? scripts.dev : undefined,
+    databaseVariable: databaseVariableIn(folder),
     manager: packageManagerOf(folder),
     next,
   }
@@ -85,4 +90,18 @@ function nextVersionIn(folder: string, range: unknown): string | undefined {
   const installed = installedPackage(folder, 'next')
   const version = installed === undefined ? range : manifestIn(installed).version
   return /^[\^~]?([1-9][\w.-]*)$/.exec(String(version))?.[1]
+}
+
+function databaseVariableIn(folder: string): string {
+  const name = 'DATABASE_URL'
+  // The files describe the project, whatever this shell has set.
+  const environment = { ...process.env, [name]: undefined }
+  try {
+    const url = readEnvFiles({ environment, folder, names: [name] }).get(name)?.value
+    if (url) parsePostgresUrl(url)
+    return name
+  } catch {
+    // A node could not start with that value, and the other name works in every project.
+    return 'MPREG_DATABASE_URL'
+  }
 }

@@ -142,7 +142,8 @@ function bodyOf(functionText: string): string {
   return functionText.trim().split('\n').slice(1, -1).join('\n').replace(/^ {2}/gm, '')
 }
 
-function adapted({ isTypeScript, kind, next }: Project, text: string): string {
+function adapted({ databaseVariable, isTypeScript, kind, next }: Project, given: string): string {
+  const text = given.replaceAll('DATABASE_URL', databaseVariable)
   const resolvable =
     kind === 'node'
       ? text.replace(/(from '\.[^']+)'/g, "$1.mjs'")
