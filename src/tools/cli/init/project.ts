@@ -95,7 +95,7 @@ function nextVersionIn(folder: string, range: unknown): string | undefined {
 function databaseVariableIn(folder: string): string {
   const name = 'DATABASE_URL'
   // The files describe the project, whatever this shell has set.
-  const environment = { ...process.env, [name]: undefined }
+  const { [name]: _ofShell, ...environment } = process.env
   try {
     const url = readEnvFiles({ environment, folder, names: [name] }).get(name)?.value
     if (url) parsePostgresUrl(url)
