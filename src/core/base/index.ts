@@ -11,6 +11,7 @@
 export { isAnswered, markAnswered } from './answered-errors.ts'
 export type { CallEnding, Replica } from './balancing/replica.ts'
 export * from './balancing/replica-balancer.ts'
+export { OPEN_RACE_FRAME } from './bun-promises.ts'
 export * from './call-graph/attributes.ts'
 export * from './call-graph/caller-label.ts'
 export * from './call-graph/claims.ts'

@@ -2,6 +2,7 @@
  * Gives the rejections that no code handles to the work that caused them, so that they do not end
  * the process. Where there is no async context, as in browsers, they end nothing anyway.
  */
+import { replacePromiseMethods } from './bun-promises.ts'
 import { type EmittingProcess, filterRejections } from './rejection-events.ts'
 
 export interface RejectionOwner {
@@ -55,6 +56,8 @@ export function currentContext(): InContext {
 
 function intercept(target: NodeProcess, storage: OwnerStorage): OwnerStorage {
   const reported = new WeakMap<object, RejectionOwner>()
+  if (target.versions?.bun !== undefined)
+    replacePromiseMethods(() => storage.getStore()?.unhandled !== undefined)
   filterRejections(target, {
     unhandled(reason, promise) {
       const owner = storage.getStore()

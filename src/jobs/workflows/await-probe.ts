@@ -7,6 +7,7 @@
  * (https://v8.dev/docs/stack-trace-api#async-stack-traces). It also stops at a promise with several
  * handlers, and other engines may record no such chain, so an answer of "no" is only a hint.
  */
+import { OPEN_RACE_FRAME } from '../../core/base/index.ts'
 
 const FRAMES_MAX = 200
 
@@ -42,7 +43,8 @@ export class AwaitProbe {
       await this.#asked.promise
       if (this.#answer === undefined) return outcome
       this.#asked = Promise.withResolvers()
-      this.#answer(asyncStack().includes(awaitWorkflow.name))
+      const stack = asyncStack()
+      this.#answer(stack.includes(awaitWorkflow.name) || stack.includes(OPEN_RACE_FRAME))
       this.#answer = undefined
     }
   }
