@@ -46,6 +46,11 @@ const PROBES = {
   libuvThreadPool: () => false,
   /** Bun samples no allocations, and its processor profile shows an idle process as busy. */
   profiles: () => bun === undefined,
+  /**
+   * `receiveMessageOnPort` finds each message that the port's listener has not got yet. Deno may
+   * have set one aside for the listener, so that a blocked thread waits for it in vain.
+   */
+  readsBesideListener: () => deno === undefined,
   /** The timeout of `node:vm` interrupts a regular expression. A probe would block for seconds. */
   regExpTimeouts: () => bun === undefined,
 } satisfies Record<string, () => boolean>

@@ -7,7 +7,7 @@
  * transaction, unless one of them blocks or fails.
  */
 
-import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
+import { type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
 import { errorOf, StorageError, storageClosed } from '../../../core/storage/errors.ts'
 import type { Outcome } from '../../../core/storage/storage.ts'
@@ -43,6 +43,7 @@ const SLEEP_MS_MAX = 60_000
 /**
  * Groups calls into transactions and posts them to the worker thread.
  * @param signal A shared counter that the worker increments with each reply.
+ * @param announcer If given, it emits a message after each reply, and the port gets no listener.
  */
 export class GroupCommit {
   readonly opened: Promise<OpenedFile>
@@ -63,7 +64,7 @@ export class GroupCommit {
   /** The error with which new calls are rejected, once the storage has failed or been closed. */
   #end: unknown
 
-  constructor(port: MessagePort, signal: Int32Array) {
+  constructor(port: MessagePort, signal: Int32Array, announcer?: Worker) {
     this.#port = port
     this.#signal = signal
     this.opened = new Promise<OpenedFile>((resolve, reject) => {
@@ -79,7 +80,8 @@ export class GroupCommit {
     // Avoid an unhandled rejection. A caller that does not await `opened` gets the error from its
     // first call.
     this.opened.catch(() => {})
-    port.on('message', (packed) => this.#receive(packed))
+    if (announcer === undefined) port.on('message', (packed) => this.#receive(packed))
+    else announcer.on('message', () => this.#receiveAll())
   }
 
   ask(asked: Pending['asked']): Promise<unknown> {
@@ -135,8 +137,7 @@ export class GroupCommit {
   fail(error: StorageError): void {
     // The exit can be noticed before the worker's last replies, which are more informative, so read
     // those first.
-    for (let last = this.#receiveNow(); last !== undefined; last = this.#receiveNow())
-      this.#receive(last)
+    this.#receiveAll()
     this.#end ??= error
     const left = [...(this.#running ?? []), ...this.#waiting]
     this.#running = undefined
@@ -216,6 +217,11 @@ export class GroupCommit {
       else resolve(answer.value)
     }
     this.#schedule()
+  }
+
+  #receiveAll(): void {
+    for (let last = this.#receiveNow(); last !== undefined; last = this.#receiveNow())
+      this.#receive(last)
   }
 
   #receiveNow(): Packed | undefined {

@@ -6,6 +6,7 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { MessageChannel } from 'node:worker_threads'
+import { runtimeHas } from '../../../core/platform/runtime.ts'
 import { StorageError } from '../../../core/storage/errors.ts'
 import type { OpenJournal } from '../../../core/storage/journal/journal.ts'
 import { journalPath } from '../../../core/storage/journal/place.ts'
@@ -22,13 +23,14 @@ export type { SqliteOptions } from './engine.ts'
 export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
   const { port1: port, port2 } = new MessageChannel()
   const signal = new Int32Array(new SharedArrayBuffer(4))
-  const init: WorkerInit = { options, port: port2, signal }
+  const announces = !runtimeHas('readsBesideListener')
+  const init: WorkerInit = { options, port: port2, signal, announces }
   const script = new URL(
     import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js',
     import.meta.url,
   )
   const worker = startThread(script, init, port2)
-  const group = new GroupCommit(port, signal)
+  const group = new GroupCommit(port, signal, announces ? worker : undefined)
   const fail = (cause: unknown): void =>
     group.fail(
       new StorageError('storage_unavailable', 'the storage thread has ended: restart the node', {

@@ -3,7 +3,7 @@
  * and replies to each group once it has been committed.
  */
 import type { MessagePort } from 'node:worker_threads'
-import { workerData } from 'node:worker_threads'
+import { parentPort, workerData } from 'node:worker_threads'
 import { failureOf } from '../../../core/storage/errors.ts'
 import {
   type Engine,
@@ -22,12 +22,14 @@ export interface WorkerInit {
    * for one.
    */
   readonly signal: Int32Array
+  /** Whether each reply is followed by an empty message to the parent thread. */
+  readonly announces: boolean
 }
 
 /** A request to the worker: a packed group of calls, or a control command. */
 export type Posted = Packed | 'open' | 'status' | 'close'
 
-const { options, port, signal } = workerData as WorkerInit
+const { announces, options, port, signal } = workerData as WorkerInit
 let engine: Engine | undefined
 let isTidying = false
 
@@ -35,6 +37,7 @@ function reply(answers: readonly PostedAnswer[]): void {
   port.postMessage(packAnswers(answers))
   Atomics.add(signal, 0, 1)
   Atomics.notify(signal, 0)
+  if (announces) parentPort?.postMessage(null)
 }
 
 function posted(answer: EngineAnswer): PostedAnswer {
