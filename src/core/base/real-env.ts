@@ -7,6 +7,7 @@
  * the owner of a timer must cancel it when closing.
  */
 
+import { followTimers, type ResourceHooks } from './deno-timers.ts'
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
 import type { Cancel, Clock, Env, LogScope, Random, Timers, UncaughtErrors } from './env.ts'
 import { createRandom } from './random.ts'
@@ -62,7 +63,10 @@ interface AsyncContext {
 
 /** The parts of the Node.js `process` that are needed. Browsers have none of them. */
 interface NodeProcess {
-  getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => AsyncContext }
+  readonly versions?: { readonly deno?: string }
+  getBuiltinModule?(
+    name: 'async_hooks',
+  ): ResourceHooks & { AsyncLocalStorage: new () => AsyncContext }
   listenerCount(event: 'uncaughtException'): number
   on(event: 'uncaughtExceptionMonitor', listener: ErrorListener): void
 }
@@ -83,8 +87,11 @@ function uncaughtErrorsOf(process: NodeProcess | undefined): UncaughtErrors | un
     areSurvived: () => process.listenerCount('uncaughtException') > 0,
     trace(work, onError) {
       if (context === undefined) {
-        context = new (load('async_hooks').AsyncLocalStorage)()
-        process.on('uncaughtExceptionMonitor', (error) => context?.getStore()?.(error))
+        const hooks = load('async_hooks')
+        const current = () => context?.getStore()
+        const ofTimer = process.versions?.deno ? followTimers(hooks, current) : undefined
+        context = new hooks.AsyncLocalStorage()
+        process.on('uncaughtExceptionMonitor', (error) => (current() ?? ofTimer?.())?.(error))
       }
       return context.run(onError, work)
     },

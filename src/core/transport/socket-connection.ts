@@ -25,6 +25,7 @@ import {
   ProtocolViolationError,
   SlowConsumerError,
 } from './errors.ts'
+import { inNextTurn } from './next-turn.ts'
 import { SendBudget } from './send-budget.ts'
 import type {
   CloseInfo,
@@ -248,7 +249,7 @@ export abstract class SocketConnection implements Connection {
     if (!this.isOpen) return
     this.#isYielding = true
     this.#pause()
-    setImmediate(end, this)
+    inNextTurn(end, this)
   }
 
   /** Resumes reading once all other connections have had their turn. */

@@ -152,9 +152,9 @@ function undiciHeader(headers: unknown, name: string): string | undefined {
  */
 function undiciFailed({ error, request }: { readonly request: object; readonly error: unknown }) {
   const socket = running.get(request)?.socket
-  // Bun passes only the addresses of its socket, but gives each failure of a connection a code.
-  if (socket !== undefined && socket.destroyed === undefined)
-    return failed(request, error, looksAborted(error) || typeof Object(error).code !== 'string')
+  // Bun passes only the addresses of its socket. Its own failures have this form, and no stack.
+  if (error instanceof TypeError && 'errno' in error) return failed(request, error, false)
+  if (socket !== undefined && socket.destroyed === undefined) return failed(request, error, true)
   const isAborted =
     socket === undefined || socket.destroyed
       ? looksAborted(error)

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync } from 'node:fs'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { Application } from '../tools/programs.ts'
 import { installRuntime, QUIET, type Runtime } from './installed-runtimes.ts'
 
@@ -33,13 +34,14 @@ export class RuntimeApplication extends Application {
       env: { HOME: process.env.HOME, ...QUIET, ...env },
     })
     const exitCode = once(child, 'close').then(([code]) => code as number | null)
-    const errors = child.stderr.toArray()
+    const stderr = text(child.stderr)
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]()
     return {
       exitCode,
+      stderr,
       async line(): Promise<string> {
         const { done, value } = await lines.next()
-        if (done) throw new Error(`${file} has ended: ${(await errors).join('')}`)
+        if (done) throw new Error(`${file} has ended: ${await stderr}`)
         return value
       },
       async [Symbol.asyncDispose]() {

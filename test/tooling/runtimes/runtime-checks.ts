@@ -10,6 +10,7 @@ import {
 } from '../../node/storage/postgres-server.ts'
 import { type Sample, samplesOf } from '../../support/guide-samples.ts'
 import { IMPORTS, PRINTS_SHOP, SHOP_RESULT } from '../tools/programs.ts'
+import { checkClients, checkFeatures } from './feature-checks.ts'
 import { RUNTIME_NAMES } from './installed-runtimes.ts'
 import { checkMember } from './member-checks.ts'
 import { RuntimeApplication } from './runtime-application.ts'
@@ -22,12 +23,14 @@ interface Counts {
 
 const [README] = samplesOf('README.md') as readonly [Sample]
 
-/** Without `counts`, the slow checks of clusters and storages are left out. */
+/** Without `counts`, only the quick checks run. */
 export function describeRuntimes(project: () => string, counts?: Counts): void {
   describe.for(RUNTIME_NAMES)('on %s', (name) => {
     const application = () => new RuntimeApplication(project(), name)
     checkPrograms(name, application)
     if (counts === undefined) return
+    describe('a client', () => checkClients(name, application))
+    describe('a node', () => checkFeatures(name, application))
     describe('a member of a cluster', () => checkMember(name, application))
     describe('with SQLite', () => checkStorage(application, counts))
     describe.runIf(isPostgresNeeded)('with PostgreSQL', () =>

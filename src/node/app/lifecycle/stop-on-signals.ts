@@ -14,7 +14,8 @@ import {
   optionProblem,
   optionRules,
 } from '../../../core/base/index.ts'
-import { IS_NODE, RUNTIME, runtimeHas } from '../../../core/platform/runtime.ts'
+import { hasListeningServer, openResources } from '../../../core/platform/open-resources.ts'
+import { IS_NODE } from '../../../core/platform/runtime.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import { watchRequests } from '../../host/index.ts'
 import type { WebServers } from '../web/web-servers.ts'
@@ -228,17 +229,14 @@ export class ProgramStop {
     const hasNamedParts = this.#hasOptions || this.#web.attached.length > 0
     // A process with a listening server never exits by itself, and would accept requests without
     // its node.
-    const hasServer = runtimeHas('activeResources')
-      ? process.getActiveResourcesInfo().includes('TCPServerWrap')
-      : watchRequests().hasListeningServer
-    if (!this.#hasOtherListeners && (hasNamedParts || hasServer)) {
+    if (!this.#hasOtherListeners && (hasNamedParts || hasListeningServer())) {
       this.#exit()
       return
     }
     later(leftMs, () => this.#exit())?.unref()
     if (this.#hasOtherListeners) return
     this.#log.warn(
-      `stopOnSignals: the node has stopped, and the program has ${secondsText(leftMs)} to end. Still open: ${openResources()}. To end sooner, list its parts in the options`,
+      `stopOnSignals: the node has stopped, and the program has ${secondsText(leftMs)} to end. Still open: ${openResources().join(', ')}. To end sooner, list its parts in the options`,
     )
   }
 
@@ -298,14 +296,9 @@ export class ProgramStop {
   }
 
   #exit(): void {
-    this.#log.info(`stopOnSignals ends the process. Still open: ${openResources()}`)
+    this.#log.info(`stopOnSignals ends the process. Still open: ${openResources().join(', ')}`)
     process.exit()
   }
-}
-
-function openResources(): string {
-  if (!runtimeHas('activeResources')) return `unknown on ${RUNTIME}`
-  return [...new Set(process.getActiveResourcesInfo())].join(', ')
 }
 
 function isHandled(): boolean {

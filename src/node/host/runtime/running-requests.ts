@@ -25,28 +25,14 @@ export function watchRequests(): RunningRequests {
 class RunningRequests {
   /** The latest response of each open connection. It ends after the earlier ones. */
   readonly #latest = new Map<IncomingMessage['socket'], RequestStart>()
-  /** The servers that have got a request, and have not closed since. */
-  readonly #servers = new Set<Server>()
 
   constructor() {
     subscribe('http.server.request.start', (message) => {
       const start = message as RequestStart
       const { socket } = start.request
-      if (!this.#latest.has(socket)) this.#follow(start)
+      if (!this.#latest.has(socket)) socket.once('close', () => this.#latest.delete(socket))
       this.#latest.set(socket, start)
     })
-  }
-
-  /** Whether a server that has got a request still listens. */
-  get hasListeningServer(): boolean {
-    return this.#servers.values().some(({ listening }) => listening)
-  }
-
-  #follow({ request: { socket }, server }: RequestStart): void {
-    socket.once('close', () => this.#latest.delete(socket))
-    if (this.#servers.has(server) || !server.listening) return
-    this.#servers.add(server)
-    server.once('close', () => this.#servers.delete(server))
   }
 
   /**

@@ -57,7 +57,9 @@ export async function supervise({
   onReady = ignore,
   program,
 }: SuperviseOptions): Promise<void> {
-  // A reload without losses depends on how Node.js hands connections to its processes.
+  // The HTTP servers of Bun 1.5 accept connections by themselves, so a process that is leaving
+  // resets them instead of handing them back. The `node:cluster` of Deno 2.9 stops passing on
+  // connections for good if the supervisor sends a message at the same time.
   if (!IS_NODE)
     throw new ProcessesError(
       `mpreg run and --processes need Node.js, and this is ${RUNTIME}: start each process by itself, as a replica with its own port`,
