@@ -126,6 +126,7 @@ export class Judge {
     const { mayHaveLost, records, seen, unwinds } = this.#evidence
     const { cancelledMs = Number.NaN, retriedMs = Number.POSITIVE_INFINITY } = seen
     const reset = records.filter((record) => this.#isReset(record)).map(({ name }) => name)
+    const notes = records.flatMap(({ note }) => note ?? [])
     for (const [step, ids] of jobs)
       if (ids.size > 1) throw new Violation('job submitted twice', step)
     for (const [at, one] of attempts.entries()) {
@@ -141,7 +142,7 @@ export class Judge {
           !earlier.isWaiting && (earlier.endedMs ?? Number.POSITIVE_INFINITY) > startedMs
         if (earlier.worker === worker && isBusy) throw new Violation('step ran twice at once', step)
         if (earlier.attempt === attempt && !mayHaveLost(earlier) && !mayHaveLost(one))
-          throw new Violation('step ran again', step)
+          throw new Violation('step ran again', `${step}, with the notes ${notes}`)
       }
     }
   }

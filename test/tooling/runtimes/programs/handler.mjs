@@ -9,7 +9,9 @@ await node.start()
 const run = await node.workflows.start('order', null, { user: 'ada' })
 await run.result()
 
-const handler = createHandler(node, { authenticate: () => ({ id: 'ada' }) })
+const handler = createHandler(node, {
+  authenticate: () => ({ id: 'ada', submit: ['workflow.order'] }),
+})
 const options = { hostname: '127.0.0.1', port: 0, fetch: handler, onListen() {} }
 const server = Bun ? Bun.serve(options) : Deno.serve(options, handler)
 node.stopOnSignals(Bun ? {} : { servers: [() => server.shutdown()] })
