@@ -527,8 +527,10 @@ export class Execution implements StepHost {
     if (agenda.acting.size === 0 || !this.#names.hasInnerSteps) return NEVER
     const waiting = new Set<OpenStep>()
     for (const paused of agenda.pausedSteps)
-      for (let { outer } = paused; outer !== undefined; outer = outer.step.outer)
-        waiting.add(outer.step)
+      for (let { outer } = paused; outer !== undefined; outer = outer.step.outer) {
+        // A deferred step waits for its cancelled outer step, which ends within its grace.
+        if (!paused.isDeferred || outer.step.cancellation === undefined) waiting.add(outer.step)
+      }
     if (![...agenda.acting].every((step) => waiting.has(step))) return NEVER
     const isLong = agenda.pauses().until - this.store.now() > INNER_PAUSE_SECONDS_MAX
     if (isLong && this.store.message.isConsumerStopping) this.#haltWith({ handBack: 'stopping' })
