@@ -1,4 +1,4 @@
-/** Follows the tutorial in every combination. To choose one, pass for example `-t "and yarn"`. */
+/** Follows the tutorial in every combination. To choose one, pass for example `-t "and bun"`. */
 import { COMBINATIONS } from './combinations.ts'
 import { describeCombinations } from './tutorial-matrix.ts'
 
