@@ -3,8 +3,12 @@
  * `next dev` does. It runs in a child process, because it may print, exit or leave timers behind.
  */
 import { spawnSync } from 'node:child_process'
-import { nextConfigIn } from '../../../core/files/index.ts'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import path from 'node:path'
+import { nextConfigIn, readTextFileSync } from '../../../core/files/index.ts'
 import { firstLine } from '../output/outcome.ts'
+import { installedPackage } from './manifests.ts'
 
 export interface NextOptions {
   /** The name of the configuration file, if there is one. */
@@ -22,17 +26,19 @@ const RUN_MS_MAX = 60_000
 
 /**
  * The loader of Next.js also reads the `.env` files and compiles TypeScript. Without it, as before
- * the installation, Node.js imports the file itself. The answer goes to file descriptor 3.
+ * the installation, the runtime imports the file itself. Bun would download a missing package, so
+ * the program asks for the loader only if Next.js is installed.
  */
 const PROGRAM = `
+const { answerFile, file, hasNext } = JSON.parse(process.argv.at(-1))
 const phase = 'phase-development-server'
 async function load() {
   let loader
   try {
-    loader = require('next/dist/server/config').default
+    if (hasNext || process.versions.pnp) loader = require('next/dist/server/config').default
   } catch {}
   if (loader) return loader(phase, process.cwd())
-  const { default: config } = await import('./' + process.argv[1])
+  const { default: config } = await import('./' + file)
   return typeof config === 'function' ? config(phase, { defaultConfig: ${JSON.stringify(DEFAULTS)} }) : config
 }
 load()
@@ -44,23 +50,30 @@ load()
   }))
   .catch((error) => ({ failure: String(error?.message ?? error).trim().split('\\n')[0] }))
   .then((answer) => {
-    require('node:fs').writeSync(3, JSON.stringify(answer))
+    require('node:fs').writeFileSync(answerFile, JSON.stringify(answer))
     process.exit()
   })`
 
 export function nextOptionsIn(folder: string): NextOptions {
   const file = nextConfigIn(folder)
   if (file === undefined) return { ...DEFAULTS, file }
-  const { error, output, signal, status } = spawnSync(process.execPath, ['-e', PROGRAM, file], {
-    cwd: folder,
-    env: { ...process.env, NODE_ENV: 'development' },
-    stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
-    encoding: 'utf8',
-    timeout: RUN_MS_MAX,
-    killSignal: 'SIGKILL',
-  })
-  const answer = output?.[3]
-  if (answer) return { ...DEFAULTS, file, ...JSON.parse(answer) }
-  const failure = error ? firstLine(error) : `it exited with ${signal ?? status}`
-  return { ...DEFAULTS, file, failure }
+  const scratch = mkdtempSync(path.join(tmpdir(), 'mpreg-init-'))
+  const answerFile = path.join(scratch, 'options.json')
+  const hasNext = installedPackage(folder, 'next') !== undefined
+  const args = ['-e', PROGRAM, JSON.stringify({ answerFile, file, hasNext })]
+  try {
+    const { error, signal, status } = spawnSync(process.execPath, args, {
+      cwd: folder,
+      env: { ...process.env, NODE_ENV: 'development' },
+      stdio: 'ignore',
+      timeout: RUN_MS_MAX,
+      killSignal: 'SIGKILL',
+    })
+    const answer = existsSync(answerFile)
+      ? JSON.parse(readTextFileSync(answerFile))
+      : { failure: error ? firstLine(error) : `it exited with ${signal ?? status}` }
+    return { ...DEFAULTS, file, ...answer }
+  } finally {
+    rmSync(scratch, { recursive: true, force: true })
+  }
 }
