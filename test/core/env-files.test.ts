@@ -136,3 +136,13 @@ it.for([
   const printed = execFileSync(process.execPath, args, { cwd, env: {}, encoding: 'utf8' })
   expect(printed).toBe(`${mode} ${mode}\n`)
 })
+
+it("leaves the shell's variables to an application that uses the same library later", () => {
+  const program = `import '${new URL('../../src/env.ts', import.meta.url)}'
+    import library from '${import.meta.resolve('@next/env')}'
+    library.loadEnvConfig('.')
+    console.log(process.env.URL, process.env.OTHER)`
+  const cwd = folderWith({ 'worker.mjs': program, '.env': 'URL=file\nOTHER=file' })
+  const options = { cwd, env: { URL: 'shell' }, encoding: 'utf8' } as const
+  expect(execFileSync(process.execPath, ['worker.mjs'], options)).toBe('shell file\n')
+})

@@ -51,6 +51,9 @@ export function readEnvFiles({
     return text === undefined ? [] : [{ file, text }]
   })
   if (files.length === 0) return new Map()
+  // The library remembers the environment of its first call, and restores it if the application
+  // calls `loadEnvConfig`. That must be the real one.
+  nextEnv.processEnv([])
   const found = (usesNext(folder) ? readAsNext : readLeniently)(files, environment)
   const needed = [...found].filter(([name]) => names?.includes(name) ?? true)
   for (const [name, { file, value }] of needed)

@@ -11,6 +11,7 @@ export function usesNext(folder: string): boolean {
   if (nextConfigIn(folder) !== undefined) return true
   try {
     const manifest = JSON.parse(readTextFileSync(path.join(folder, 'package.json')))
+    if (/^next dev(?: -|$)/.test(manifest.scripts?.dev)) return true
     return 'next' in { ...manifest.dependencies, ...manifest.devDependencies }
   } catch {
     // Next.js cannot be installed from a manifest that is missing or broken.
