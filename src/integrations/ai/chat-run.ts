@@ -160,12 +160,13 @@ export class ChatRun implements AnswerSource {
 
   /**
    * Both releases store `continued`, because release 0.6 runs approved tools only for that value. A
-   * further step therefore stores whether this code has saved the question. A patch would do the
-   * same, but would keep a worker of release 0.6 from continuing the run after a rollback.
+   * further step therefore stores whether that release has gone beyond the question. A patch would
+   * do the same, but would keep a worker of release 0.6 from continuing the run after a rollback.
    */
   async #isFromOlderRelease(run: WorkflowRun, beginning: Beginning): Promise<boolean> {
     if (this.#input.userId === undefined || beginning === 'new') return true
-    return beginning === 'continued' && run.step('continue', () => this.#messages === undefined)
+    const hasGoneOn = () => this.#messages === undefined && this.#chats.hasAnswerSteps(this.runId)
+    return beginning === 'continued' && run.step('continue', hasGoneOn, STORE_STEPS)
   }
 
   async #endEarly(step: Step, end: EarlyEnd): Promise<void> {

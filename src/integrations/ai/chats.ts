@@ -88,6 +88,12 @@ export class Chats {
     return json === undefined ? undefined : JSON.parse(json)
   }
 
+  /** Returns whether a run has stored the step of an approval, of a tool or of a model call. */
+  async hasAnswerSteps(runId: string): Promise<boolean> {
+    const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)
+    return details?.steps.some(({ name }) => /^(?:approval|model|tools?)-/.test(name)) === true
+  }
+
   async hasEnded(runId: string): Promise<boolean> {
     return ENDED.includes((await this.#runOf(runId).status()).state)
   }
