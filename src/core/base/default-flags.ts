@@ -108,7 +108,7 @@ export const DEFAULT_FLAGS = {
     since: '0.7',
     subject: 'A model call of a [chat](ai-sdk.md#callbacks-and-time-limits) that fails',
     on: 'The answer keeps its options, and its callbacks hear of the failure only if no retry follows.',
-    off: '`onError` is called for each failed attempt, and no `onEnd` follows it. If the run is suspended until its retry, the options are closed, and the function `answer` is called again.',
+    off: '`onError` is called for the error of each attempt, and no `onEnd` follows it. If the run is suspended until its retry, the options are closed, and the function `answer` is called again.',
   },
   abortsMovedAnswers: {
     since: '0.7',

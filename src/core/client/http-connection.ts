@@ -238,7 +238,7 @@ class HttpConnection implements Connection {
         response = await post(true)
       }
       // With `trailingSlash`, Next.js would otherwise redirect every request.
-      if (response.url.endsWith(`${this.remote}/`)) this.remote += '/'
+      if (response.url?.endsWith(`${this.remote}/`)) this.remote += '/'
       return { status: response.status, text: await response.text() }
     } catch (cause) {
       const what = `POST ${this.remote} failed: ${Object(cause).message}`

@@ -11,7 +11,7 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
   readonly settings?: SettingsInput | undefined
   /**
    * Keeps the work out of the web servers, except under `next dev`. They still serve the functions
-   * of `setup` and start runs, but only processes that call `runWorker` take jobs and messages.
+   * of `setup` and start runs, but only processes that call `runWorker` take work from queues.
    */
   readonly separateWorkers?: boolean | undefined
   /**

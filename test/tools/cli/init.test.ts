@@ -80,6 +80,16 @@ describe('mpreg init', () => {
     expect(filesIn(folder)['lib/mpreg.js']).toContain(`process.env.${variable},`)
   })
 
+  it('writes nothing if a next.config with a basePath cannot be run', async () => {
+    const files = {
+      ...NEXT,
+      'next.config.mjs': "import 'absent'; export default { basePath: '/a' }",
+    }
+    const folder = projectWith(files)
+    expect((await mpreg(['init', folder])).stderr).toContain('could not be run')
+    expect(filesIn(folder)).toEqual(files)
+  })
+
   it('changes no existing text, says what to add, and does nothing the second time', async () => {
     const names = [
       'instrumentation.ts',

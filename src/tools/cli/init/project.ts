@@ -10,6 +10,8 @@ import { installedPackage, manifestIn } from './manifests.ts'
 import { type NextOptions, nextOptionsIn } from './next-config.ts'
 import { type PackageManager, packageManagerOf } from './package-manager.ts'
 
+const DECISIVE = /\bbasePath\b|output: ['"]export/
+
 export interface Project {
   readonly folder: string
   readonly kind: 'nextjs' | 'node'
@@ -41,6 +43,11 @@ export function projectIn(folder: string): Project {
   if (next.output === 'export')
     throw new CommandFailure(
       `${next.file} has output: 'export', so the application has no server for a node. Remove that option, or run mpreg init in a separate Node.js package.`,
+    )
+  // A second run would keep the files that were written with the wrong path.
+  if (next.file && next.failure && DECISIVE.test(readTextFileSync(path.join(folder, next.file))))
+    throw new CommandFailure(
+      `${next.file} could not be run (${next.failure}), and the new files depend on its basePath or output. Install the project's packages or correct that error, and run mpreg init again.`,
     )
   // Next.js ignores src/ if it finds its routes at the top.
   const isInSrc = has('src') && !(isNext && (has('app') || has('pages')))

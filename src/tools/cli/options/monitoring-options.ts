@@ -116,7 +116,7 @@ function monitoringUrl(given: string | undefined): string {
   const url = (given ?? environmentText('MPREG_MONITORING_URL') ?? '').trim()
   if (url === '')
     throw new UsageError(
-      'Provide --url, or set MPREG_URL or MPREG_MONITORING_URL to an address that a node logs when it starts. Nodes on PostgreSQL are also found from DATABASE_URL.',
+      'Provide --url, or set MPREG_URL or MPREG_MONITORING_URL: a node logs both addresses when it starts. Nodes on PostgreSQL are also found from DATABASE_URL.',
     )
   if (!isHttpUrl(url) || splitServices(url).length > 1)
     throw new UsageError(
