@@ -10,7 +10,7 @@ import { installedPackage, manifestIn } from './manifests.ts'
 import { type NextOptions, nextOptionsIn } from './next-config.ts'
 import { type PackageManager, packageManagerOf } from './package-manager.ts'
 
-const DECISIVE = /\bbasePath\b|output: ['"]export/
+const BASE_PATH_OR_EXPORT = /\bbasePath\b|output: ['"]export/
 
 export interface Project {
   readonly folder: string
@@ -45,7 +45,11 @@ export function projectIn(folder: string): Project {
       `${next.file} has output: 'export', so the application has no server for a node. Remove that option, or run mpreg init in a separate Node.js package.`,
     )
   // A second run would keep the files that were written with the wrong path.
-  if (next.file && next.failure && DECISIVE.test(readTextFileSync(path.join(folder, next.file))))
+  if (
+    next.file &&
+    next.failure &&
+    BASE_PATH_OR_EXPORT.test(readTextFileSync(path.join(folder, next.file)))
+  )
     throw new CommandFailure(
       `${next.file} could not be run (${next.failure}), and the new files depend on its basePath or output. Install the project's packages or correct that error, and run mpreg init again.`,
     )
