@@ -47,8 +47,11 @@ it.each([
       expect(await ends[at]).toEqual(['(completed)'])
     }
     while ((await statuses.next()).value.result !== 1);
-    const again = { id: 'a', user: 'ada', signal: 'go' }
-    await worker.workflows.startOrSignal('report', null, { ...again, value: 2 })
+    // Release 0.6.0 gives both ends one version, so the next run must be seen while it is open.
+    const again = { id: 'a', user: 'ada', signal: 'begin', value: null }
+    const second = await worker.workflows.startOrSignal('report', null, again)
+    while ((await statuses.next()).value.state === 'completed');
+    await second.signal('go', 2)
     while ((await statuses.next()).value.result !== 2);
     await statuses.return?.()
   },
