@@ -20,7 +20,7 @@ export const sourcesPage: SystemPage = {
         listed: 'Nodes that it lists, or listed last',
         node: 'The node that asks',
         answered_at: 'When its last good answer came',
-        errors: 'Questions without a good answer',
+        errors: 'Failed lookups',
         registered: 'The node that is listed as the entry point of this cluster',
       },
       none: 'No node looks for others in a registry.',

@@ -24,8 +24,8 @@ import { OwnHandler } from '../client/own-handler.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, type SpareReceives } from '../client/spare-receives.ts'
 import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
+import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
 import type { Definition } from '../workflows/run-driver.ts'
-import { Trials } from '../workflows/trials.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
 import { resolveWorkflow } from '../workflows/workflow-defaults.ts'
@@ -44,12 +44,12 @@ export abstract class QueueClient extends SendingClient {
   /** The consumers that have not ended. */
   readonly #running = new Set<Pick<QueueConsumer<unknown>, 'leave'>>()
   readonly #scopeDeps: HandlerScopesDeps
-  readonly #trials: Trials
+  readonly #poisonRuns: PoisonRunDetector
 
   constructor(env: Env, options: ProgramOptions) {
     super(env, options)
     const { callGraph = true, program, tracer } = options
-    this.#trials = new Trials(env)
+    this.#poisonRuns = new PoisonRunDetector(env)
     this.#env = env
     this.#program = program
     this.release = options.release
@@ -112,7 +112,7 @@ export abstract class QueueClient extends SendingClient {
     checkStepOptions(options.steps ?? {})
     const { flags, options: resolved } = resolveWorkflow(options, this.flags)
     const worker = new Worker(
-      { env: this.#env, client: this, flags, workflow: name, trials: this.#trials },
+      { env: this.#env, client: this, flags, workflow: name, poisonRuns: this.#poisonRuns },
       define as Definition,
       resolved,
     )

@@ -15,8 +15,8 @@ import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { REQUEST_SIGNAL_PREFIX } from '../wire/index.ts'
 import type { AdviceFacts, AdviceTopic } from '../workflows/advice.ts'
 import type { OpenStep } from '../workflows/open-step.ts'
+import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
 import { RunDriver } from '../workflows/run-driver.ts'
-import { Trials } from '../workflows/trials.ts'
 import { WaitStep } from '../workflows/wait-step.ts'
 import { ExportedQueue, type LastRequest } from './exported-queue.ts'
 import { createPlaceholder } from './placeholder.ts'
@@ -176,7 +176,7 @@ export class Rehearsal {
         workflow: this.#run.workflow,
         client: { ...requests, checks, valueWarnings: undefined },
         flags,
-        trials: new Trials(ENV),
+        poisonRuns: new PoisonRunDetector(ENV),
         report() {},
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {

@@ -117,8 +117,8 @@ export class Execution implements StepHost {
   }
 
   /** The other readings of `patched` under which the history might fit this code. */
-  trials(): Reading[] {
-    return this.fit.work.trials(this.fit.answers.trials())
+  alternativePatchAnswers(): Reading[] {
+    return this.fit.work.withDoubtfulWork(this.fit.answers.alternativePatchAnswers())
   }
 
   start(work: () => unknown): void {

@@ -83,7 +83,7 @@ export class PatchAnswers {
   }
 
   /** The other readings that might fit. One deploy usually adds or removes its changes together. */
-  trials(): Reading[] {
+  alternativePatchAnswers(): Reading[] {
     return [false, true].flatMap((answer): Reading[] => {
       const others = [...this.#open].filter((change) => this.#given.get(change) !== answer)
       const singles = others.length > 1 ? others.slice(-SINGLE_TRIALS_MAX) : []

@@ -16,18 +16,18 @@ import { HISTORY_CHARACTERS_MAX } from './history.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
+import type { PoisonRunDetector } from './poison-run-detector.ts'
 import { BranchRun, NextGeneration, type RunState, UNRETURNED } from './run.ts'
 import { attributesOfRun } from './run-attributes.ts'
 import { inputOf } from './run-input.ts'
 import { RunStore } from './run-store.ts'
 import { RunningStepAttempts } from './running-attempts.ts'
-import type { Trials } from './trials.ts'
 import type { WorkflowOptions } from './workflow-api.ts'
 import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface DriverDeps
   extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'flags' | 'report' | 'workflow'> {
-  readonly trials: Trials
+  readonly poisonRuns: PoisonRunDetector
   /** A replay has its own kind of execution. */
   createExecution(deps: RunDeps, store: RunStore, reading: Reading): Execution
 }
@@ -113,7 +113,7 @@ export class RunDriver {
       await store.endAsCancelled(cancelRequest.reason)
       return { cancelled: cancelRequest.reason }
     }
-    return this.#deps.trials.run(store, async () => {
+    return this.#deps.poisonRuns.run(store, async () => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
       if (end === 'suspended') this.#keep(id, execution)
@@ -127,7 +127,7 @@ export class RunDriver {
   async #reread(first: Execution, misfit: Misfit): Promise<Verdict> {
     const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
     let execution = first
-    for (const reading of [...first.trials(), ...last]) {
+    for (const reading of [...first.alternativePatchAnswers(), ...last]) {
       execution = await this.#start(await this.#load(first.store.message), reading)
       const end = await execution.proceed()
       if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(execution, end)

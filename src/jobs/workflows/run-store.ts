@@ -85,7 +85,7 @@ export class RunStore {
     return this.readAt + (this.#env.clock.monotonic() - this.#readMs) / 1000
   }
 
-  /** Returns a function that gives the storage's time once that has been read after this call. */
+  /** Returns a function that gives the database's time from the next read. */
   timeFromNowOn(): () => number | undefined {
     const begun = this.#readsBegun
     return () => (this.readsEnded > begun ? this.readAt : undefined)

@@ -105,8 +105,8 @@ export class WorkFit {
     return unconfirmed.isSubsetOf(this.#history.answers) ? undefined : misfit
   }
 
-  /** Tells the trials which work was in doubt, if nothing else was. */
-  trials(readings: Reading[]): Reading[] {
+  /** Adds to each alternative which work was in doubt, if nothing else was. */
+  withDoubtfulWork(readings: Reading[]): Reading[] {
     return readings.map((reading) =>
       reading.is === 'trial' && this.#isMisread
         ? { ...reading, changed: [...this.#changed.keys()] }

@@ -24,7 +24,7 @@ export interface WorkerClient extends RunClient {
   ): Consumer
 }
 
-export interface WorkerDeps extends Pick<DriverDeps, 'env' | 'flags' | 'trials' | 'workflow'> {
+export interface WorkerDeps extends Pick<DriverDeps, 'env' | 'flags' | 'poisonRuns' | 'workflow'> {
   readonly client: WorkerClient
 }
 

@@ -184,8 +184,10 @@ export function keyFeatures(nodes: () => readonly [Node, Node]): void {
 
   it('refuses a fair_key where keys do not take turns', async () => {
     const { ask, send } = await queueAt(nodes())
-    await expect(send(1, { fairKey: 'a' })).rejects.toThrow('create it with fair_share')
+    await expect(send(1, { fairKey: 'a' })).rejects.toThrow('fairKey needs a queue with fairShare')
     const schedule = { schedule_name: 'daily', cron: '0 0 * * *', options: { fair_key: 'a' } }
-    await expect(ask('queue_schedule', schedule)).rejects.toThrow('create it with fair_share')
+    await expect(ask('queue_schedule', schedule)).rejects.toThrow(
+      'fairKey needs a queue with fairShare',
+    )
   })
 }

@@ -14,7 +14,7 @@ export function idTakenText(queue: string, id: string): string {
 function fairKeyAdvice(queue: string): string {
   const workflow = workflowOfQueue(queue)
   return workflow === undefined
-    ? ': create it with fair_share, or send without fair_key'
+    ? ': fairKey needs a queue with fairShare: true (on the wire, fair_key and fair_share)'
     : `, so workflow '${workflow}' cannot take a fairKey. Define the workflow with the option queue: { maxOpenPerKey: N } to limit the open runs of each key, or with queue: { fairShare: true } to let the keys take turns. Otherwise leave out fairKey`
 }
 

@@ -24,7 +24,7 @@ export interface RunRequest {
   readonly input: string
 }
 
-/** With this start, a key is remembered through many generations. No id of a signal has a space. */
+/** Keys with this prefix survive `continueAsNew`. No id of a signal has a space. */
 const SIGNAL_KEY_PREFIX = `${GENERATED_SIGNAL_ID}request `
 /** Refused requests must leave room for the signals with which a run can be told to go on. */
 const SIGNALS_MAX = JOB_STEPS_MAX / 2

@@ -21,11 +21,11 @@ import { SharedQueueError } from '../front/errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
+import { PendingQueueLookups } from './pending-queue-lookups.ts'
 import { PostgresSchedules } from './postgres-schedules.ts'
 import { publicationId } from './publication-key.ts'
 import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
-import { SoughtQueues } from './sought-queues.ts'
 
 export interface PostgresCatalogDeps extends QueuesDeps {
   storage(): PostgresQueueStorage
@@ -71,7 +71,7 @@ export class PostgresCatalog implements QueueCatalog {
   #reloading = Promise.resolve()
   /** The look that has not begun yet. It serves every caller that asks until then. */
   #nextLook: Promise<void> | undefined
-  readonly #sought = new SoughtQueues((name) => this.#queues.has(name))
+  readonly #lookups = new PendingQueueLookups((name) => this.#queues.has(name))
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
   readonly #jobCounts: DutyCycle
@@ -313,8 +313,8 @@ export class PostgresCatalog implements QueueCatalog {
 
   lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
     return this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true
-      ? this.#sought.behindOthers(name)
-      : this.#sought.waitFor(name, this.#reload())
+      ? this.#lookups.behindOthers(name)
+      : this.#lookups.waitFor(name, this.#reload())
   }
 
   #apply(

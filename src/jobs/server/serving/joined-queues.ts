@@ -6,7 +6,6 @@
 import type { FabricHost, FabricPart, SystemHost } from '../../../cluster/contract/index.ts'
 import type { QueueStorage } from '../../storage/index.ts'
 import { readOutputNews } from '../../wire/index.ts'
-import { NewsLinks } from '../engines/postgres/news-links.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { VOTE_TOPICS } from '../remote/cross-cluster/constants.ts'
 import { explainDispatch } from '../remote/cross-cluster/explain-dispatch.ts'
@@ -23,6 +22,7 @@ import {
 import { OnDemandSends } from '../remote/on-demand-sends.ts'
 import type { AnnouncedQueues } from '../remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from '../remote/unavailable-queues.ts'
+import { WakeupBroadcaster } from '../remote/wakeup-broadcaster.ts'
 import { explainQueue } from './explain.ts'
 import type { QueueApi } from './queue-api.ts'
 import type { QueueOffers } from './queue-offers.ts'
@@ -63,7 +63,7 @@ export class JoinedQueues {
   readonly clusters: OnDemandSends
   readonly lost: LostQueues
   /** Set only if the queues are in PostgreSQL. */
-  readonly #news: NewsLinks | undefined
+  readonly #wakeups: WakeupBroadcaster | undefined
 
   constructor(host: SystemHost, fabric: FabricHost, served: () => ServedQueues | undefined) {
     const { env, settings } = host
@@ -106,7 +106,7 @@ export class JoinedQueues {
     const storage =
       settings.persistenceConfig?.mode === 'postgres' ? queueStorageOf(host) : undefined
     if (storage !== undefined && 'shared' in storage)
-      this.#news = new NewsLinks(fabric.links, clusterId, storage.shared.wakes)
+      this.#wakeups = new WakeupBroadcaster(fabric.links, clusterId, storage.shared.wakes)
   }
 
   /** Undefined while the node's queues are off, and if they are in PostgreSQL. */
@@ -159,7 +159,7 @@ export class JoinedQueues {
         },
       ],
       frames: {
-        'fabric-queue-news': (from, { payload }) => this.#news?.receive(from, payload),
+        'fabric-queue-news': (from, { payload }) => this.#wakeups?.receive(from, payload),
         'fabric-output': (from, { payload }) =>
           this.#served()?.outputs.receive(from, readOutputNews(payload)),
       },
@@ -208,7 +208,7 @@ export class JoinedQueues {
   }
 
   #linked(nodeId: string, isUp: boolean): void {
-    this.#news?.linked(nodeId, isUp)
+    this.#wakeups?.linked(nodeId, isUp)
     if (!isUp) {
       this.federation.linkLost(nodeId)
       return

@@ -7,7 +7,7 @@ import { ANSWER_MS, BEGIN, TYPES } from '../../../../core/storage/postgres/conne
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../../core/storage/postgres/query.ts'
 import { ageMs, now } from './moment.ts'
-import { type Connector, testLimitMs } from './statement-line.ts'
+import { type Connector, testLimitMs } from './serial-statement-queue.ts'
 
 /** A `Pool` of the package `pg`, or of one with the same interface. */
 export interface PostgresPool {

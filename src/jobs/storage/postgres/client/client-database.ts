@@ -5,7 +5,7 @@ import { BorrowedConnection, type PostgresPool } from './borrowed-connection.ts'
 import { ClientKnowledge, ClientStore } from './client-store.ts'
 import { OwnConnection } from './own-connection.ts'
 import { SchemaCheck } from './schema-check.ts'
-import { StatementLine } from './statement-line.ts'
+import { SerialStatementQueue } from './serial-statement-queue.ts'
 
 export interface ClientDatabaseOptions {
   /** A connection string, or the application's pool. */
@@ -16,7 +16,7 @@ export interface ClientDatabaseOptions {
 
 export class ClientDatabase {
   readonly store: ClientStore
-  readonly #line: StatementLine
+  readonly #statements: SerialStatementQueue
   /** Transactions may have another user, and they count messages that are not committed yet. */
   readonly #ofTransactions: ClientKnowledge
 
@@ -27,8 +27,8 @@ export class ClientDatabase {
         : new BorrowedConnection(source)
     const own = new ClientKnowledge(cluster, new SchemaCheck(connector.place, 'alike'))
     const check = new SchemaCheck('the database of the transaction', 'varying')
-    this.#line = new StatementLine(connector)
-    this.store = new ClientStore(this.#line.query, own)
+    this.#statements = new SerialStatementQueue(connector)
+    this.store = new ClientStore(this.#statements.query, own)
     this.#ofTransactions = new ClientKnowledge(cluster, check)
   }
 
@@ -41,7 +41,7 @@ export class ClientDatabase {
   }
 
   close(): Promise<void> {
-    return this.#line.close()
+    return this.#statements.close()
   }
 }
 

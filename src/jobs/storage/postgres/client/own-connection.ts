@@ -10,7 +10,7 @@ import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgr
 import type { Query } from '../../../../core/storage/postgres/query.ts'
 import { type Servers, serversOf } from '../../../../core/storage/postgres/servers.ts'
 import { ageMs, type Moment, now } from './moment.ts'
-import { type Connector, testLimitMs } from './statement-line.ts'
+import { type Connector, testLimitMs } from './serial-statement-queue.ts'
 
 /** The statements of one call follow each other more closely than this. */
 const TRUSTED_MS = 20

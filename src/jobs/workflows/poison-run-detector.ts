@@ -15,7 +15,7 @@ const TRIALS_MAX = 4
 const TRIAL_MS = 5_000
 
 /** One instance serves all workflows of a client. */
-export class Trials {
+export class PoisonRunDetector {
   readonly #env: Pick<Env, 'clock' | 'timers'>
   /** When each of the running deliveries began, in monotonic milliseconds, oldest first. */
   readonly #begunMs = new Map<RunStore, number>()

@@ -4,7 +4,7 @@ interface Waiting extends PromiseWithResolvers<void> {
   isOver: boolean
 }
 
-export class SoughtQueues {
+export class PendingQueueLookups {
   readonly #lines = new Map<string, Waiting[]>()
   readonly #isOpen: (name: string) => boolean
 

@@ -2,14 +2,14 @@
  * Carries the wake-ups of queues in PostgreSQL over the links to the other nodes of the cluster.
  */
 
-import type { FabricHost } from '../../../../cluster/contract/index.ts'
-import type { PostgresQueueStore, WakeLinks } from '../../../storage/index.ts'
-import { type QueueNewsPayload, queueNewsFrame, readQueueNews } from '../../../wire/index.ts'
+import type { FabricHost } from '../../../cluster/contract/index.ts'
+import type { PostgresQueueStore, WakeLinks } from '../../storage/index.ts'
+import { type QueueNewsPayload, queueNewsFrame, readQueueNews } from '../../wire/index.ts'
 
 /** A node that is this far behind gets no more news, and relies on the database instead. */
 const BUFFERED_BYTES_MAX = 1024 * 1024
 
-export class NewsLinks implements WakeLinks {
+export class WakeupBroadcaster implements WakeLinks {
   readonly #links: FabricHost['links']
   readonly #clusterId: string
   readonly #wakes: PostgresQueueStore['wakes']

@@ -38,7 +38,7 @@ interface Waiting extends PromiseWithResolvers<unknown[]> {
   attempts: number
 }
 
-export class StatementLine {
+export class SerialStatementQueue {
   readonly #connector: Connector
   /** The client's limit on open calls bounds this list. */
   readonly #waiting: Waiting[] = []
