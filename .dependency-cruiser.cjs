@@ -19,6 +19,7 @@ const entries = '^src/(?:[^/]+|cli/main)\\.ts$'
 const core = (names) => `^(?:node:)?${oneOf(names)}(?:/|$)`
 
 const legacyQueues = '^src/jobs/server/serving/legacy-api\\.ts$'
+const callsWithoutExecutor = '^src/core/rpc/calls\\.ts$'
 const browserFaces = `^src/${anyModule}/browser\\.ts$`
 /** The files that other modules may import. */
 const faces = [
@@ -33,7 +34,8 @@ const faces = [
   '^src/federation/(?:hubs/formulas/index|routing/statistics)\\.ts$',
   // The rule `older-queue-api-for-applications-only` narrows this to one file.
   legacyQueues,
-  '^src/jobs/(?:storage|server)/for-clients\\.ts$',
+  '^src/jobs/(?:storage|server)/for-(?:clients|workers)\\.ts$',
+  callsWithoutExecutor,
   // Every command line reads this table.
   '^src/tools/debug/tools\\.ts$',
 ]
@@ -126,6 +128,28 @@ module.exports = {
       severity: 'error',
       from: { path: [within(clientModules), '^src/(?:client|lite)\\.ts$'], pathNot: tests },
       to: { path: '^src/', pathNot: [within([...clientModules, 'core/base']), browserFaces] },
+    },
+    {
+      name: 'jobs-need-no-fabric',
+      comment:
+        'The job service, the engines and the workflow engine also run without a node. Add a method to QueueAccess, and override it in FabricAccess.',
+      severity: 'error',
+      from: {
+        path: [
+          '^src/jobs/(?:storage|workflows|api|database-client)/',
+          '^src/jobs/server/(?:front|engines|registry|output|jobs|limits|service)/',
+          '^src/jobs/server/for-',
+          '^src/node/worker/',
+        ],
+        pathNot: tests,
+      },
+      to: {
+        path: [
+          within(['core/(?:rpc|transport)', 'cluster', 'node/host']),
+          '^src/jobs/server/(?:remote/|serving/|functions/|index)',
+        ],
+        pathNot: callsWithoutExecutor,
+      },
     },
     {
       name: 'http-api-by-its-views',

@@ -4,7 +4,7 @@
  */
 import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
 import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
-import type { WorkSpan } from '../wire/index.ts'
+import type { RpcErrorObject, WorkSpan } from '../wire/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
 /** The caller on whose behalf a request runs. */
@@ -136,10 +136,6 @@ export interface CalledFunction {
 }
 
 /**
- * The abort methods of a call, which let the node's own functions react to an abort without
- * creating an `AbortSignal`.
- */
-/**
  * A call of a function whose contract has rich values. Code that turns the call's values into JSON
  * before the function has returned, such as the result cache, passes them through `encodeValue`.
  */
@@ -147,6 +143,10 @@ export interface EncodingCall extends Call {
   encodeValue?: (value: unknown) => unknown
 }
 
+/**
+ * The abort methods of a call, which let the node's own functions react to an abort without
+ * creating an `AbortSignal`.
+ */
 export type Abortable = Pick<RunningCall, 'abortReason' | 'offAbort' | 'onAbort'>
 
 export class RunningCall implements Call, WorkScope {
@@ -262,4 +262,19 @@ export class RunningCall implements Call, WorkScope {
 /** Returns where a call comes from, or undefined if the node does not measure its work. */
 export function originOf(call: Call): WorkOrigin | undefined {
   return call instanceof RunningCall ? call.origin : undefined
+}
+
+/** How a call has ended that a system has run for its own process, without the executor. */
+export type CallEnd =
+  | { readonly is: 'answered'; readonly value: unknown }
+  | { readonly is: 'abandoned' | 'expired' | 'failed'; readonly error: unknown }
+  | { readonly is: 'failedElsewhere'; readonly error: unknown; readonly failure: RpcErrorObject }
+
+/** Counts such calls among the requests of a node. */
+export interface CallLedger {
+  /**
+   * @param open.stop Fails the call, because the node is shutting down.
+   * @returns The function that records the end of the call.
+   */
+  begin(open: { readonly call: RunningCall; stop(): void }): (end: CallEnd) => void
 }

@@ -14,6 +14,7 @@ export {
   RunningCall,
   unfollowed,
 } from './call.ts'
+export type { RequestOutline } from './execution/call-examples.ts'
 export { failureReason } from './execution/call-examples.ts'
 export { CallMeters } from './execution/call-meters.ts'
 export { ErrorAnswers } from './execution/error-answers.ts'

@@ -17,6 +17,7 @@ import {
   type FabricHeaders,
   type FabricRpcRequest,
   type FunctionEntry,
+  isConsumerTraffic,
   type RpcRequest,
 } from '../wire/index.ts'
 
@@ -33,7 +34,13 @@ export function nestedSpan(parent: TraceSpan, request: RpcRequest): TraceSpan {
   return parent.child(requestInit(request))
 }
 
-function requestInit({ cmds, u }: RpcRequest): SpanInit {
+/** Starts the span for a call that a process makes to one of its own systems. */
+export function directSpan(tracer: Tracer, u: string, fun: string): TraceSpan | undefined {
+  if (!tracer.begins() || isConsumerTraffic(fun)) return undefined
+  return tracer.start(undefined, requestInit({ cmds: [{ fun }], u }))
+}
+
+function requestInit({ cmds, u }: { cmds: readonly Pick<Command, 'fun'>[]; u: string }): SpanInit {
   const [only, ...more] = cmds
   const method = more.length > 0 ? undefined : only?.fun
   return {

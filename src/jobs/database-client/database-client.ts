@@ -4,7 +4,6 @@
  * poll into one read, followed by a pause if there is no news.
  */
 
-import type { SystemFunction } from '../../cluster/contract/index.ts'
 import {
   type Cancel,
   type Clock,
@@ -20,28 +19,12 @@ import {
   TooManyPendingError,
 } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
-import {
-  bindArguments,
-  type Call,
-  declaredParameters,
-  ownCall,
-  ownCaller,
-  signatureOf,
-} from '../../core/rpc/index.ts'
-import {
-  encodeJson,
-  encodeValidated,
-  InvalidOptionError,
-  isLossy,
-  parseJson,
-  RawJson,
-  refuseUnfit,
-  wholeCharacters,
-} from '../../core/wire/index.ts'
+import { InvalidOptionError } from '../../core/wire/index.ts'
 import { type ProgramOptions, SendingClient } from '../api/sending-client.ts'
 import type { Job, SubmitOptions } from '../client/job-api.ts'
 import type { SendOptions } from '../client/queue-sender.ts'
 import { transactionOfCall } from '../client/transactional-send.ts'
+import type { DirectCall } from '../server/for-clients.ts'
 import { ClientQueues } from '../server/for-clients.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
@@ -161,7 +144,8 @@ export class PostgresClient extends SendingClient {
         `${CALLS_MAX} requests are already pending; await some of them first`,
       )
     this.#timers.runDue()
-    const copied = copiedArguments(given)
+    const copied = this.#queues.valuesOf(fun)?.copy(given.args, given.kwargs)
+    if (copied === undefined) throw needsNode(fun)
     const call = withTimeLimit(
       this.#env.timers,
       CALL_MS,
@@ -172,10 +156,8 @@ export class PostgresClient extends SendingClient {
     return call.finally(() => this.#calls.delete(call))
   }
 
-  async #run(options: CallOptions, fun: string, given: Arguments): Promise<unknown> {
+  async #run(options: CallOptions, fun: string, given: DirectCall): Promise<unknown> {
     const queues = await this.#queuesFor(options)
-    const fn = queues.functionNamed(fun)
-    if (fn === undefined) throw needsNode(fun)
     const { after, queue_name: name = given.args[0] } = given.kwargs
     try {
       await queues.lookUp(String(name), fun)
@@ -185,9 +167,10 @@ export class PostgresClient extends SendingClient {
       throw callError(error, 'lookup')
     }
     try {
-      const caller = ownCaller(this.#database.store.cluster)
-      const call = ownCall(this.#env, caller, fun, CALL_MS)
-      return await runFunction(fn, call, given).finally(() => queues.finish())
+      // The client's own time limit ends the call first.
+      return await queues.service
+        .resultOf(given, { timeoutMs: 2 * CALL_MS })
+        .finally(() => queues.finish())
     } catch (error) {
       throw callError(error, 'function')
     }
@@ -226,35 +209,6 @@ function needsNode(what: string): InvalidOptionError {
 interface Arguments {
   readonly args: readonly unknown[]
   readonly kwargs: Readonly<Record<string, unknown>>
-}
-
-/**
- * Copies the arguments, so that the caller may change its values while the call waits.
- * @throws {EncodingError} If one cannot be encoded as JSON.
- */
-function copiedArguments({ args, kwargs }: Arguments): Arguments {
-  const named = Object.entries(kwargs).filter(([, value]) => value !== undefined)
-  return {
-    args: args.map(copied),
-    kwargs: Object.fromEntries(named.map(([name, value]) => [name, copied(value)])),
-  }
-}
-
-function copied(value: unknown): unknown {
-  const text = wholeCharacters(encodeValidated(encodeJson, value)).toWellFormed()
-  refuseUnfit(text, '')
-  return isLossy(text) ? new RawJson(text) : JSON.parse(text)
-}
-
-/** Runs a function of the queue system with the values that it would get from a frame. */
-async function runFunction(
-  { name, options, run }: SystemFunction,
-  call: Call,
-  { args, kwargs }: Arguments,
-): Promise<unknown> {
-  const signature = signatureOf(name, declaredParameters(options.params ?? {}), true)
-  const bound = bindArguments(signature, args, kwargs, options.raw)
-  return parseJson(encodeJson(await (run as (...values: unknown[]) => unknown)(call, ...bound)))
 }
 
 /** Timers for the queue system in a process that may end or be frozen after any call. */

@@ -5,7 +5,7 @@ import {
   OperationRefusedError,
   rpcErrorOf,
 } from '../../core/client/errors.ts'
-import { failureObject } from '../../core/rpc/index.ts'
+import { failureObject } from '../../core/rpc/calls.ts'
 import { StorageError } from '../../core/storage/index.ts'
 import { MpregError } from '../../core/wire/index.ts'
 import { isRefusalOfUser } from '../storage/for-clients.ts'

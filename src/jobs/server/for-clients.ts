@@ -1,25 +1,17 @@
 /**
- * The queue system for a client that has only the database. It has the engine and the functions of
+ * The queue system for a client that has only the database. It has the engine and the job service of
  * a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
-import type { SystemFunction } from '../../cluster/contract/index.ts'
 import type { Env } from '../../core/base/index.ts'
 import type { ClientStore } from '../storage/index.ts'
-import type { QueueSendResult } from '../wire/index.ts'
-import { checkMessageId } from './front/config.ts'
 import { roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
-import { jobFunctions } from './functions/job-functions.ts'
-import { scheduleFunctions } from './functions/schedule-functions.ts'
-import { sendFunctions } from './functions/send-functions.ts'
-import { transactionFunction } from './functions/transaction-function.ts'
-import { NodeJobs } from './jobs/node-jobs.ts'
 import { ClientCatalog } from './registry/client-catalog.ts'
+import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
-import { FabricQueues } from './remote/fabric-queues.ts'
-import type { RemoteSendInit } from './remote/federation.ts'
-import { type JobFunctionsDeps, QueueAccess } from './serving/queue-access.ts'
+import type { DirectValues } from './service/direct-values.ts'
+import { JobService } from './service/job-service.ts'
 
 /** The default size limit of a node's frames. A worker could not receive a larger message. */
 const FRAME_BYTES_MAX = 20 * 1024 * 1024
@@ -54,8 +46,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
 export class ClientQueues {
   readonly #store: ClientStore
   readonly #catalog: ClientCatalog
-  readonly #jobs: NodeJobs
-  readonly #functions: readonly SystemFunction[]
+  readonly service: JobService
   /** The releases of blocked jobs that are under way. */
   readonly #releases = new Set<Promise<void>>()
 
@@ -63,38 +54,23 @@ export class ClientQueues {
   constructor(env: Env, store: ClientStore) {
     const catalog = new ClientCatalog({ env, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
     const queues = new QueueRegistry(catalog)
-    const deps: JobFunctionsDeps = {
-      host: {
-        env,
-        settings: { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX },
-        nodeId: () => 'client',
-      },
-      queues,
-      anywhere: new DatabaseQueues(queues, store.cluster),
-      joined: () => undefined,
-      claims: undefined,
-    }
-    const access = new QueueAccess(deps)
-    const jobs = new NodeJobs(env, queues, access, catalog)
+    const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX }
+    const host = { env, settings, nodeId: () => 'client' }
+    this.service = new JobService({ host, queues }, new QueueAccess(host, queues), {
+      onDemand: catalog,
+    })
     this.#store = store
     this.#catalog = catalog
-    this.#jobs = jobs
-    this.#functions = [
-      ...sendFunctions(deps),
-      transactionFunction(access, undefined, jobs.priorities),
-      ...jobFunctions(access, jobs, deps),
-      ...scheduleFunctions(access, queues, jobs),
-    ]
     queues.observe({
       created: (queue) =>
         queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id)),
-      removed: (queue) => jobs.outputs.forget(queue),
+      removed: (queue) => this.service.jobs.outputs.forget(queue),
     })
   }
 
   /** Returns undefined for a function that needs a node. */
-  functionNamed(fun: string): SystemFunction | undefined {
-    return FUNCTIONS.has(fun) ? this.#functions.find(({ name }) => name === fun) : undefined
+  valuesOf(fun: string): DirectValues | undefined {
+    return FUNCTIONS.has(fun) ? this.service.valuesOf(fun) : undefined
   }
 
   /** Reads a queue that a call of this function needs. Rejects with `StorageError`. */
@@ -105,12 +81,13 @@ export class ClientQueues {
   /** Waits for the work that the calls so far have caused. */
   async finish(): Promise<void> {
     await Promise.all(this.#releases)
-    await this.#jobs.holdsReleased()
+    await this.service.jobs.holdsReleased()
     await this.#store.wakes.sent()
   }
 
   close(): void {
-    this.#jobs.close()
+    this.service.jobs.close()
+    this.service.close()
     this.#catalog.close()
   }
 
@@ -119,7 +96,7 @@ export class ClientQueues {
    * here, because a node behind a pooler looks for blocked jobs only every ten seconds.
    */
   #release(queue: Queue, id: string): void {
-    const release = this.#jobs
+    const release = this.service.jobs
       .releaseIfFree(queue, id)
       .catch(() => false)
       .then((isReleased) => {
@@ -130,25 +107,4 @@ export class ClientQueues {
   }
 }
 
-/** Without a fabric, a queue exists only if it is in the database. */
-class DatabaseQueues extends FabricQueues {
-  readonly #queues: QueueRegistry
-
-  constructor(queues: QueueRegistry, clusterId: string) {
-    super(queues, clusterId)
-    this.#queues = queues
-  }
-
-  override async send(
-    name: string,
-    payload: unknown,
-    { guarantee, messageId, options, topic = name }: RemoteSendInit = {},
-  ): Promise<QueueSendResult> {
-    const id = messageId === undefined ? undefined : checkMessageId(name, messageId)
-    return this.#queues.send(name, { topic, payload, guarantee, options, id })
-  }
-
-  override async isKnown(name: string): Promise<boolean> {
-    return this.#queues.get(name) !== undefined
-  }
-}
+export type { DirectCall } from './service/direct-values.ts'

@@ -2,8 +2,8 @@
  * Message queues: messages wait for a consumer, and are redelivered until one acknowledges them. A
  * queue holds its messages, subscribers and receivers. The queues of a node are created and counted
  * together. Federation sends messages to the queues of other nodes, and receives messages from
- * them. This module knows nothing about sockets or clients. Start at front/queue-front.ts, then
- * read registry/queue-registry.ts and remote/federation.ts.
+ * them. This module knows nothing about sockets or clients. Start at service/job-service.ts, then
+ * read front/queue-front.ts, registry/queue-registry.ts and remote/federation.ts.
  */
 
 export type { QueueNodeFacts } from './diagnosis/doctor.ts'
@@ -30,6 +30,7 @@ export type { VoteDecider } from './remote/cross-cluster/cluster-votes.ts'
 export type { QueueFederationSnapshot, RemoteSendInit } from './remote/federation.ts'
 export type { GlobalSubscriptionInit } from './remote/global-subscriptions.ts'
 export { LostQueues } from './remote/lost-queues.ts'
+export type { DirectCall } from './service/direct-values.ts'
 export type { QueueSystemSnapshot } from './serving/metrics.ts'
-export type { PortCall, QueueApi } from './serving/queue-api.ts'
+export type { QueueApi } from './serving/queue-api.ts'
 export { queueSystem } from './system.ts'

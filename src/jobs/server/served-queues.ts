@@ -26,7 +26,6 @@ import type { QueueObserver } from './front/queue-state.ts'
 import { queueStorageOf } from './front/queue-storage.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreationWarnings } from './functions/declarations/creation-warnings.ts'
-import type { QueuePort } from './functions/port.ts'
 import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { StoredWaits } from './jobs/stored-waits.ts'
@@ -40,6 +39,7 @@ import { MergeClaims } from './remote/merging/claims.ts'
 import { QueueMerging } from './remote/merging/merging.ts'
 import { TransferredMessages } from './remote/merging/transferred-messages.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
+import type { JobService } from './service/job-service.ts'
 import { factsOfQueue, queueFacts, returnedQueues } from './serving/facts.ts'
 import type { JoinedQueues } from './serving/joined-queues.ts'
 import type { QueueApi } from './serving/queue-api.ts'
@@ -56,7 +56,7 @@ export class ServedQueues implements QueueApi {
   /** Undefined if the node takes no measurements. */
   readonly meter: (QueueObserver & SystemMeter) | undefined
   readonly functions: readonly SystemFunction[]
-  readonly port: QueuePort
+  readonly service: JobService
   readonly declaration: ClusterDeclaration
   readonly offers: QueueOffers
   /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
@@ -102,7 +102,7 @@ export class ServedQueues implements QueueApi {
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
-    const { declaration, functions, jobs, limits, port } = queueFunctions({
+    const { declaration, functions, limits, service } = queueFunctions({
       host,
       queues,
       anywhere: this.anywhere,
@@ -112,9 +112,9 @@ export class ServedQueues implements QueueApi {
       asked: (...consumer) => this.#watch?.asked(...consumer),
     })
     this.functions = functions
-    this.port = port
+    this.service = service
     this.declaration = declaration
-    this.#jobs = jobs
+    this.#jobs = service.jobs
     this.#limits = limits
   }
 
@@ -224,6 +224,7 @@ export class ServedQueues implements QueueApi {
   }
 
   stop(): void {
+    this.service.close()
     this.#watch?.stop()
     this.merging?.close()
     this.#warnings.close()

@@ -1,7 +1,7 @@
 /** The definition of the queue system, which declares what it adds to a node. */
 
 import type { SystemDefinition } from '../../cluster/contract/index.ts'
-import { QUEUE_OPERATIONS, type QueueOperation } from '../wire/index.ts'
+import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index.ts'
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
@@ -88,7 +88,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   },
   whereNone:
     'declare a queue first (in a program: declareQueue), or start a node with --enable-queue',
-  waitingFunctions: ['queue_job_output', 'queue_job_status', 'queue_receive'],
+  waitingFunctions: LONG_POLLS,
   explains: [
     {
       kind: 'queue',

@@ -316,6 +316,13 @@ export const QUEUE_OPERATIONS = {
 
 export type QueueOperationName = keyof typeof QUEUE_OPERATIONS
 
+/** The operations that wait for an event, so that their duration says nothing. */
+export const LONG_POLLS: readonly string[] = [
+  'queue_job_output',
+  'queue_job_status',
+  'queue_receive',
+]
+
 type Parameters<Name extends QueueOperationName> = (typeof QUEUE_OPERATIONS)[Name]['input']
 type ValueOf<P> = P extends Parameter<infer T> ? T : never
 type Defaulted<P> = { [K in keyof P]: 'default' extends RequiredKeys<P[K]> ? K : never }[keyof P]

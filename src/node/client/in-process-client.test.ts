@@ -19,23 +19,28 @@ function setUp() {
   }
   const node: OwnNode = {
     request: (frame) => start(JSON.parse(frame).cmds[0].fun),
-    portRequest: (_id, fun) => (fun === 'queue_send' ? start(`port ${fun}`) : undefined),
+    direct: (fun) => (fun === 'queue_send' ? start(`direct ${fun}`) : undefined),
   }
   const client = new InProcessClient({ ...env, clock }, {}, node)
   return { abandoned, client, env, started, call: (fun: string) => watch(client.callWith({}, fun)) }
 }
 
 describe("a node's own client", () => {
-  it('writes a frame only for a call that the application made or the port does not take', async () => {
+  it('writes a frame only for a call that the application made or the job service does not take', async () => {
     const { client, env, started } = setUp()
     watch(client.send('mails', 1))
     await env.advance(0)
     watch(client.send('mails', 2, { priority: 1 }))
     watch(client.send('rows', 3))
     watch(client.send('rows', 4))
-    watch(client.callWith({}, 'queue_send', 'mails', 5))
+    watch(client.callFunction({}, 'queue_send', 'mails', 5))
     await env.advance(0)
-    expect(started).toEqual(['port queue_send', 'port queue_send', 'queue_send_many', 'queue_send'])
+    expect(started).toEqual([
+      'direct queue_send',
+      'direct queue_send',
+      'queue_send_many',
+      'queue_send',
+    ])
   })
 
   it('forgets a call once it is answered', async () => {
@@ -101,7 +106,7 @@ describe("a node's own client", () => {
     call('f')
     watch(client.send('q', 2))
     client.drain()
-    expect(started).toEqual(['port queue_send', 'f', 'port queue_send'])
+    expect(started).toEqual(['direct queue_send', 'f', 'direct queue_send'])
   })
 
   it('asks for messages only between the start and the draining of the node', async () => {

@@ -1,7 +1,7 @@
 /**
  * The client through which an application uses the node that it embeds. It has the senders and
- * consumers of any other client, so they behave as they do over a connection. Their frequent calls
- * pass values through the port of the node's queues. All other calls are frames, which the node
+ * consumers of any other client, so they behave as they do over a connection. Their calls about
+ * messages, jobs and runs go straight to the node's job service. All other calls are frames, which the node
  * runs directly, without a socket or credentials.
  */
 
@@ -18,30 +18,34 @@ import {
   ClientClosedError,
   NotConnectedError,
   RequestTimeoutError,
+  rpcErrorOf,
   TooManyPendingError,
 } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
-import { parseJson } from '../../core/wire/browser.ts'
+import { encodeJson, parseJson, type RpcErrorObject } from '../../core/wire/browser.ts'
 import { QueueClient } from '../../jobs/api/queue-client.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
 
-/** An answer is a frame, or a value that has come through the port. */
-export type OwnAnswer = string | { readonly value: unknown }
+/** An answer is a frame, or else the result or failure of a call to the job service. */
+export type OwnAnswer = string | { readonly value: unknown } | { readonly failure: RpcErrorObject }
 
 /** Starts a request, and returns a function that abandons it. */
 type Start = (respond: (answer: OwnAnswer) => void, caller: string | undefined) => () => void
 
+/** Arguments that the client has built itself need fewer checks. */
+type Copy = 'copy' | 'copyBuilt'
+
 /** The node, as its own client sees it. Both methods copy the arguments, and start nothing yet. */
 export interface OwnNode {
-  request(frame: string): Start
-  /** Returns undefined if the port does not take this call. */
-  portRequest(
-    id: string,
+  request(frame: string, fun: string): Start
+  /** Returns undefined if the job service does not take this call. */
+  direct(
     fun: string,
     args: readonly unknown[],
     kwargs: CallOptions['kwargs'],
+    copy: Copy,
   ): Start | undefined
 }
 
@@ -148,11 +152,11 @@ export class InProcessClient extends QueueClient {
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    return this.#call(options, fun, (id) => this.#node.request(encodeCall(id, fun, args, options)))
+    return this.#call(options, fun, args, 'copy')
   }
 
   override callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    const call: typeof this.callWith = (...given) => this.callWith(...given)
+    const call: typeof this.callWith = (given, name, ...values) => this.#call(given, name, values)
     return (this.checks?.richCalls?.calling(call) ?? call)(options, fun, ...args)
   }
 
@@ -163,16 +167,16 @@ export class InProcessClient extends QueueClient {
   ): Promise<unknown> {
     // A new consumer asks for work before it can be stopped.
     if (this.#state !== 'open' && isPoll(fun)) return Promise.reject(stopped())
-    return this.#call(
-      options,
-      fun,
-      (id) =>
-        this.#node.portRequest(id, fun, args, options.kwargs) ??
-        this.#node.request(encodeCall(id, fun, args, options)),
-    )
+    return this.#call(options, fun, args, 'copyBuilt')
   }
 
-  async #call(options: CallOptions, fun: string, prepare: (id: string) => Start): Promise<unknown> {
+  /** @param copy It is left out for a call that the executor must place. */
+  async #call(
+    options: CallOptions,
+    fun: string,
+    args: readonly unknown[],
+    copy?: Copy,
+  ): Promise<unknown> {
     const { signal, timeoutMs } = options
     if (this.#state === 'closed') throw stopped()
     if (fun === CANCEL_RECEIVE && !this.#hasStarted)
@@ -184,7 +188,9 @@ export class InProcessClient extends QueueClient {
         `${OPEN_CALLS_MAX} requests are already pending; await some of them first`,
       )
     const { clock, random } = this.#env
-    const start = prepare(random.ulid())
+    const start =
+      (copy && this.#node.direct(fun, args, options.kwargs, copy)) ??
+      this.#node.request(encodeCall(random.ulid(), fun, args, options), fun)
     const { promise, reject, resolve } = Promise.withResolvers<OwnAnswer>()
     const call: OpenCall = {
       fun,
@@ -203,8 +209,10 @@ export class InProcessClient extends QueueClient {
     this.#submit(call)
     try {
       const answer = await promise
-      if (typeof answer !== 'string') return answer.value
-      return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+      if (typeof answer === 'string')
+        return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+      if ('value' in answer) return answer.value
+      throw rpcErrorOf(parseJson(encodeJson(answer.failure)) as RpcErrorObject)
     } finally {
       signal?.removeEventListener('abort', abort)
     }

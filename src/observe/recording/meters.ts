@@ -17,6 +17,7 @@ import {
   failureReason,
   type OpenCall,
   type RequestObserver,
+  type RequestOutline,
   type RunningCall,
 } from '../../core/rpc/index.ts'
 import type { Settings } from '../../core/settings/index.ts'
@@ -202,7 +203,7 @@ export class Meters implements RequestObserver {
 
   /** Records that a request was answered, or that its caller has disconnected. */
   ended(
-    request: RpcRequest,
+    request: RequestOutline,
     durationMs: number,
     nowMs: number,
     error: unknown,

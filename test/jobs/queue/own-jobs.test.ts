@@ -1,4 +1,4 @@
-/** A node's own jobs pass values through the port. A client, which sends frames, is the model. */
+/** A node's own jobs go straight to its job service. A client, which sends frames, is the model. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'

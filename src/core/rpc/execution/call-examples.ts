@@ -11,11 +11,16 @@ import {
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
-  type RpcRequest,
   type WorkSpan,
 } from '../../wire/index.ts'
 import type { Caller, RunningCall } from '../call.ts'
 import { knownIdentity } from '../forwarding/remote-caller.ts'
+
+/** What the records of a request need to know about it. */
+export interface RequestOutline {
+  readonly u: string
+  readonly cmds: readonly { readonly fun: string }[]
+}
 
 /** The call that made a request fail, or else the request's first. */
 export interface NotableCall {
@@ -28,7 +33,7 @@ export interface NotableCall {
 
 /** A request that failed, or that took at least `SLOW_CALL_MS`. */
 export interface NotableRequest {
-  readonly request: RpcRequest
+  readonly request: RequestOutline
   readonly call: NotableCall
   readonly caller: Caller
   readonly ms: number
@@ -61,7 +66,7 @@ export class CallExamples {
     this.#waitingFunctions = waitingFunctions
   }
 
-  isLongPoll({ cmds }: RpcRequest): boolean {
+  isLongPoll({ cmds }: RequestOutline): boolean {
     return cmds.some(({ fun }) => this.#waitingFunctions.has(fun))
   }
 

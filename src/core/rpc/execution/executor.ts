@@ -7,6 +7,7 @@
  * share one timer for their deadlines. The answer is passed to `respond` exactly once, whatever
  * happens.
  */
+
 import { DeadlineQueue, LinkedList, type Tracer, type TraceSpan } from '../../base/index.ts'
 import {
   bareRequest,
@@ -25,6 +26,7 @@ import type { RunningCall } from '../call.ts'
 import { type CallRights, createCommandTargets } from '../forwarding/command-targets.ts'
 import type { Registry } from '../functions/registry.ts'
 import { nestedSpan, requestSpan, respondTraced } from '../spans.ts'
+import { DirectRequests } from './direct-requests.ts'
 import { FollowedRun } from './followed-run.ts'
 import type { Following } from './following.ts'
 import { GraphRun } from './graph-run.ts'
@@ -32,13 +34,7 @@ import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
 import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
-import {
-  type CommandOutcome,
-  CommandRun,
-  SingleRun,
-  type ValueCall,
-  ValueRun,
-} from './single-run.ts'
+import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
 const OWN_LIMIT_MS_MAX = 24 * 86_400_000
@@ -72,6 +68,8 @@ function isOwnCaller({ connectionId }: RequestSource['caller']): boolean {
 }
 
 export class Executor {
+  /** The calls that pass no executor, but count as requests of this node. */
+  readonly direct: DirectRequests
   readonly #deps: ExecutorDeps
   readonly #options: ExecutorOptions
   /** The state that all running requests share. */
@@ -94,6 +92,7 @@ export class Executor {
       running: new LinkedList<RequestRun>(),
       counters: { requests: 0, commands: 0 },
     }
+    this.direct = new DirectRequests(this.#host)
   }
 
   /** @param parent The span of the function of this node that makes the request, if it has one. */
@@ -114,25 +113,6 @@ export class Executor {
       : new GraphRun(this.#host, request, source, answer, deadlineMs, observer)
     run.span = span
     this.#start(run)
-  }
-
-  /**
-   * Like `execute`, for one command whose function is known and whose arguments are checked. It
-   * runs no middleware, so the caller must use `execute` if there is any.
-   */
-  executeWithValues(
-    request: RpcRequest,
-    source: RequestSource,
-    call: ValueCall,
-    respond: (text: string) => void,
-  ): void {
-    if (!this.#accepts(request, source, respond)) return
-    const span = this.#spanOf(request)
-    const run = new ValueRun(this.#host, request, source, call, respond, (answer) =>
-      span === undefined ? answer : respondTraced(span, answer),
-    )
-    run.span = span
-    run.start()
   }
 
   /**
@@ -212,7 +192,7 @@ export class Executor {
     return {
       requests_total: counters.requests,
       requests_failed: failed,
-      requests_in_flight: running.size,
+      requests_in_flight: running.size + this.direct.size,
       requests_overloaded: overloaded,
       requests_timed_out: timedOut,
       commands_total: counters.commands,
@@ -269,6 +249,7 @@ export class Executor {
   /** Fails every running request and releases everything. */
   close(): void {
     for (const run of this.#host.running.values()) run.stop()
+    this.direct.stop()
     this.#host.deadlines.close()
   }
 

@@ -1,10 +1,16 @@
 /** Builds the error object with which a failed request is answered. */
+
+import type { Clock } from '../../base/index.ts'
 import {
   carriedPause,
   encodeJson,
   errorLine,
+  floatText,
   MpregError,
+  messageWithCause,
+  NestedCallError,
   NODE_STOPPING,
+  ownFailure,
   RawJson,
   RPC_CODES,
   RpcError,
@@ -12,6 +18,7 @@ import {
   type StoredError,
   storedError,
 } from '../../wire/index.ts'
+import type { CallEnd } from '../call.ts'
 import { ArgumentError } from '../functions/parameters.ts'
 
 /**
@@ -66,6 +73,29 @@ export function withCause(object: RpcErrorObject, error: unknown, nowMs: number)
   if (isOwn && stored.cause === undefined && stored.code !== 'non_retryable') return object
   const cause = error instanceof RpcError ? stored.cause && { ...stored.cause, ...pause } : stored
   return Object.keys(facts).length === 0 ? object : { ...object, cause }
+}
+
+/** Returns what the executor would answer to a call that has ended in this way without it. */
+export function directAnswer(
+  end: CallEnd,
+  withStack: boolean,
+  clock: Clock,
+): { readonly value: unknown } | { readonly failure: RpcErrorObject } {
+  if (end.is === 'answered' || end.is === 'failedElsewhere') return end
+  const error = ownFailure(end.error)
+  const object = failureObject(error, withStack)
+  const failure = invitesRepeat(object)
+    ? failureObject(new NestedCallError({ message: messageWithCause(object) }), withStack)
+    : withCause(object, error, clock.wall() * 1000)
+  return { failure }
+}
+
+export function timeoutError(limitMs: number, kind: 'enhanced RPC' | 'RPC' = 'RPC'): RpcError {
+  return new RpcError({
+    code: RPC_CODES.timedOut,
+    message: `RPC execution timed out after ${floatText(limitMs / 1000)} seconds`,
+    details: `The ${kind} workflow took too long to complete`,
+  })
 }
 
 /** Clients take this as it is, which keeps the code for stored errors out of the lite client. */

@@ -1,4 +1,5 @@
 /** What a run is given by its node, and what it reports back. */
+
 import type { Env, LinkedList } from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
@@ -10,6 +11,7 @@ import {
 } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import type { RemotePlacement } from '../forwarding/command-targets.ts'
+import type { RequestOutline } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
 import type { ErrorAnswers } from './error-answers.ts'
 import type { CallMiddleware } from './middleware.ts'
@@ -42,7 +44,7 @@ export interface RequestObserver {
    * @param failedFun The function that failed, if it is known. It need not be the request's first.
    */
   ended(
-    request: RpcRequest,
+    request: RequestOutline,
     durationMs: number,
     nowMs: number,
     error: unknown,

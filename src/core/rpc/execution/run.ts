@@ -19,13 +19,12 @@ import {
   type Command,
   encodeRpcError,
   errorLine,
-  floatText,
   type LossReason,
   messageWithCause,
   NestedCallError,
   ownFailure,
   RPC_CODES,
-  RpcError,
+  type RpcError,
   type RpcErrorObject,
   type RpcRequest,
 } from '../../wire/index.ts'
@@ -37,7 +36,7 @@ import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
 import { isNotable, type NotableCall } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
-import { failureObject, invitesRepeat, withCause } from './failure-object.ts'
+import { failureObject, invitesRepeat, timeoutError, withCause } from './failure-object.ts'
 import { runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
 import type { RequestTimes } from './request-times.ts'
@@ -312,11 +311,11 @@ export abstract class RequestRun {
     if ('remote' in fn) return fn.call(cmd, args, kwargs, call)
     const { meters } = this.host.deps
     this.begun = fn
-    if (meters === undefined) return this.invokeHere(fn, args, kwargs, call)
-    return meters.run(fn, call, () => this.invokeHere(fn, args, kwargs, call))
+    if (meters === undefined) return this.#invokeHere(fn, args, kwargs, call)
+    return meters.run(fn, call, () => this.#invokeHere(fn, args, kwargs, call))
   }
 
-  protected invokeHere(
+  #invokeHere(
     fn: RegisteredFunction,
     args: readonly unknown[],
     kwargs: Readonly<Record<string, unknown>>,
@@ -404,11 +403,7 @@ export abstract class RequestRun {
   }
 
   protected timeoutError(): RpcError {
-    return new RpcError({
-      code: RPC_CODES.timedOut,
-      message: `RPC execution timed out after ${floatText(this.limitMs / 1000)} seconds`,
-      details: `The ${isTracked(this.request) ? 'enhanced ' : ''}RPC workflow took too long to complete`,
-    })
+    return timeoutError(this.limitMs, isTracked(this.request) ? 'enhanced RPC' : 'RPC')
   }
 
   /**

@@ -116,8 +116,6 @@ export function createCommandTargets(
       missing.set(error, { explanation, selector })
       throw error
     },
-    /** @throws {RpcError} With code 403 if the caller lacks the right to call the function. */
-    demand: (cmd: Command, caller: Caller): void => rights?.demandCall(caller, cmd.fun),
     /** Like `find`, but considers only this node's functions. */
     findHere(cmd: Command, caller: Caller): RegisteredFunction {
       rights?.demandCall(caller, cmd.fun)

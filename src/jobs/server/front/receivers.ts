@@ -9,7 +9,7 @@ import {
   LinkedList,
   type ListHandle,
 } from '../../../core/base/index.ts'
-import type { Abortable } from '../../../core/rpc/index.ts'
+import type { Abortable } from '../../../core/rpc/calls.ts'
 import type { ReceivedQueueMessage } from '../../wire/index.ts'
 import type { KnownConsumer } from './counts/known-consumer.ts'
 import { TooManyReceiversError } from './errors.ts'

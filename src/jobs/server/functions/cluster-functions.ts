@@ -1,15 +1,15 @@
 /** Functions for messages that go to several clusters. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import type { ClusterSendInit } from '../remote/cross-cluster/cluster-send-options.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import { operation, parsed } from './queue-operation.ts'
+import type { Operation } from '../service/operation.ts'
+import { operation, parsed } from '../service/operation.ts'
+import type { FabricAccess } from '../serving/fabric-access.ts'
 
 /** The part of a call's timeout that is reserved for the result to reach the caller. */
 const ANSWER_MS = 1_000
 
-export function clusterFunctions(access: QueueAccess, anywhere: FabricQueues): SystemFunction[] {
+export function clusterFunctions(access: FabricAccess, anywhere: FabricQueues): Operation[] {
   return [
     operation(
       'queue_send_clusters',

@@ -1,15 +1,16 @@
 /** The functions that change a queue as a whole. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import type { QueueOutput } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import type { Queue } from '../front/queue.ts'
 import { isUnchanged } from '../registry/option-changes.ts'
+import { QueueNotFoundError } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { type QueueAccess, QueueNotFoundError } from '../serving/queue-access.ts'
-import { operationAtQueue } from './queue-operation.ts'
+import type { Operation } from '../service/operation.ts'
+import { operationAtQueue } from '../service/operation.ts'
+import type { FabricAccess } from '../serving/fabric-access.ts'
 
-export function controlFunctions(access: QueueAccess, queues: QueueRegistry): SystemFunction[] {
+export function controlFunctions(access: FabricAccess, queues: QueueRegistry): Operation[] {
   return [
     operationAtQueue(access, 'queue_update', async ({ name }, { config }) => {
       const changes = await queues.update(name, () => config)
@@ -35,7 +36,7 @@ export function controlFunctions(access: QueueAccess, queues: QueueRegistry): Sy
 type Paused = QueueOutput<'queue_pause'>
 
 /** Pauses or resumes a queue. The result has `unchanged` if the queue was already in that state. */
-function setPaused(access: QueueAccess, queue: Queue, paused: boolean): Paused | Promise<Paused> {
+function setPaused(access: FabricAccess, queue: Queue, paused: boolean): Paused | Promise<Paused> {
   // `isPaused` is also true on a drained node, where no operator has paused the queue.
   const wasPaused = queue.moves?.isPaused ?? queue.isPaused
   return andThen<void, Paused>(paused ? queue.pause() : queue.resume(), () => ({

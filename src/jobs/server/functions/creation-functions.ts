@@ -3,15 +3,15 @@
  * `local_only` asks for a separate one.
  */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import { type CreationRefusal, errorLine, type QueueEntry } from '../../../core/wire/index.ts'
 import type { QueueConfig, QueueCreated } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import { ownerAmong, targetOf } from '../remote/merging/ownership.ts'
-import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from '../serving/queue-access.ts'
+import type { Operation } from '../service/operation.ts'
+import { operation, operationAtQueue } from '../service/operation.ts'
+import type { FabricAccess, QueueArguments, QueueFunctionsDeps } from '../serving/fabric-access.ts'
 import { NoQueueNodeError } from './declarations/queue-nodes.ts'
-import { operation, operationAtQueue } from './queue-operation.ts'
 
 /**
  * How long the caller waits for messages to move to another node's queue. The move continues after
@@ -21,10 +21,10 @@ const MERGE_MS = 5_000
 
 /** Decides which node gets a queue, and creates the queues of this node. */
 export class QueueCreation {
-  readonly #access: QueueAccess
+  readonly #access: FabricAccess
   readonly #deps: QueueFunctionsDeps
 
-  constructor(access: QueueAccess, deps: QueueFunctionsDeps) {
+  constructor(access: FabricAccess, deps: QueueFunctionsDeps) {
     this.#access = access
     this.#deps = deps
   }
@@ -201,10 +201,10 @@ export class QueueCreation {
 }
 
 export function creationFunctions(
-  access: QueueAccess,
+  access: FabricAccess,
   { queues }: QueueFunctionsDeps,
   creation: QueueCreation,
-): SystemFunction[] {
+): Operation[] {
   return [
     operation('queue_merge', ({ local_only, queue_name, target_cluster }, call) => {
       const cluster = access.clusterFor(call, target_cluster)

@@ -1,20 +1,21 @@
 /** Functions that show queues and their messages, and change nothing. */
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
+
 import { matchesTopicGlob, withTimeLimit } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import type { QueueCounts, QueueInfo, RawArgument } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import type { Queue } from '../front/queue.ts'
 import { listedQueues, queueOf } from '../remote/listing.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
-import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import type { Operation } from '../service/operation.ts'
+import { operation, operationAtQueue, parsed } from '../service/operation.ts'
+import type { FabricAccess, QueueFunctionsDeps } from '../serving/fabric-access.ts'
 
 const PEEKED_MAX = 1_000
 
 export function inspectFunctions(
-  access: QueueAccess,
+  access: FabricAccess,
   { anywhere, host: { visibility }, queues }: QueueFunctionsDeps,
-): SystemFunction[] {
+): Operation[] {
   return [
     operationAtQueue(access, 'queue_info', (queue) =>
       andThen<void, QueueInfo>(
@@ -64,9 +65,9 @@ const ANSWER_MS = 2_000
  * carry them, and the nodes that have the queues are asked instead.
  */
 export function countFunction(
-  access: QueueAccess,
+  access: FabricAccess,
   { anywhere, host, queues }: QueueFunctionsDeps,
-): SystemFunction {
+): Operation {
   async function ask(node: string, call: Call, pattern: string): Promise<readonly QueueCounts[]> {
     const kwargs = { queue_name: pattern, local_only: true }
     const asking = () => access.askNode(node, call, kwargs)

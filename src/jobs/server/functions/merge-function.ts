@@ -3,18 +3,15 @@
  * queues are unreachable.
  */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { forNodes } from '../../../core/rpc/index.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import { operation } from './queue-operation.ts'
+import type { Operation } from '../service/operation.ts'
+import { operation } from '../service/operation.ts'
+import type { FabricAccess } from '../serving/fabric-access.ts'
 
-export function mergeFunction(
-  access: QueueAccess,
-  claims: MergeClaims | undefined,
-): SystemFunction {
+export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefined): Operation {
   return operation(
     EXCHANGE_FUNCTION,
     ({ payloads, request: text }) => {

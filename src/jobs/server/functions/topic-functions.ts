@@ -1,13 +1,14 @@
 /** The functions that route topics to queues, so that publications on them are enqueued. */
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
+
 import { andThen } from '../front/and-then.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../serving/queue-access.ts'
-import { operation } from './queue-operation.ts'
+import type { Operation } from '../service/operation.ts'
+import { operation } from '../service/operation.ts'
+import type { FabricAccess, QueueFunctionsDeps } from '../serving/fabric-access.ts'
 
 export function topicFunctions(
-  access: QueueAccess,
+  access: FabricAccess,
   { host, queues }: Pick<QueueFunctionsDeps, 'host' | 'queues'>,
-): SystemFunction[] {
+): Operation[] {
   const { rights } = host.visibility
   return [
     operation('queue_route_topic', (input, call) => {

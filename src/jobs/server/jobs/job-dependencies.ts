@@ -37,7 +37,7 @@ import {
 } from '../front/jobs/job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
-import { QueueNotFoundError } from '../serving/queue-access.ts'
+import { QueueNotFoundError } from '../registry/queue-access.ts'
 import { type DependencySource, FailedParents } from './failed-parents.ts'
 import type { JobHolds, Waiter } from './job-holds.ts'
 

@@ -10,7 +10,7 @@ import { backOff, type Env, type LogScope } from '../../../core/base/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { JobReference } from '../../wire/index.ts'
 import type { BlockedJob, JobHold } from '../front/jobs/job-store.ts'
-import { QueueNotFoundError } from '../serving/queue-access.ts'
+import { QueueNotFoundError } from '../registry/queue-access.ts'
 
 /** The number of holds that one call places or releases. */
 export const HOLDS_AT_ONCE = 1_000

@@ -8,9 +8,8 @@ import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
 import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { willMerge } from '../remote/merging/ownership.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
 import { errorDetailsOf } from './job-inspection.ts'
 
 export interface StatusRequest {
@@ -86,7 +85,7 @@ export class JobReports {
   async #withCopies(queue: Queue, reports: JobReport[], bytesMax: number): Promise<CopyReport[]> {
     const { moves, name } = queue
     if (moves === undefined) return reports
-    if (!willMerge([this.#access.ownClaim(name), ...this.#access.announced(name)])) return reports
+    if (!this.#access.willMerge(name)) return reports
     const copies = await moves.copiesOf(reports.map(({ job_id }) => job_id))
     const all = reports.map((report, at) => (copies[at] ? { ...report, copy: copies[at] } : report))
     return fitting(all, bytesMax)

@@ -4,7 +4,7 @@
  */
 
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { type Call, ownCall, ownCaller } from '../../../core/rpc/index.ts'
+import { type Call, ownCall, ownCaller } from '../../../core/rpc/calls.ts'
 import { StorageError } from '../../../core/storage/index.ts'
 import { errorLine, type QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import {
@@ -16,7 +16,6 @@ import {
   type JobReport,
   type JobState,
   type JobWaits,
-  type QueueOperationName,
   type QueueSendOptions,
   RETRY_LATER,
   referenceText,
@@ -33,16 +32,16 @@ import { type JobHold, jobOptions } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { DeadlockFinder, waitsOf } from './deadlocks.ts'
 import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
+import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.ts'
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
-import { type Holder, JobSearch } from './job-search.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
@@ -65,17 +64,15 @@ export interface SubmitAnswer {
   readonly is_new: boolean
 }
 
-/** The inputs of an operation that name one job. */
-export interface JobAddress {
-  readonly queue_name: string
-  readonly job_id: string
-  /** Whether only a queue of this node counts. */
-  readonly local_only: boolean
-}
-
 /** The queues of a client that has only the database. It opens each one when it needs it. */
 export interface QueuesOnDemand {
   lookUp(name: string, withCounts: boolean): Promise<void>
+}
+
+export interface JobsOptions {
+  readonly onDemand?: QueuesOnDemand
+  /** A node passes it, to find the jobs of other nodes too. */
+  readonly createFinder?: (reports: JobReports) => JobFinder
 }
 
 /** Extra time allowed for the reply to a long poll. */
@@ -85,12 +82,6 @@ const ANSWER_MS = 5_000
  * time, no job fails because its dependency is unknown.
  */
 const JOINING_MS = 30_000
-/** These changes must outlast a merge, whichever copy of their job it keeps. */
-const FOR_ALL_COPIES: ReadonlySet<string> = new Set([
-  'queue_job_cancel',
-  'queue_job_request',
-  'queue_job_signal',
-] satisfies QueueOperationName[])
 
 export class NodeJobs {
   readonly #env: Env
@@ -98,7 +89,7 @@ export class NodeJobs {
   readonly #access: QueueAccess
   readonly #onDemand: QueuesOnDemand | undefined
   readonly #reports: JobReports
-  readonly search: JobSearch
+  readonly search: JobFinder
   readonly outputs: NodeOutputs
   readonly priorities: IgnoredPriorities
   readonly failingHooks: FailingHooks
@@ -118,14 +109,21 @@ export class NodeJobs {
   readonly #warned = new WeakSet<Queue>()
   /** When `start` was called, in monotonic milliseconds. */
   #startedMs = 0
+  readonly #joiningMs: number
 
-  constructor(env: Env, queues: QueueRegistry, access: QueueAccess, onDemand?: QueuesOnDemand) {
+  constructor(
+    env: Env,
+    queues: QueueRegistry,
+    access: QueueAccess,
+    { createFinder, onDemand }: JobsOptions = {},
+  ) {
     this.#env = env
     this.#onDemand = onDemand
+    this.#joiningMs = createFinder === undefined ? 0 : JOINING_MS
     this.#queues = queues
     this.#access = access
     this.#reports = new JobReports(env.timers, queues, access)
-    this.search = new JobSearch(env, queues, access, this.#reports)
+    this.search = createFinder?.(this.#reports) ?? createOwnFinder(access, this.#reports)
     this.priorities = new IgnoredPriorities(env.log)
     this.failingHooks = new FailingHooks(env.clock)
     this.outputs = new NodeOutputs(env, access)
@@ -141,7 +139,7 @@ export class NodeJobs {
     this.#dependencies = new JobDependencies(env, this.#holds, {
       awaitJobs: (...request) => this.#awaitJobs(...request),
       isDivided: (queue) =>
-        env.clock.monotonic() - this.#startedMs < JOINING_MS || access.isDivided(queue),
+        env.clock.monotonic() - this.#startedMs < this.#joiningMs || access.isDivided(queue),
       resume: (queue, id, cause) => this.retry(queue, id, cause),
     })
   }
@@ -263,7 +261,7 @@ export class NodeJobs {
   }
 
   /**
-   * Cancels a job, wherever it is. It also throws in the same cases as {@link JobSearch.status}.
+   * Cancels a job, wherever it is. It also throws in the same cases as {@link JobFinder}.
    * @returns An object `{cancelled, state}`.
    * @throws {JobMovingError} If the job is being moved.
    */
@@ -284,19 +282,13 @@ export class NodeJobs {
    * @param kwargs The arguments of the call, besides the queue's name and the job's id.
    */
   async at<T>(
-    { job_id: id, local_only: isLocal, queue_name: queueName }: JobAddress,
+    address: JobAddress,
     call: Call,
     kwargs: Readonly<Record<string, unknown>>,
     run: (queue: Queue) => Promise<T>,
   ): Promise<unknown> {
-    checkJobId(queueName, id)
-    const { holder, rivals } = await this.search.holderOf(queueName, isLocal, call, id)
-    const ask = (one: Holder): Promise<unknown> =>
-      'queue' in one
-        ? run(one.queue)
-        : this.search.askNode(one.entry, call, { job_id: id, ...kwargs })
-    if (FOR_ALL_COPIES.has(call.fun)) for (const rival of rivals) await ask(rival)
-    return ask(holder)
+    checkJobId(address.queue_name, address.job_id)
+    return this.search.at(address, call, kwargs, run)
   }
 
   /**
@@ -478,7 +470,7 @@ export class NodeJobs {
     this.#calls.add(controller)
     try {
       const reports = await this.#ask(name, call, ids, waitMs)
-      if (this.#env.clock.monotonic() - this.#startedMs >= JOINING_MS) return reports
+      if (this.#env.clock.monotonic() - this.#startedMs >= this.#joiningMs) return reports
       const certain = reports.filter(({ state }) => state !== 'unknown')
       if (certain.length === 0 && reports.length > 0) throw new Error('the node is still joining')
       return certain

@@ -3,11 +3,11 @@
  * over. Such a request was delayed, and the parent may since have been retried and need the job.
  */
 import type { Env } from '../../../core/base/index.ts'
-import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
+import { ownCall, ownCaller } from '../../../core/rpc/calls.ts'
 import { MpregError, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 
 type ParentDelivery = [queue: string, id: string, consumer: string, attempt: number, token: string]
 

@@ -5,7 +5,7 @@
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
 import type { DeadlockFinder } from './deadlocks.ts'
 

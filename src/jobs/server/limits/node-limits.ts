@@ -1,8 +1,11 @@
 /** Runs the rounds of the limits that this node keeps, and wakes the runs whose turn has come. */
 
-import type { SystemHost } from '../../../cluster/contract/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import { type Cancel, describeThrown } from '../../../core/base/index.ts'
+import type { WorkTable } from '../../../core/telemetry/index.ts'
+import type { QueueStorage } from '../../storage/index.ts'
 import { type LimitTable, LocalLimitTable, openMemoryStorage } from '../../storage/index.ts'
+import type { QueueKwargs } from '../../wire/index.ts'
 import {
   isOpenJob,
   JOB_RELAY_PREFIX,
@@ -14,7 +17,6 @@ import {
   type StepLimit,
 } from '../../wire/index.ts'
 import { holderText, type LimitFacts } from '../diagnosis/limit-doctor.ts'
-import { queueStorageOf } from '../front/queue-storage.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { factsAbout, isStalled, statusOf } from './limit-reports.ts'
 import { LimitRound, type LimitState, type RoundRequest } from './limit-round.ts'
@@ -34,8 +36,19 @@ interface Asked extends PromiseWithResolvers<LimitAnswer> {
   readonly request: RoundRequest | undefined
 }
 
+export interface LimitsHost {
+  readonly env: Env
+  readonly work: WorkTable | undefined
+  storage(): QueueStorage | undefined
+  signal(signal: QueueKwargs<'queue_job_signal'>): Promise<{ readonly state: string }>
+  /** Declares the queue whose node keeps the limits. */
+  declareQueue(): Promise<unknown>
+  /** Creates that queue anew, because its node is lost. A queue in PostgreSQL never is. */
+  replaceQueue?(): Promise<unknown>
+}
+
 export class NodeLimits {
-  readonly #host: SystemHost
+  readonly #host: LimitsHost
   readonly #lowered: LoweredLimits | undefined
   #opened: LimitTable | undefined
   /** The requests for the next round of each limit that is in a round now. */
@@ -44,13 +57,14 @@ export class NodeLimits {
   /** It is set while this node keeps the limits. */
   #stopSweeping: Cancel | undefined
   #cancelTakeOver: Cancel | undefined
+  #declaring: Promise<unknown> | undefined
   #isClosed = false
   /** The limits that were reported as stalled, until their lines are empty. */
   #stalled = new Set<string>()
   /** What the last sweep has found, for the doctor. */
   facts: LimitFacts = {}
 
-  constructor(host: SystemHost) {
+  constructor(host: LimitsHost) {
     this.#host = host
     this.#lowered = host.work && new LoweredLimits(host.env.clock, host.work)
   }
@@ -85,6 +99,14 @@ export class NodeLimits {
     return asked.promise
   }
 
+  /** The node declares the queue, because a worker may lack the right to. */
+  declareQueue(): Promise<unknown> {
+    this.#declaring ??= this.#host.declareQueue().finally(() => {
+      this.#declaring = undefined
+    })
+    return this.#declaring
+  }
+
   async list(): Promise<LimitStatus[]> {
     const { nowMs, states } = await this.#table.list()
     return states.map((text) => statusOf(JSON.parse(text) as LimitState, nowMs))
@@ -108,7 +130,7 @@ export class NodeLimits {
     const afterMs = TAKE_OVER.afterMs + random.next() * TAKE_OVER.jitterMs
     this.#cancelTakeOver ??= timers.after(afterMs, () => {
       this.#cancelTakeOver = undefined
-      this.#host.call('queue_create', { queue_name: LIMITS_QUEUE, force: true }).catch(this.#report)
+      this.#host.replaceQueue?.().catch(this.#report)
     })
   }
 
@@ -200,8 +222,8 @@ export class NodeLimits {
 
   async #wake(limit: StepLimit, { queue, run, ticket }: LimitWaiter): Promise<void> {
     const signal = { queue_name: queue, job_id: run, name: JOB_RELAY_PREFIX + ticket }
-    const { state } = (await this.#host.call('queue_job_signal', signal)) as { state: JobState }
-    if (!isOpenJob(state)) await this.ask(limit, { to: 'leave', ticket })
+    const { state } = await this.#host.signal(signal)
+    if (!isOpenJob(state as JobState)) await this.ask(limit, { to: 'leave', ticket })
   }
 
   #schedule({ dueMs, limit }: LimitState, nowMs: number): void {
@@ -252,8 +274,8 @@ function pageOf(after: string, texts: readonly string[]): LinePage {
   return { after, waiters: texts.map((text) => JSON.parse(text) as LimitWaiter) }
 }
 
-function tableOf(host: SystemHost): LimitTable {
-  const storage = queueStorageOf(host) ?? openMemoryStorage()
+function tableOf(host: LimitsHost): LimitTable {
+  const storage = host.storage() ?? openMemoryStorage()
   if ('shared' in storage) return storage.shared.limits
   // Setting the wall clock must not shorten a window or a lease.
   const { clock } = host.env

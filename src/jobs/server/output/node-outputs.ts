@@ -10,10 +10,11 @@ import type {
 } from '../../wire/index.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import { OutputFeed } from './output-feed.ts'
-import { OutputLinks, WISH_INTERVAL_MS } from './output-links.ts'
 
+/** A node repeats its wishes this often, and the others forget them after three times as long. */
+export const WISH_INTERVAL_MS = 5_000
 const TICK_MS = 1_000
 
 export class NodeOutputs {
@@ -21,7 +22,6 @@ export class NodeOutputs {
   readonly #access: QueueAccess
   /** The queue's limit on watchers bounds those that have readers. */
   readonly #feeds = new Map<string, OutputFeed>()
-  #cachedLinks: OutputLinks | undefined
   #cancelTicks: Cancel | undefined
   #wishedMs = 0
   #isClosed = false
@@ -44,7 +44,7 @@ export class NodeOutputs {
   ): Promise<OutputPage> {
     const feed = this.#feedOf(queue, id)
     const isFirst = !feed.hasReaders && request.waitMs > 0
-    if (isFirst && queue.shared !== undefined) this.#links?.ask([keyOf(queue, id)])
+    if (isFirst && queue.shared !== undefined) this.#access.outputLinks?.ask([keyOf(queue, id)])
     return feed.read(request, signal)
   }
 
@@ -52,7 +52,7 @@ export class NodeOutputs {
   publish(queue: Queue, batches: readonly OutputBatch[]): void {
     const keyed = batches.map(([id, after, lines]) => [keyOf(queue, id), after, lines] as const)
     this.#hear(keyed)
-    if (queue.shared !== undefined) this.#links?.pass(keyed)
+    if (queue.shared !== undefined) this.#access.outputLinks?.pass(keyed)
   }
 
   async store(queue: Queue, claim: StepClaim, after: number, lines: string): Promise<boolean> {
@@ -73,7 +73,7 @@ export class NodeOutputs {
   }
 
   receive(from: string, { batches, wanted }: OutputNews): void {
-    const links = this.#links
+    const links = this.#access.outputLinks
     if (this.#isClosed || links?.isSibling(from) !== true) return
     for (const key of wanted) links.noteWish(from, key)
     this.#hear(batches)
@@ -89,12 +89,6 @@ export class NodeOutputs {
     this.#isClosed = true
     this.#closeFeeds(() => true)
     this.#cancelTicks?.()
-  }
-
-  get #links(): OutputLinks | undefined {
-    const { clusterId, joined } = this.#access
-    this.#cachedLinks ??= joined && new OutputLinks(this.#env.clock, joined.fabric, clusterId)
-    return this.#cachedLinks
   }
 
   #feedOf(queue: Queue, id: string): OutputFeed {
@@ -122,7 +116,7 @@ export class NodeOutputs {
   }
 
   #tick(): void {
-    const links = this.#links
+    const links = this.#access.outputLinks
     const nowMs = this.#env.clock.monotonic()
     this.#closeFeeds((feed) => feed.isIdle)
     for (const feed of this.#feeds.values()) feed.tick()

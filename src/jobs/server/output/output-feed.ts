@@ -11,7 +11,7 @@ import {
   unknownOutput,
 } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import { type ChunkBatch, rangeOf, type Selection } from './output-marks.ts'
 import { StoredOutput } from './stored-output.ts'
 

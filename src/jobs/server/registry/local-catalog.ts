@@ -3,8 +3,7 @@
  * it is stored, and throws `StorageError` if that fails.
  */
 
-import type { SystemHost } from '../../../cluster/contract/index.ts'
-import type { LogScope } from '../../../core/base/index.ts'
+import type { Coordination, LogScope } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
 import type {
@@ -46,7 +45,10 @@ export interface LocalCatalogDeps extends QueuesDeps {
    * Chooses which node enqueues a recurring message when several have the same schedule. It
    * arbitrates among the processes of a host, and within a coordination group.
    */
-  readonly arbiter?: Pick<SystemHost, 'claimOnMachine' | 'coordination'>
+  readonly arbiter?: {
+    readonly claimOnMachine?: ((key: string, dueMs: number) => Promise<boolean>) | undefined
+    coordination(): Coordination | undefined
+  }
   /**
    * Returns the storage for queues. It is called when the first queue is needed. If it is omitted
    * or returns undefined, queues are kept only in memory.

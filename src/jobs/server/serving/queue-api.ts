@@ -1,6 +1,5 @@
 /** What the queue system offers to the other parts of its node. `ServedQueues` implements it. */
 
-import type { Call } from '../../../core/rpc/index.ts'
 import type {
   OutputNews,
   OutputPage,
@@ -15,13 +14,14 @@ import type { Queue } from '../front/queue.ts'
 import type { LocalCatalog } from '../registry/local-catalog.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
+import type { JobService } from '../service/job-service.ts'
 
 export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly registry: QueueRegistry
   /** The catalog of the registry, unless the queues are in PostgreSQL. */
   readonly local: LocalCatalog | undefined
   readonly anywhere: FabricQueues
-  readonly port: Port
+  readonly service: JobService
   readonly outputs: {
     read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
     /** Takes a `fabric-output` frame. */
@@ -40,28 +40,4 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
    * name for the cluster.
    */
   noteCreation(name: string, given: Partial<QueueConfig> | undefined, isNew: boolean): void
-}
-
-/** A call whose arguments have been copied. */
-export interface PortCall {
-  readonly fun: string
-  /**
-   * The arguments in the form that a frame takes, in case the call must take that way after all.
-   */
-  readonly args: readonly unknown[]
-  readonly kwargs: Readonly<Record<string, unknown>>
-  /** Returns the answer or a promise of it. The answer of another node is still `RawJson`. */
-  run(call: Call): unknown
-  /** Returns the caller's copy of an answer. */
-  read(answer: unknown): unknown
-}
-
-/** How a node sees the port of its queues. functions/port.ts implements it. */
-export interface Port {
-  /** Returns undefined if the call must take the way of a frame. */
-  prepare(
-    fun: string,
-    given: readonly unknown[],
-    named?: Readonly<Record<string, unknown>>,
-  ): PortCall | undefined
 }

@@ -1,16 +1,25 @@
 /** Runs the requests of the application's own client on its node. */
+
 import { LinkedList } from '../../../core/base/index.ts'
 import { encodeCall } from '../../../core/client/call-frame.ts'
+import { directAnswer } from '../../../core/rpc/calls.ts'
 import { type Caller, ownCaller, type RequestSource } from '../../../core/rpc/index.ts'
-import { bareRequest, CALL_LABEL, decodeRpcRequest, parseFrame } from '../../../core/wire/index.ts'
-import type { PortCall } from '../../../jobs/server/index.ts'
+import { decodeRpcRequest, parseFrame } from '../../../core/wire/index.ts'
+import type { DirectCall } from '../../../jobs/server/index.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
-import type { OwnAnswer, OwnNode } from '../../client/in-process-client.ts'
+import type { OwnNode } from '../../client/in-process-client.ts'
 import type { NodeHost } from '../../host/index.ts'
 
 export type OwnRequestsHost = Pick<
   NodeHost,
-  'callMiddleware' | 'executor' | 'originWithin' | 'registry' | 'settings' | 'systems'
+  | 'callMeters'
+  | 'callMiddleware'
+  | 'env'
+  | 'executor'
+  | 'originWithin'
+  | 'settings'
+  | 'systems'
+  | 'tracer'
 >
 
 type Start = ReturnType<OwnNode['request']>
@@ -35,38 +44,28 @@ export class OwnRequests implements OwnNode {
     }
   }
 
-  portRequest(...[id, fun, args, kwargs]: Parameters<OwnNode['portRequest']>): Start | undefined {
-    if (this.#host.callMiddleware.length > 0) return undefined
-    const call = this.#queues.api?.port.prepare(fun, args, kwargs)
-    return call && ((respond, within) => this.#throughPort(id, call, respond, within))
-  }
-
-  #throughPort(
-    id: string,
-    { args, fun, kwargs, read, run }: PortCall,
-    respond: (answer: OwnAnswer) => void,
-    within: string | undefined,
-  ): () => void {
-    const { callMiddleware, executor, registry } = this.#host
-    const fn = registry.named(fun)
-    // Middleware expects parsed arguments, and may have been added while the call waited to start.
-    if (fn === undefined || callMiddleware.length > 0)
-      return this.request(encodeCall(id, fun, args, { kwargs }))(respond, within)
-    const source = this.#sourceOf(within)
-    const request = bareRequest(id, {
-      name: CALL_LABEL,
-      fun,
-      args,
-      kwargs,
-      locs: [],
-      function_id: null,
-      version_constraint: null,
-      target_cluster: null,
-      routing_topic: null,
-    })
-    const resolve = (answer: unknown): void => respond({ value: read(answer) })
-    executor.executeWithValues(request, source, { fn, run, resolve }, respond)
-    return () => executor.abandon(source)
+  direct(...[fun, args, kwargs, copy]: Parameters<OwnNode['direct']>): Start | undefined {
+    const { callMeters, callMiddleware, env, executor, settings, tracer } = this.#host
+    const service = this.#queues.api?.service
+    // The registered function of an operator's change also writes the audit log.
+    if (!service || callMiddleware.length > 0 || queueSystem.changes?.[fun]) return undefined
+    let call: DirectCall | undefined
+    try {
+      call = service.valuesOf(fun)?.[copy](args, kwargs)
+    } catch {
+      // As a frame, a value that cannot be carried gets the error that other clients get.
+    }
+    if (call === undefined) return undefined
+    return (respond, within) => {
+      // The call may have waited for the start of the node, or for its turn.
+      if (callMiddleware.length > 0 || executor.isStopping)
+        return this.request(encodeCall(env.random.ulid(), fun, call.args, call))(respond, within)
+      const timeoutMs = settings.rpcRequestTimeoutSeconds * 1000
+      const origin = callMeters && this.#host.originWithin(within)
+      return service.start(call, { timeoutMs, origin, tracer, ledger: executor.direct }, (end) =>
+        respond(directAnswer(end, settings.rpcErrorDetailsStack, env.clock)),
+      )
+    }
   }
 
   /** Each request gets its own source, so that it can be abandoned individually. */

@@ -11,10 +11,7 @@ import { QUEUES_PRESETS, queueConfig } from '../../../../src/jobs/server/front/c
 import { JobNotRetryableError } from '../../../../src/jobs/server/front/jobs/job-errors.ts'
 import { dependenciesOf, describeJob } from '../../../../src/jobs/server/jobs/job-inspection.ts'
 import { NodeJobs } from '../../../../src/jobs/server/jobs/node-jobs.ts'
-import {
-  QueueAccess,
-  type QueueFunctionsDeps,
-} from '../../../../src/jobs/server/serving/queue-access.ts'
+import { QueueAccess } from '../../../../src/jobs/server/registry/queue-access.ts'
 import { JOB_PARTS } from '../../../../src/jobs/storage/index.ts'
 import { JOB_HEADER, type OutputPage } from '../../../../src/jobs/wire/index.ts'
 import type { OpenSubject, Subject } from './compare.ts'
@@ -63,8 +60,7 @@ async function compareSequence(open: OpenSubject, { operations, rules }: JobSequ
 function startNode({ env, queue }: Subject): NodeJobs {
   const queues = { get: () => queue, list: () => [queue], observe() {} }
   const host = { settings: { clusterId: 'model', clientMessageBytesMax: 1_000_000 } }
-  const deps = { host, queues, joined: () => undefined } as unknown as QueueFunctionsDeps
-  const node = new NodeJobs(env, deps.queues, new QueueAccess(deps))
+  const node = new NodeJobs(env, queues as never, new QueueAccess(host as never, queues as never))
   node.start()
   return node
 }

@@ -6,7 +6,6 @@
  * waiting message has neither succeeded nor failed.
  */
 
-import type { SystemMeter } from '../../../../cluster/contract/index.ts'
 import type { Clock } from '../../../../core/base/index.ts'
 import { callerLabel, foldIds } from '../../../../core/base/index.ts'
 import { type EventLog, SystemReader, type WorkTable } from '../../../../core/telemetry/index.ts'
@@ -24,6 +23,10 @@ export interface QueueMeterDeps {
   waiting(): number
 }
 
+export type QueueMeter = QueueObserver &
+  Pick<SystemReader, 'lifetimeLatencies' | 'metrics'> &
+  Pick<QueueMeterDeps, 'waiting'>
+
 export function createQueueMeter({
   clock,
   events,
@@ -31,7 +34,7 @@ export function createQueueMeter({
   systemName,
   waiting,
   work,
-}: QueueMeterDeps): QueueObserver & SystemMeter {
+}: QueueMeterDeps): QueueMeter {
   const sends = work.meter('queue_send', '')
   const outcomes = work.meter('queue_outcome', '')
   const meters = new MessageMeters(clock, work)

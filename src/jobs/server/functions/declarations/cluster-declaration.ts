@@ -14,7 +14,7 @@ import type { QueueConfig, QueueDeclared } from '../../../wire/index.ts'
 import type { Queue } from '../../front/queue.ts'
 import { isUnchanged, withDeclaredDefaults } from '../../registry/option-changes.ts'
 import { claimOf, isStored, ownerAmong, targetOf } from '../../remote/merging/ownership.ts'
-import type { QueueAccess, QueueFunctionsDeps } from '../../serving/queue-access.ts'
+import type { FabricAccess, QueueFunctionsDeps } from '../../serving/fabric-access.ts'
 import type { QueueCreation } from '../creation-functions.ts'
 import type { CreatorChoice } from './creator-choice.ts'
 import { askToDeclare, declaringNodes, queueNodes } from './queue-nodes.ts'
@@ -44,11 +44,11 @@ const RETRY_MS = 100
 const ANSWER_MS = 10_000
 
 export class ClusterDeclaration {
-  readonly #access: QueueAccess
+  readonly #access: FabricAccess
   readonly #deps: QueueFunctionsDeps
   readonly #creation: QueueCreation
 
-  constructor(access: QueueAccess, deps: QueueFunctionsDeps, creation: QueueCreation) {
+  constructor(access: FabricAccess, deps: QueueFunctionsDeps, creation: QueueCreation) {
     this.#access = access
     this.#deps = deps
     this.#creation = creation

@@ -8,7 +8,8 @@ import type { Call } from '../../../../core/rpc/index.ts'
 import type { QueueDeclared, QueueInput } from '../../../wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
 import { checkName } from '../../registry/queue-name.ts'
-import { operation } from '../queue-operation.ts'
+import { operation } from '../../service/operation.ts'
+import { wireFunction } from '../wire-function.ts'
 import type { ClusterDeclaration } from './cluster-declaration.ts'
 import type { CreatorChoice } from './creator-choice.ts'
 import { askToDeclare, NoQueueNodeError, queueNodes, STORAGE_TAG } from './queue-nodes.ts'
@@ -29,9 +30,11 @@ export interface DeclaringNode {
 export function declareFunction(node: DeclaringNode): SystemFunction {
   const mode = node.host.settings.persistenceConfig?.mode
   const hasStorage = mode === 'sqlite' || mode === 'postgres'
-  return operation('queue_declare', (input, call) => declare(node, input, call), {
-    ...(hasStorage && { tags: [STORAGE_TAG] }),
-  })
+  return wireFunction(
+    operation('queue_declare', (input, call) => declare(node, input, call), {
+      ...(hasStorage && { tags: [STORAGE_TAG] }),
+    }),
+  )
 }
 
 async function declare(

@@ -1,6 +1,5 @@
-/** The functions that find, describe and retry jobs, and that hand out their failures. */
+/** The operations that find, describe and retry jobs, and that hand out their failures. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import type { Env } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { JOB_STATES, type JobFailure, type JobQuery, type JobReference } from '../../wire/index.ts'
@@ -18,8 +17,9 @@ import {
 } from '../jobs/job-inspection.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import { operation, operationAtQueue } from './queue-operation.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { Operation } from './operation.ts'
+import { operation, operationAtQueue } from './operation.ts'
 
 type Rule = readonly [holds: (value: unknown) => boolean, wanted: string]
 
@@ -42,11 +42,7 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
   cursor: [isJobCursor, 'the cursor of an earlier page'],
 }
 
-export function jobRepairFunctions(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  env: Env,
-): SystemFunction[] {
+export function repairOperations(access: QueueAccess, jobs: NodeJobs, env: Env): Operation[] {
   return [
     operationAtQueue(access, 'queue_job_list', (queue, { query }) =>
       listJobs(queue.jobs, queryIn(queue.name, query)),

@@ -3,6 +3,7 @@
  * There can be several, for example with one queue per machine or before a merge. A job may then be
  * in any of them, so all are asked, and a job is unknown only if all of them say so.
  */
+
 import { type Cancel, copiedText, type Env } from '../../../core/base/index.ts'
 import { type Call, knownUser, ownCall } from '../../../core/rpc/index.ts'
 import {
@@ -14,17 +15,10 @@ import {
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
-import type { JobReport } from '../../wire/index.ts'
+import type { JobReport, QueueOperationName } from '../../wire/index.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { queueOf } from '../remote/listing.ts'
-import { type Announced, claimOf, willMerge } from '../remote/merging/ownership.ts'
-import {
-  type QueueAccess,
-  QueueFunctionMissingError,
-  QueueUnreachableError,
-} from '../serving/queue-access.ts'
+import type { JobAddress, JobFinder } from '../jobs/job-finder.ts'
 import {
   type CopyReport,
   endsWait,
@@ -32,7 +26,12 @@ import {
   isSeenEnd,
   type JobReports,
   type StatusRequest,
-} from './job-reports.ts'
+} from '../jobs/job-reports.ts'
+import { QueueUnreachableError } from '../registry/queue-access.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { queueOf } from '../remote/listing.ts'
+import { type Announced, claimOf, willMerge } from '../remote/merging/ownership.ts'
+import { type FabricAccess, QueueFunctionMissingError } from './fabric-access.ts'
 import {
   type Answer,
   type Counting,
@@ -50,9 +49,15 @@ const STATUS = 'queue_job_status'
 const FIND_MS = 5_000
 /** How long the other queue of a merge may take to say that it has a newer copy of a job. */
 const OTHER_COPY_MS = 500
+/** These changes must outlast a merge, whichever copy of their job it keeps. */
+const FOR_ALL_COPIES: ReadonlySet<string> = new Set([
+  'queue_job_cancel',
+  'queue_job_request',
+  'queue_job_signal',
+] satisfies QueueOperationName[])
 
 /** A queue that may have a job, on this node or on another one. */
-export type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
+type Holder = { readonly queue: Queue } | { readonly entry: QueueEntry }
 
 interface HolderAnswer extends Answer {
   readonly holder: Holder
@@ -65,13 +70,13 @@ interface Found {
   readonly failure: unknown
 }
 
-export class JobSearch {
+export class JobSearch implements JobFinder {
   readonly #env: Env
   readonly #queues: QueueRegistry
-  readonly #access: QueueAccess
+  readonly #access: FabricAccess
   readonly #reports: JobReports
 
-  constructor(env: Env, queues: QueueRegistry, access: QueueAccess, reports: JobReports) {
+  constructor(env: Env, queues: QueueRegistry, access: FabricAccess, reports: JobReports) {
     this.#env = env
     this.#queues = queues
     this.#access = access
@@ -103,12 +108,25 @@ export class JobSearch {
     return (await this.#askAll(now, call, request)).map(withoutCopy)
   }
 
+  async at(
+    { job_id: id, local_only: isLocal, queue_name: queueName }: JobAddress,
+    call: Call,
+    kwargs: Readonly<Record<string, unknown>>,
+    run: (queue: Queue) => Promise<unknown>,
+  ): Promise<unknown> {
+    const { holder, rivals } = await this.#holderOf(queueName, isLocal, call, id)
+    const ask = (one: Holder): Promise<unknown> =>
+      'queue' in one ? run(one.queue) : this.#askNode(one.entry, call, { job_id: id, ...kwargs })
+    if (FOR_ALL_COPIES.has(call.fun)) for (const rival of rivals) await ask(rival)
+    return ask(holder)
+  }
+
   /**
    * Returns the queue that has a job, or any of the queues if none has it. It throws in the same
    * cases as {@link status}.
    * @returns Also the queues of {@link Counting.rivals}.
    */
-  async holderOf(
+  async #holderOf(
     name: string,
     isLocal: boolean,
     call: Call,
@@ -137,7 +155,7 @@ export class JobSearch {
   ): Promise<void> {
     const holders = await this.#holders(name, false, call, { skipsReplaced: true })
     const changes = holders.map(async (holder) =>
-      'queue' in holder ? run(holder.queue) : this.askNode(holder.entry, call, kwargs),
+      'queue' in holder ? run(holder.queue) : this.#askNode(holder.entry, call, kwargs),
     )
     for (const change of await Promise.allSettled(changes))
       if (change.status === 'rejected' && mayHideJobs(change.reason)) throw change.reason
@@ -147,7 +165,7 @@ export class JobSearch {
    * Forwards `call` to the node that has a queue.
    * @throws {QueueUnreachableError} If that node cannot be reached.
    */
-  askNode(entry: QueueEntry, call: Call, kwargs: Readonly<Record<string, unknown>>) {
+  #askNode(entry: QueueEntry, call: Call, kwargs: Readonly<Record<string, unknown>>) {
     const { cluster_id: cluster, node_id: node, queue_name: name } = entry
     const away = this.#access.joined?.absent.lately(name).find((one) => one.entry.node_id === node)
     const problem = this.#access.problemOf(node) ?? away?.problem
@@ -280,7 +298,7 @@ export class JobSearch {
     const { bytesMax, ids, versions, waitMs } = request
     const kwargs = { job_ids: ids, wait_seconds: waitMs / 1000, versions, max_bytes: bytesMax }
     const asked = call.fun === STATUS ? call : this.#subcall(call, call.signal)
-    return reportsIn(encodeJson(await this.askNode(holder.entry, asked, kwargs)))
+    return reportsIn(encodeJson(await this.#askNode(holder.entry, asked, kwargs)))
   }
 
   /** Creates a status call on behalf of the original caller. */

@@ -1,20 +1,28 @@
-/** The functions that pause, resume, trigger and backfill a schedule. */
+/** The operations that set, remove, pause, resume, trigger and backfill a schedule. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import type { Call } from '../../../core/rpc/index.ts'
-import { ownerOfJob, RawJson, userJobId, workflowOfQueue } from '../../../core/wire/index.ts'
+import type { Call } from '../../../core/rpc/calls.ts'
+import {
+  encodeJson,
+  ownerOfJob,
+  RawJson,
+  userJobId,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
 import { BACKFILL_TIMES_MAX, type QueueSendOptions, type ScheduledJob } from '../../wire/index.ts'
+import { andThen } from '../front/and-then.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { doubtAbout } from '../jobs/missing-runs.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import type { FoundSchedule } from '../registry/queue-catalog.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { QueueScheduleError, ScheduleNotFoundError } from '../registry/schedule-errors.ts'
+import { splitUser } from '../registry/scheduled-owner.ts'
 import type { StoredSchedule } from '../registry/schedules.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import { operation } from './queue-operation.ts'
+import type { Operation } from './operation.ts'
+import { operation, operationAtQueue, parsed } from './operation.ts'
 
 interface ScheduleAddress {
   readonly queue_name: string
@@ -28,14 +36,48 @@ interface Backfill {
   readonly allow_repeats: boolean
 }
 
-export function scheduleControlFunctions(
+export function scheduleOperations(
   access: QueueAccess,
   queues: QueueRegistry,
   jobs: NodeJobs,
-): SystemFunction[] {
+): Operation[] {
+  return [
+    ...scheduleControlOperations(access, queues, jobs),
+    operationAtQueue(
+      access,
+      'queue_schedule',
+      (queue, input) => {
+        const ofMessage = splitUser(parsed(input.options) ?? {})
+        jobs.priorities.check(queue, ofMessage.options)
+        const scheduled = queues.schedule(queue.name, {
+          name: input.schedule_name,
+          topic: input.topic ?? queue.name,
+          payload: encodeJson(input.payload),
+          cron: input.cron,
+          time_zone: input.time_zone,
+          delivery_guarantee: input.delivery_guarantee,
+          ...ofMessage,
+        })
+        return andThen(scheduled, (one) => ({ due_at: one?.due_at ?? null, ...access.here() }))
+      },
+      { raw: true },
+    ),
+    operationAtQueue(access, 'queue_unschedule', (queue, { schedule_name }) =>
+      andThen(queues.unschedule(queue.name, schedule_name), (unscheduled) => ({
+        unscheduled,
+        ...access.here(),
+      })),
+    ),
+  ]
+}
+
+function scheduleControlOperations(
+  access: QueueAccess,
+  queues: QueueRegistry,
+  jobs: NodeJobs,
+): Operation[] {
   const atQueue = (input: ScheduleAddress, call: Call, run: (queue: Queue) => Promise<object>) => {
     const { local_only: isLocal, queue_name: name, ...kwargs } = input
-    access.checkSender(call)
     return Promise.resolve(access.at(name, isLocal, call, () => kwargs, run))
   }
   const setPaused = (isPaused: boolean) => (input: ScheduleAddress, call: Call) =>

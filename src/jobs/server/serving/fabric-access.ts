@@ -1,56 +1,39 @@
 /**
- * Finds the queue that a function is called for. If this node has it, the function runs here;
- * otherwise the call goes to the node that has it.
+ * How the job service of a node reaches queues. If this node has the queue, an operation runs here.
+ * Otherwise the call goes to the node that has it.
  */
 
 import type { SystemHost } from '../../../cluster/contract/index.ts'
-import type { Call, Caller } from '../../../core/rpc/index.ts'
+import type { Call } from '../../../core/rpc/index.ts'
 import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
 import {
   MISSING_FUNCTION_TEXT,
-  MpregError,
+  type MpregError,
   type QueueEntry,
   RawJson,
   REPORT_FUNCTION,
-  workflowOfQueue,
 } from '../../../core/wire/index.ts'
-import type { KnownConsumer } from '../front/counts/known-consumer.ts'
-import type { MessageMeters } from '../front/counts/message-meters.ts'
-import { missingQueueHint, QueueSenderError } from '../front/errors.ts'
-import { roomWithin } from '../front/frame-room.ts'
+import type { QueueSendResult } from '../../wire/index.ts'
+import { QueueSenderError } from '../front/errors.ts'
 import type { Queue } from '../front/queue.ts'
-import type { QueueRegistry } from '../registry/queue-registry.ts'
+import {
+  type Arguments,
+  QueueAccess,
+  QueueNotFoundError,
+  QueueUnreachableError,
+  queueNotFound,
+  type SendInit,
+} from '../registry/queue-access.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
-import { type Announced, targetOf } from '../remote/merging/ownership.ts'
+import { type Announced, targetOf, willMerge } from '../remote/merging/ownership.ts'
+import { OutputLinks } from '../remote/output-links.ts'
+import { TAKES_CAUSE_TAG } from '../service/consumer-operations.ts'
+import type { JobServiceDeps } from '../service/operation.ts'
 import type { JoinedQueues } from './joined-queues.ts'
 import { SETTLING, settleAnywhere } from './merging-calls.ts'
 import { ReplacedProcess } from './replaced-process.ts'
-
-/** The tag of `queue_nack` on a node that takes its argument `cause`. */
-export const TAKES_CAUSE_TAG = 'takes-cause'
-
-/** No node has a queue of this name. */
-export class QueueNotFoundError extends MpregError {
-  override readonly name = 'QueueNotFoundError'
-  readonly code = 'queue_not_found'
-}
-
-/** The nodes that have the queue cannot be reached. */
-export class QueueUnreachableError extends MpregError {
-  override readonly name = 'QueueUnreachableError'
-  readonly code = 'queue_unreachable'
-  /** The doctor links failing calls to the loss of these nodes. */
-  readonly unreachedNodes: readonly string[]
-
-  constructor(queue: string, node: string, why: string) {
-    super(
-      `queue ${queue} is on ${node}, which cannot be asked: ${why}; mpreg explain queue ${queue} shows every node that has it`,
-    )
-    this.unreachedNodes = [node]
-  }
-}
 
 /** The node that has the queue runs a release or an implementation that lacks the function. */
 export class QueueFunctionMissingError extends QueueUnreachableError {
@@ -65,42 +48,26 @@ export class QueueFunctionMissingError extends QueueUnreachableError {
   }
 }
 
-/** What the functions for senders and jobs need. A client that has only the database has it too. */
-export interface JobFunctionsDeps {
-  readonly host: Pick<SystemHost, 'env' | 'nodeId'> &
-    Partial<Pick<SystemHost, 'events' | 'foreign' | 'replacedNode' | 'visibility'>> & {
-      readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'>
-    }
-  readonly queues: QueueRegistry
+export interface QueueFunctionsDeps extends JobServiceDeps {
+  readonly host: SystemHost
   readonly anywhere: FabricQueues
-  /** Undefined if the node takes no measurements. */
-  readonly meters?: MessageMeters | undefined
   /** Returns undefined until the node has started. */
   joined(): JoinedQueues | undefined
   /** Undefined if the queues are stored in PostgreSQL, where names are already unique. */
   readonly claims: MergeClaims | undefined
 }
 
-export interface QueueFunctionsDeps extends JobFunctionsDeps {
-  readonly host: SystemHost
-  /**
-   * Called when a consumer asks for messages.
-   * @param waits Whether the consumer also waits for messages that arrive later.
-   * @returns Undefined if the node does not monitor its consumers.
-   */
-  asked(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
-}
-
-type Arguments = Readonly<Record<string, unknown>>
 /** The arguments of a call that is forwarded to another node. */
 export type QueueArguments = Arguments & { readonly queue_name: string }
 
-export class QueueAccess {
-  readonly #deps: JobFunctionsDeps
+export class FabricAccess extends QueueAccess {
+  readonly #deps: QueueFunctionsDeps
   /** Set only if the node is one of several processes, which a reload replaces. */
   readonly #replaced: ReplacedProcess | undefined
+  #outputLinks: OutputLinks | undefined
 
-  constructor(deps: JobFunctionsDeps) {
+  constructor(deps: QueueFunctionsDeps) {
+    super(deps.host, deps.queues)
     this.#deps = deps
     this.#replaced = deps.host.replacedNode && new ReplacedProcess(deps.host, this)
   }
@@ -109,35 +76,45 @@ export class QueueAccess {
     return this.#deps.joined()
   }
 
-  get clusterId(): string {
-    return this.#deps.host.settings.clusterId
+  override get outputLinks(): OutputLinks | undefined {
+    const { clusterId, joined } = this
+    this.#outputLinks ??=
+      joined && new OutputLinks(this.#deps.host.env.clock, joined.fabric, clusterId)
+    return this.#outputLinks
   }
 
-  /** Identifies this node, for results that name the node that has the queue. */
-  here(): { readonly node_id: string; readonly cluster_id: string } {
-    return { node_id: this.#deps.host.nodeId(), cluster_id: this.clusterId }
+  protected override frameBytesFor(call: Call): number {
+    return this.joined?.fabric.answerBytesMax(call) ?? super.frameBytesFor(call)
   }
 
-  /**
-   * Returns the named cluster, or else the caller's, so that the queues of another cluster are not
-   * changed by mistake.
-   */
-  clusterFor(call: Call, named: string | null): string {
-    return named ?? call.caller.viewerCluster
+  override send(
+    name: string,
+    payload: RawJson,
+    { caller }: Call,
+    init?: SendInit,
+  ): Promise<QueueSendResult> {
+    const { anywhere, host } = this.#deps
+    return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
   }
 
-  /** Returns the maximum size of the reply in bytes. */
-  bytesFor(call: Call, asked: number | null): number {
-    const { settings } = this.#deps.host
-    const bytesMax = this.joined?.fabric.answerBytesMax(call) ?? settings.clientMessageBytesMax
-    return Math.min(asked ?? Number.POSITIVE_INFINITY, roomWithin(bytesMax))
+  override isListed(name: string): boolean {
+    return super.isListed(name) || this.announced(name).length > 0
   }
 
-  /**
-   * Applies the rules for `queue_send` to other functions that send messages.
-   * @throws {QueueSenderError} If the caller's cluster may not use `queue_send`.
-   */
-  checkSender({ caller: { viewerCluster }, fun }: Call): void {
+  override appears(name: string, waitMs: number, signal?: AbortSignal): Promise<boolean> {
+    return this.#deps.anywhere.isKnown(name, waitMs, signal)
+  }
+
+  override async isMissing(name: string, waitMs: number): Promise<boolean> {
+    return !(await this.appears(name, waitMs)) && this.absent(name).length === 0
+  }
+
+  override async create(name: string): Promise<void> {
+    if (await this.#deps.queues.create(name)) await this.#deps.claims?.claim(name)
+  }
+
+  /** @throws {QueueSenderError} If the caller's cluster may not use `queue_send`. */
+  override checkSender({ caller: { viewerCluster }, fun }: Call): void {
     const refusal = this.joined?.fabric.refusalOf(viewerCluster, 'queue_send')
     if (refusal !== undefined) throw new QueueSenderError(fun, viewerCluster, refusal)
   }
@@ -150,36 +127,18 @@ export class QueueAccess {
     return this.joined?.synced()?.then(() => result) ?? result
   }
 
-  /**
-   * Calls `run` once {@link at} can tell where a queue is, which is usually at once. Otherwise the
-   * call waits for the process that replaces the queue's own, or for a look into the database.
-   * Calls keep their order.
-   */
-  whenFound(name: string, call: Call, run: () => unknown): unknown {
+  /** The call also waits for the process that replaces the queue's own. */
+  override whenFound(name: string, call: Call, run: () => unknown): unknown {
     const replaced = this.#replaced?.waitFor(name)
-    if (replaced === undefined) return this.#afterLookUp(name, call, run)
+    if (replaced === undefined) return super.whenFound(name, call, run)
     return replaced.then(() => {
       call.signal.throwIfAborted()
-      return this.#afterLookUp(name, call, run)
+      return super.whenFound(name, call, run)
     })
   }
 
-  #afterLookUp(name: string, call: Call, run: () => unknown): unknown {
-    const lookUp = this.#deps.queues.lookFor(name, () => this.#isOutsideDatabase(name))
-    if (lookUp === undefined) return run()
-    return lookUp.then(() => {
-      call.signal.throwIfAborted()
-      return run()
-    })
-  }
-
-  /**
-   * Calls `run` if this node has the queue, and otherwise forwards the call to the node that has
-   * it.
-   * @param kwargs Builds the arguments of a forwarded call, apart from the queue's name.
-   * @param cluster The cluster of the queue, or undefined for any cluster.
-   */
-  at<T>(
+  /** Forwards the call if another node has the queue. */
+  override at<T>(
     queueName: string,
     isLocal: boolean,
     call: Call,
@@ -291,23 +250,24 @@ export class QueueAccess {
     return this.joined?.absent.of(queue).map(({ entry }) => entry) ?? []
   }
 
-  /** Returns whether a job that this queue does not know may be on its way to or from it. */
-  isMerging({ moves, name }: Queue): boolean {
+  override willMerge(name: string): boolean {
+    return willMerge([this.ownClaim(name), ...this.announced(name)])
+  }
+
+  override isMerging({ moves, name }: Queue): boolean {
     if (moves === undefined) return false
     if (moves.isLeaving || (this.joined?.merging?.partsOf(name).length ?? 0) > 0) return true
     // This node may have restarted since the other one began to move its queue here.
     return this.announced(name).some((entry) => targetOf(entry) !== undefined)
   }
 
-  /** Returns whether another queue of this name exists, so that a merge may still bring jobs. */
-  isDivided(queue: Queue): boolean {
+  override isDivided(queue: Queue): boolean {
     if (queue.moves === undefined) return false
     const others = [...this.announced(queue.name), ...(this.joined?.absent.of(queue.name) ?? [])]
     return others.length > 0 || this.isMerging(queue)
   }
 
-  /** Returns whether another cluster, or a node with a storage of its own, announces the queue. */
-  #isOutsideDatabase(queue: string): boolean {
+  protected override isOutsideDatabase(queue: string): boolean {
     return this.announced(queue).some(
       ({ cluster_id, metadata }) =>
         cluster_id !== this.clusterId || metadata.shared_id === undefined,
@@ -339,8 +299,7 @@ export class QueueAccess {
     )?.node_id
   }
 
-  /** Returns the error for a queue that no reachable node has. */
-  missing(queueName: string, cluster: string | undefined, call: Call): MpregError {
+  override missing(queueName: string, cluster: string | undefined, call: Call): MpregError {
     const known = this.announced(queueName)
     const unreachable = this.#unreachable(queueName, cluster, known)
     if (unreachable !== undefined) return unreachable
@@ -389,27 +348,15 @@ export class QueueAccess {
   #notFound(queueName: string, { caller }: Call): MpregError {
     const { anywhere, host } = this.#deps
     const { foreign, visibility } = host
-    const [hidden] = foreign?.of('queues', queueName) ?? []
-    if (foreign !== undefined && hidden !== undefined) {
+    const [hidden] = foreign.of('queues', queueName)
+    if (hidden !== undefined) {
       return new QueueNotFoundError(
         `Queue ${queueName} is offered by cluster '${hidden.cluster_id}', ${foreign.remedy(hidden.cluster_id)}`,
       )
     }
     const names = anywhere.discover().map(({ queue_name }) => queue_name)
-    const nearest = nearestName(
-      queueName,
-      names,
-      (other) => visibility?.shows(other, caller) === true,
-    )
-    const workflow = workflowOfQueue(queueName)
-    if (workflow !== undefined) {
-      const similar = nearest && workflowOfQueue(nearest)
-      const guess = similar === undefined ? '.' : `; did you mean '${similar}'?`
-      return new QueueNotFoundError(
-        `Queue ${queueName} does not exist, because no worker has declared workflow '${workflow}'${guess} If a worker defines it, look in its log for an option that was refused`,
-      )
-    }
-    return new QueueNotFoundError(`Queue ${queueName} does not exist; ${missingQueueHint(nearest)}`)
+    const nearest = nearestName(queueName, names, (other) => visibility.shows(other, caller))
+    return queueNotFound(queueName, nearest)
   }
 }
 

@@ -1,6 +1,5 @@
-/** The functions with which workers use the limits of steps, and operators manage them. */
+/** The operations with which workers use the limits of steps, and operators manage them. */
 
-import type { SystemFunction, SystemHost } from '../../../cluster/contract/index.ts'
 import { optionProblem } from '../../../core/base/index.ts'
 import { LIMITS_QUEUE, type LimitRequest, STEP_LIMIT_RULES } from '../../wire/index.ts'
 import { isMessageId } from '../front/config.ts'
@@ -10,16 +9,12 @@ import {
   type QueueAccess,
   QueueNotFoundError,
   QueueUnreachableError,
-} from '../serving/queue-access.ts'
-import { operation } from './queue-operation.ts'
+} from '../registry/queue-access.ts'
+import type { Operation } from './operation.ts'
+import { operation } from './operation.ts'
 
-export function limitFunctions(
-  access: QueueAccess,
-  host: SystemHost,
-  limits: NodeLimits,
-): SystemFunction[] {
+export function limitOperations(access: QueueAccess, limits: NodeLimits): Operation[] {
   const cluster = access.clusterId
-  let declaring: Promise<unknown> | undefined
   return [
     operation('queue_limit', async ({ limit, local_only: isLocal, request }, call) => {
       const problem = optionProblem('limit', { name: null, ...(limit as object) }, STEP_LIMIT_RULES)
@@ -36,11 +31,7 @@ export function limitFunctions(
         if (error instanceof QueueUnreachableError) limits.takeOverSoon()
         if (isLocal || !(error instanceof QueueNotFoundError)) throw error
       }
-      // The node declares the queue, because a worker may lack the right to.
-      declaring ??= host.call('queue_declare', { queue_name: LIMITS_QUEUE }).finally(() => {
-        declaring = undefined
-      })
-      return declaring.then(ask)
+      return limits.declareQueue().then(ask)
     }),
     operation('queue_limit_list', ({ local_only: isLocal }, call) =>
       unlessUnused([], () =>

@@ -1,7 +1,6 @@
-/** Turns the entries of the table of queue operations into the functions that a node registers. */
+/** Ties an entry of the table of queue operations to the code that implements it. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import { type Call, declareFunction, type FunctionOptions } from '../../../core/rpc/index.ts'
+import type { Call, Caller } from '../../../core/rpc/calls.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import {
   QUEUE_OPERATIONS,
@@ -11,10 +10,12 @@ import {
   type QueueOutput,
   type RawArgument,
 } from '../../wire/index.ts'
-import { andThen } from '../front/and-then.ts'
+import type { KnownConsumer } from '../front/counts/known-consumer.ts'
+import type { MessageMeters } from '../front/counts/message-meters.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess, ServiceHost } from '../registry/queue-access.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
 
 /** It may resolve with the unparsed reply of another node. */
 type Implementation<Name extends QueueOperationName> = (
@@ -22,44 +23,62 @@ type Implementation<Name extends QueueOperationName> = (
   call: Call,
 ) => QueueOutput<Name> | Promise<unknown>
 
-interface OperationOptions<Name extends QueueOperationName> extends FunctionOptions {
+interface OperationOptions<Name extends QueueOperationName> {
+  /** Whether its arguments may stay JSON text, so that their numbers are stored unchanged. */
+  readonly raw?: true
   /** Encodes a result for a frame, where that is faster than the general encoder. */
-  readonly encode?: (output: QueueOutput<Name>) => RawJson
+  encode?(output: QueueOutput<Name>): RawJson
+  /** A node registers the operation's function with these options. */
+  readonly authorize?: (call: Call) => boolean
+  readonly scope?: 'local'
+  readonly tags?: readonly string[]
 }
 
-const implementations = new WeakMap<SystemFunction, unknown>()
-
-/** Returns the code behind a function of {@link operation}, which takes and returns values. */
-export function implementationOf<Name extends QueueOperationName>(
-  fn: SystemFunction,
-  _fun: Name,
-): Implementation<Name> {
-  return implementations.get(fn) as Implementation<Name>
+export interface Operation extends OperationOptions<QueueOperationName> {
+  readonly name: QueueOperationName
+  /** Whether its first parameter names a queue. */
+  readonly isAboutQueue: boolean
+  run(input: Input, call: Call): unknown
 }
 
-/** Implements an operation that finds the right node itself. */
+/** The arguments of any operation. */
+export type Input = QueueInput<QueueOperationName>
+
+export interface JobServiceDeps {
+  readonly host: ServiceHost
+  readonly queues: QueueRegistry
+  /** Undefined if the process takes no measurements. */
+  readonly meters?: MessageMeters | undefined
+  /**
+   * Called when a consumer asks for messages.
+   * @param waits Whether the consumer also waits for messages that arrive later.
+   * @returns Undefined if the process does not monitor its consumers.
+   */
+  asked?(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
+}
+
+/** Implements an operation that finds its queue itself. */
 export function operation<Name extends QueueOperationName>(
-  fun: Name,
+  name: Name,
   run: Implementation<Name>,
-  { encode, ...options }: OperationOptions<Name> = {},
-): SystemFunction {
-  const { input: params, output, summary }: QueueOperation = QUEUE_OPERATIONS[fun]
+  options?: OperationOptions<Name>,
+): Operation {
+  const [first] = Object.keys(QUEUE_OPERATIONS[name].input)
+  return { name, isAboutQueue: first === 'queue_name', run, ...options } as Operation
+}
+
+/** Returns a function that names the arguments of a call, given in the order of the parameters. */
+export function inputReader(name: QueueOperationName): (values: readonly unknown[]) => Input {
+  const { input: params }: QueueOperation = QUEUE_OPERATIONS[name]
   const names = Object.keys(params)
   const restAt = Object.values(params).findIndex(({ kind }) => kind === 'var_positional')
-  const invoke = (call: Call, ...values: unknown[]) => {
+  return (values) => {
     const input: Record<string, unknown> = {}
     for (let at = 0; at < names.length; at++)
       input[names[at] as string] = at === restAt ? values.slice(at) : values[at]
     if (input.subscriber_id === null) input.subscriber_id = params.subscriber_id?.default
-    const answer = run(input as QueueInput<Name>, call)
-    if (encode === undefined) return answer
-    return andThen(answer, (value) =>
-      value instanceof RawJson ? value : encode(value as QueueOutput<Name>),
-    )
+    return input as Input
   }
-  const fn = declareFunction(fun, summary, output.type, params, invoke, options)
-  implementations.set(fn, run)
-  return fn
 }
 
 /** The inputs that {@link operationAtQueue} handles itself. Only the first two are always there. */
@@ -77,7 +96,6 @@ interface CommonInput {
  * Implements an operation on one existing queue. An omitted `target_cluster` defaults to the
  * caller's cluster, and `max_bytes` is capped at what the caller's connection can carry.
  * @param run Called on the node that has the queue.
- * @param more.admit Throws if the caller is not allowed to make the call.
  */
 export function operationAtQueue<Name extends QueueOperationName>(
   access: QueueAccess,
@@ -87,15 +105,14 @@ export function operationAtQueue<Name extends QueueOperationName>(
     input: QueueInput<Name>,
     call: Call,
   ) => QueueOutput<Name> | Promise<QueueOutput<Name>>,
-  { admit, ...options }: FunctionOptions & { readonly admit?: (call: Call) => void } = {},
-): SystemFunction {
+  options?: OperationOptions<Name>,
+): Operation {
   const { input: params } = QUEUE_OPERATIONS[fun]
   const hasBytes = 'max_bytes' in params
   const hasCluster = 'target_cluster' in params
   const find = (named: QueueInput<Name>, call: Call) => {
     const input = named as unknown as CommonInput
     const { limit, local_only: isLocal, max_bytes: bytes = null, queue_name: name } = input
-    admit?.(call)
     checkCount(name, 'limit', limit, 0)
     checkCount(name, 'max_bytes', bytes)
     if (hasBytes) input.max_bytes = access.bytesFor(call, bytes)

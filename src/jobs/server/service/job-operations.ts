@@ -1,9 +1,9 @@
 /**
- * The functions for jobs: submit a job, query or await its outcome, cancel it, complete it with
+ * The operations for jobs: submit a job, query or await its outcome, cancel it, complete it with
  * a result, and fork a run.
  */
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import { type Call, originOf, ownCall } from '../../../core/rpc/index.ts'
+
+import { type Call, originOf, ownCall } from '../../../core/rpc/calls.ts'
 import { encodeJson } from '../../../core/wire/index.ts'
 import {
   DEPENDENCY_FAILURE_POLICIES,
@@ -22,24 +22,21 @@ import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
 import { isSeenEnd } from '../jobs/job-reports.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
-import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
-import { jobRepairFunctions } from './job-repair-functions.ts'
-import { APPEARING_MS, isMissing, notFound, waitMsOf, whyMissing } from './job-requests.ts'
-import { outputFunctions } from './output-functions.ts'
-import { operation, operationAtQueue, parsed } from './queue-operation.ts'
-import { signalFunctions } from './signal-functions.ts'
-import { stepFunctions } from './step-functions.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import { APPEARING_MS, notFound, waitMsOf, whyMissing } from './job-requests.ts'
+import type { JobServiceDeps, Operation } from './operation.ts'
+import { operation, operationAtQueue, parsed } from './operation.ts'
 
 const REASON_CHARACTERS_MAX = 1_000
 
 /** The inputs of `queue_job_submit` that have a default may be left out. */
 type Submission = Partial<QueueInput<'queue_job_submit'>> & { readonly queue_name: string }
 
-export function jobFunctions(
+export function jobOperations(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: JobFunctionsDeps,
-): SystemFunction[] {
+  deps: JobServiceDeps,
+): Operation[] {
   const submit = createSubmit(access, jobs, deps)
   return [
     operation('queue_job_submit', submit, { raw: true }),
@@ -65,12 +62,8 @@ export function jobFunctions(
       )
       return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
     }),
-    statusFunction(access, jobs, deps),
-    forkFunction(access, jobs, deps),
-    ...outputFunctions(access, jobs, deps),
-    ...jobRepairFunctions(access, jobs, deps.host.env),
-    ...stepFunctions(access, jobs, deps.meters),
-    ...signalFunctions(access, jobs, deps),
+    statusOperation(access, jobs),
+    forkOperation(access, jobs, deps),
     operation('queue_job_cancel', async (input, call) => {
       await checkParentDelivery(deps.host.env, access, input)
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
@@ -100,7 +93,7 @@ export function jobFunctions(
   ]
 }
 
-function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDeps) {
+function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps) {
   const { host, meters, queues } = deps
   /** It tells a client of this node that it may use `queue_job_submit_many`. */
   const invitation = { frame_bytes_max: host.settings.clientMessageBytesMax }
@@ -109,7 +102,6 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDep
     const { after = null, job_id: id = null, options = null, topic = null } = input
     const { local_only: isLocal = false, must_exist: mustExist, queue_name: queueName } = input
     const policy = input.on_dependency_failure ?? null
-    access.checkSender(call)
     if (policy !== null && !DEPENDENCY_FAILURE_POLICIES.includes(policy))
       throw new JobArgumentError(queueName, 'on_dependency_failure', 'fail, run or wait')
     const job = {
@@ -121,10 +113,10 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDep
       onDependencyFailure: policy ?? undefined,
     }
     // Nothing is awaited for a known queue, or a later message would overtake this job.
-    const isKnown = queues.get(queueName) !== undefined || access.announced(queueName).length > 0
-    if (queues.autoCreates && !isLocal && !isKnown && !mustExist)
-      await createIfMissing(access, deps, queueName)
-    if (mustExist && !isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
+    const isKnown = access.isListed(queueName)
+    const creates = queues.autoCreates && !isLocal && !isKnown && !mustExist
+    if (creates && (await access.isMissing(queueName, 0))) await access.create(queueName)
+    if (mustExist && !isKnown && (await access.isMissing(queueName, APPEARING_MS)))
       return notFound(queueName)
     // Release 0.3.0 refuses an argument that it does not know.
     const more = policy === null ? {} : { on_dependency_failure: policy }
@@ -143,24 +135,7 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobFunctionsDep
   }
 }
 
-/**
- * If the preset enables `autoCreate`, submitting a job creates its queue, just as sending a message
- * does.
- */
-async function createIfMissing(
-  access: QueueAccess,
-  deps: JobFunctionsDeps,
-  queueName: string,
-): Promise<void> {
-  if (!(await isMissing(access, deps, queueName, 0))) return
-  if (await deps.queues.create(queueName)) await deps.claims?.claim(queueName)
-}
-
-function statusFunction(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  { anywhere }: JobFunctionsDeps,
-): SystemFunction {
+function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
   return operation('queue_job_status', async (input, call) => {
     const { job_ids: ids, local_only: isLocal, max_bytes: bytes, queue_name: queueName } = input
     const { versions, wait_seconds: waitSeconds } = input
@@ -185,7 +160,7 @@ function statusFunction(
         ? reports
         : reports.filter((one) => !isSeenEnd(one, request))
     } catch (error) {
-      const why = await whyMissing(error, { anywhere, jobs }, input, call)
+      const why = await whyMissing(error, { access, jobs }, input, call)
       return why === undefined ? [] : ids.map((id) => jobReport(id, 'unknown', { error: why }))
     }
   })
@@ -215,15 +190,10 @@ function referencesIn(queue: string, given: readonly unknown[]): JobReference[] 
   })
 }
 
-/** The function that forks a run. */
-function forkFunction(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  { meters }: JobFunctionsDeps,
-): SystemFunction {
+/** The operation that forks a run. */
+function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServiceDeps): Operation {
   return operation('queue_job_fork', (input, call) => {
     const { job_id: id, local_only: _, queue_name: name, ...kwargs } = input
-    access.checkSender(call)
     return jobs.at(input, call, kwargs, async (queue) => {
       // During a merge, another queue of this name may already have the fork.
       if (access.isMerging(queue)) throw new JobMovingError(name, id)

@@ -1,28 +1,29 @@
-/** The functions that send messages to a queue, whichever node has it. */
+/** The operations that send messages to a queue, whichever node has it. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import { type Call, originOf } from '../../../core/rpc/index.ts'
+import { type Call, originOf } from '../../../core/rpc/calls.ts'
 import { quoted, RawJson } from '../../../core/wire/index.ts'
 import type { QueueInput, QueueSendResult } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
+import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
 import { rawOf } from '../front/raw-payload.ts'
 import { isRepeat } from '../front/send-result.ts'
+import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { QueueAccess, SendInit } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import type { FabricQueues } from '../remote/fabric-queues.ts'
-import type { RemoteSendInit } from '../remote/federation.ts'
-import type { JobFunctionsDeps } from '../serving/queue-access.ts'
-import { operation, parsed } from './queue-operation.ts'
+import type { JobServiceDeps, Operation } from './operation.ts'
+import { operation, parsed } from './operation.ts'
 
 /** Sends messages on behalf of callers, and reports each one as an event of the node. */
 class Sender {
-  readonly #host: JobFunctionsDeps['host']
+  readonly #host: JobServiceDeps['host']
   readonly #queues: QueueRegistry
-  readonly #anywhere: FabricQueues
+  readonly #access: QueueAccess
   readonly #meters: MessageMeters | undefined
 
-  constructor({ anywhere, host, meters, queues }: JobFunctionsDeps) {
-    this.#anywhere = anywhere
+  constructor(access: QueueAccess, { host, meters, queues }: JobServiceDeps) {
+    this.#access = access
     this.#meters = meters
     this.#host = host
     this.#queues = queues
@@ -52,14 +53,14 @@ class Sender {
     queueName: string,
     payloads: readonly unknown[],
   ): readonly QueueSendResult[] | Promise<readonly QueueSendResult[]> {
-    const { env, events } = this.#host
+    const { env } = this.#host
     const queue = this.#queues.get(queueName)
     if (queue === undefined)
       return Promise.all(payloads.map((payload) => this.#sendAnywhere(call, queueName, payload)))
     const startedMs = env.clock.monotonic()
     const texts = payloads.map(rawOf)
     return andThen(queue.durably.sendAll(texts), (results) => {
-      if (events === undefined) return results
+      if (this.#meters === undefined) return results
       const latencyMs = this.#since(startedMs)
       for (let index = 0; index < results.length; index++)
         this.#report(call, queueName, latencyMs, results[index] as QueueSendResult, texts[index])
@@ -71,12 +72,11 @@ class Sender {
     call: Call,
     queueName: string,
     payload: unknown,
-    init?: RemoteSendInit,
+    init?: SendInit,
   ): Promise<QueueSendResult> {
     const startedMs = this.#host.env.clock.monotonic()
     const json = rawOf(payload)
-    const isVisible = (queue: string) => this.#host.visibility?.shows(queue, call.caller) === true
-    return this.#anywhere.send(queueName, json, init, isVisible).then(
+    return this.#access.send(queueName, json, call, init).then(
       (result) => this.#report(call, queueName, this.#since(startedMs), result, json),
       (error: unknown) => {
         this.#meters?.sendFailed(queueName, originOf(call), error)
@@ -114,9 +114,13 @@ class Sender {
   }
 }
 
-export function sendFunctions(deps: JobFunctionsDeps): SystemFunction[] {
+export function sendOperations(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  deps: JobServiceDeps,
+): Operation[] {
   const { host } = deps
-  const sender = new Sender(deps)
+  const sender = new Sender(access, deps)
   const encode = (results: readonly QueueSendResult[]) =>
     answerText(results, host.settings.clientMessageBytesMax)
   return [
@@ -128,6 +132,7 @@ export function sendFunctions(deps: JobFunctionsDeps): SystemFunction[] {
       // to `queue_send`.
       { raw: true, scope: 'local', encode },
     ),
+    transactionOperation(access, deps.meters, jobs.priorities),
   ]
 }
 
@@ -139,4 +144,42 @@ function answerText(results: readonly QueueSendResult[], frameBytesMax: number):
     return `{"message_id":${quoted(message_id)},"error_message":${error === null ? null : quoted(error)}${refusal}${limit}}`
   })
   return new RawJson(`[${texts.join(',')}]`)
+}
+
+/** Prepares the row that transactional-send.ts inserts in the application's transaction. */
+function transactionOperation(
+  access: QueueAccess,
+  meters: MessageMeters | undefined,
+  priorities: IgnoredPriorities,
+): Operation {
+  return operation(
+    'queue_prepare_send',
+    (input, call) => {
+      const { local_only: isLocal, message_id: id, payload, queue_name: queueName, topic } = input
+      const options = parsed(input.options) ?? {}
+      const kwargs = () => ({ payload, topic, options, message_id: id })
+      return access.at(queueName, isLocal, call, kwargs, async (queue) => {
+        const { shared } = queue
+        if (shared === undefined) return { queue_id: null, row: null, error_message: null }
+        priorities.check(queue, options)
+        const text = rawOf(payload)
+        const checkedId = id === null ? undefined : checkMessageId(queueName, id)
+        const ofKey = await shared.waitingOfKey(options)
+        const line = await shared.slotLine(options, checkedId)
+        const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey, line)
+        // The node does not learn whether the transaction commits.
+        meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)
+        if ('row' in prepared) meters?.runs.started(queueName, id, originOf(call))
+        return 'row' in prepared
+          ? { queue_id: shared.id, row: prepared.row, error_message: null }
+          : {
+              queue_id: shared.id,
+              row: null,
+              error_message: prepared.problem,
+              error_code: prepared.code,
+            }
+      })
+    },
+    { raw: true },
+  )
 }

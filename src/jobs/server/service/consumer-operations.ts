@@ -1,10 +1,10 @@
 /**
- * The functions for consumers, which receive messages and then acknowledge or reject each one.
+ * The operations for consumers, which receive messages and then acknowledge or reject each one.
  * Consumers with long-running work can extend their deadline and report progress.
  */
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
+
 import { copiedText, type NestedStep, STEPS_MAX } from '../../../core/base/index.ts'
-import { type Call, originOf, RunningCall } from '../../../core/rpc/index.ts'
+import { type Call, originOf, RunningCall } from '../../../core/rpc/calls.ts'
 import {
   checkedAttributes,
   checkedStoredError,
@@ -28,19 +28,19 @@ import type { MessageMeters } from '../front/counts/message-meters.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { MessageAttempt } from '../front/stored-message.ts'
-import {
-  type QueueAccess,
-  type QueueFunctionsDeps,
-  TAKES_CAUSE_TAG,
-} from '../serving/queue-access.ts'
-import { operation, operationAtQueue } from './queue-operation.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { JobServiceDeps, Operation } from './operation.ts'
+import { operation, operationAtQueue } from './operation.ts'
 
+/** The tag of `queue_nack` on a node that takes its argument `cause`. */
+export const TAKES_CAUSE_TAG = 'takes-cause'
 /** The part of a call's timeout that is reserved for the reply to reach the consumer. */
 const ANSWER_MS = 1_000
 
-export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction[] {
+export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): Operation[] {
   return [
-    receiveFunction(access, deps),
+    noteOperation(access, deps.meters),
+    receiveOperation(access, deps),
     operationAtQueue(access, 'queue_cancel_receive', (queue, { subscriber_id }) => ({
       cancelled: queue.cancelReceive(subscriber_id),
     })),
@@ -63,7 +63,7 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
         }),
       ),
     ),
-    nackFunction(access, deps),
+    nackOperation(access, deps),
     operationAtQueue(access, 'queue_job_fail', (queue, input) =>
       reject(queue, input, deps, input.error),
     ),
@@ -92,10 +92,7 @@ export function consumerFunctions(access: QueueAccess, deps: QueueFunctionsDeps)
   ]
 }
 
-function receiveFunction(
-  access: QueueAccess,
-  { asked, meters }: QueueFunctionsDeps,
-): SystemFunction {
+function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps): Operation {
   const receive = (input: QueueInput<'queue_receive'>, call: Call) => {
     const { max_messages: max, queue_name: name, subscriber_id: subscriberId } = input
     checkCount(name, 'max_messages', max)
@@ -124,7 +121,7 @@ function receiveFunction(
         isRemote: call.caller.connectionId !== '',
         consumer: onlyCancelling
           ? undefined
-          : asked(name, subscriberId, call.caller, waitSeconds > 0),
+          : asked?.(name, subscriberId, call.caller, waitSeconds > 0),
         takesUnstored: true,
         call: call instanceof RunningCall ? call : undefined,
         signal: call instanceof RunningCall ? undefined : call.signal,
@@ -141,7 +138,7 @@ function withoutNullToken(message: MessageAttempt): MessageAttempt {
   return message[2] === null ? [message[0], message[1]] : message
 }
 
-function nackFunction(access: QueueAccess, deps: QueueFunctionsDeps): SystemFunction {
+function nackOperation(access: QueueAccess, deps: JobServiceDeps): Operation {
   return operation(
     'queue_nack',
     (input, call) => {
@@ -173,7 +170,7 @@ function reject(
     readonly cause?: string | null
     readonly frame?: string | null
   },
-  { meters }: QueueFunctionsDeps,
+  { meters }: JobServiceDeps,
   thrown?: unknown,
 ) {
   const { attempt, delay_seconds: delay, detail, message_id, requeue, subscriber_id } = input
@@ -225,10 +222,7 @@ const TEXT_CHARACTERS_MAX = 300
  * Lets a consumer report the calls and sends that its handler made, and the attributes of that
  * work, just before it acknowledges.
  */
-export function noteFunction(
-  access: QueueAccess,
-  meters: MessageMeters | undefined,
-): SystemFunction {
+function noteOperation(access: QueueAccess, meters: MessageMeters | undefined): Operation {
   return operation('queue_note_work', (input, call) => {
     const { attributes, local_only: isLocal, queue_name: queue, ...others } = input
     // Earlier releases refuse an argument that they do not know.

@@ -1,7 +1,7 @@
-/** The functions with which callers send signals and requests to runs. */
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
+/** The operations with which callers send signals and requests to runs. */
+
 import { backoffMs, type Env } from '../../../core/base/index.ts'
-import { originOf } from '../../../core/rpc/index.ts'
+import { originOf } from '../../../core/rpc/calls.ts'
 import { encodeJson, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
@@ -23,24 +23,25 @@ import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import { SignalLines } from '../jobs/signal-lines.ts'
 import { startOrSignal } from '../jobs/start-or-signal.ts'
-import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
-import { APPEARING_MS, checkPlaces, isMissing, notFound } from './job-requests.ts'
-import { operation, operationAtQueue, parsed } from './queue-operation.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import { APPEARING_MS, checkPlaces, notFound } from './job-requests.ts'
+import type { JobServiceDeps, Operation } from './operation.ts'
+import { operation, operationAtQueue, parsed } from './operation.ts'
 
 const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
 const CLOSED_MS_MAX = 10_000
 const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
 
-export function signalFunctions(
+export function signalOperations(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: JobFunctionsDeps,
-): SystemFunction[] {
+  deps: JobServiceDeps,
+): Operation[] {
   return [
-    signalFunction(access, jobs, deps.host.env),
-    startOrSignalFunction(access, jobs, deps),
-    requestFunction(access, jobs),
+    signalOperation(access, jobs, deps.host.env),
+    startOrSignalOperation(access, jobs, deps),
+    requestOperation(access, jobs),
     operationAtQueue(
       access,
       'queue_job_prepare_signal',
@@ -69,11 +70,11 @@ export function signalFunctions(
  * A closed run usually completes. But it goes on if its worker then finds a signal that it wants,
  * or if that worker is lost. So the sender gets its answer only once that delivery has ended.
  */
-function signalFunction(
+function signalOperation(
   access: QueueAccess,
   jobs: NodeJobs,
   { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
-): SystemFunction {
+): Operation {
   const lines = new SignalLines()
   return operation(
     'queue_job_signal',
@@ -115,21 +116,19 @@ function signalFunction(
   )
 }
 
-function startOrSignalFunction(
+function startOrSignalOperation(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: JobFunctionsDeps,
-): SystemFunction {
+  deps: JobServiceDeps,
+): Operation {
   return operation(
     'queue_job_start_or_signal',
     async (input, call) => {
       const { job_id: id, name, options, queue_name: queueName, signal_id: key } = input
-      access.checkSender(call)
       const payload = rawOf(input.payload)
       const value = checkedSignal(input, payload.text.length)
       const isKnown = deps.queues.get(queueName) !== undefined
-      if (!isKnown && (await isMissing(access, deps, queueName, APPEARING_MS)))
-        return notFound(queueName)
+      if (!isKnown && (await access.isMissing(queueName, APPEARING_MS))) return notFound(queueName)
       const kwargs = {
         name,
         value: new RawJson(value),
@@ -212,8 +211,8 @@ function checkedSignal(
   return value
 }
 
-/** The function with which a caller sends a request to a run, and reads its outcome. */
-function requestFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+/** The operation with which a caller sends a request to a run, and reads its outcome. */
+function requestOperation(access: QueueAccess, jobs: NodeJobs): Operation {
   return operation(
     'queue_job_request',
     (given, call) => {

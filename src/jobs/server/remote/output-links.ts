@@ -6,15 +6,15 @@
 import type { FabricHost } from '../../../cluster/contract/index.ts'
 import type { Clock } from '../../../core/base/index.ts'
 import { type OutputBatch, type OutputNews, outputNewsFrame } from '../../wire/index.ts'
+import { WISH_INTERVAL_MS } from '../output/node-outputs.ts'
+import type { OutputRelay } from '../registry/queue-access.ts'
 
-/** A node repeats its wishes this often, and the others forget them after three times as long. */
-export const WISH_INTERVAL_MS = 5_000
 const WISHES_PER_FRAME = 1_000
 const WISHES_MAX = 100_000
 /** A node that is this far behind gets no more chunks. */
 const BUFFERED_BYTES_MAX = 1024 * 1024
 
-export class OutputLinks {
+export class OutputLinks implements OutputRelay {
   readonly #clock: Clock
   readonly #fabric: Pick<FabricHost, 'links' | 'siblings'>
   readonly #clusterId: string

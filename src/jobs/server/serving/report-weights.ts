@@ -2,6 +2,7 @@
 import { hasEnded } from '../../storage/index.ts'
 import { isOpenJob, isRetryableJob, type JobReport } from '../../wire/index.ts'
 import { SentCopies } from '../front/jobs/job-copies.ts'
+import type { CopyReport } from '../jobs/job-reports.ts'
 import {
   type Announced,
   claimOf,
@@ -9,7 +10,6 @@ import {
   targetOf,
   willMerge,
 } from '../remote/merging/ownership.ts'
-import type { CopyReport } from './job-reports.ts'
 
 /** During a merge, a queue reports jobs that it does not know as waiting. */
 export const WEIGHTS = { unknown: 1, waiting: 2, open: 3, ended: 4 }

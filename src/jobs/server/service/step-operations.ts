@@ -1,6 +1,5 @@
-/** The functions with which workers store the steps of jobs. */
+/** The operations with which workers store the steps of jobs. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { encodeJson, RpcError } from '../../../core/wire/index.ts'
 import {
   CANCEL_SIGNAL,
@@ -17,31 +16,32 @@ import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
 import { beginExport } from '../jobs/run-export.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import { checkPlaces, claimOf } from './job-requests.ts'
-import { operation, operationAtQueue } from './queue-operation.ts'
+import type { Operation } from './operation.ts'
+import { operation, operationAtQueue } from './operation.ts'
 
 /** The code of HTTP for a conflict. A worker of release 0.4.0 gives its run back on it. */
 const CONFLICT = 409
 
-export function stepFunctions(
+export function stepOperations(
   access: QueueAccess,
   jobs: NodeJobs,
   meters: MessageMeters | undefined,
-): SystemFunction[] {
+): Operation[] {
   return [
-    historyFunction(access, jobs),
-    exportFunction(access, jobs),
+    historyOperation(access, jobs),
+    exportOperation(access, jobs),
     operationAtQueue(access, 'queue_job_read', async (queue, input) => {
       const { attempt, job_id: id, signals, steps } = input
       checkPlaces(queue.name, id, { attempt, steps, signals })
       const page = await queue.jobs.steps.history(id, steps, signals, claimOf(input))
       return fitting(page, input.max_bytes as number)
     }),
-    appendFunction(access, 'queue_job_step', meters),
-    appendFunction(access, 'queue_job_answer', meters),
-    checkpointFunction(access),
-    suspendFunction(access),
+    appendOperation(access, 'queue_job_step', meters),
+    appendOperation(access, 'queue_job_answer', meters),
+    checkpointOperation(access),
+    suspendOperation(access),
     operationAtQueue(access, 'queue_job_restart', async (queue, input) => {
       const { attempt, dropped, job_id: id, records } = input
       checkPlaces(queue.name, id, { attempt })
@@ -52,7 +52,7 @@ export function stepFunctions(
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
-    closeFunction(access),
+    closeOperation(access),
     operationAtQueue(access, 'queue_job_unwound', async (queue, input) => {
       const { attempt, job_id: id, reason } = input
       checkPlaces(queue.name, id, { attempt })
@@ -77,11 +77,11 @@ export function stepFunctions(
   ]
 }
 
-function appendFunction(
+function appendOperation(
   access: QueueAccess,
   fun: 'queue_job_answer' | 'queue_job_step',
   meters: MessageMeters | undefined,
-): SystemFunction {
+): Operation {
   return operationAtQueue(access, fun, async ({ jobs, name }, input) => {
     const { attempt, job_id: id, place, records: text, subscriber_id: by } = input
     checkPlaces(name, id, { place, attempt })
@@ -97,7 +97,7 @@ function appendFunction(
   })
 }
 
-function checkpointFunction(access: QueueAccess): SystemFunction {
+function checkpointOperation(access: QueueAccess): Operation {
   return operationAtQueue(access, 'queue_job_checkpoint', ({ jobs, name }, input) => {
     const { attempt, generation, job_id: id, text, version } = input
     checkPlaces(name, id, { attempt, generation })
@@ -110,7 +110,7 @@ function checkpointFunction(access: QueueAccess): SystemFunction {
   })
 }
 
-function closeFunction(access: QueueAccess): SystemFunction {
+function closeOperation(access: QueueAccess): Operation {
   return operationAtQueue(access, 'queue_job_close', async ({ jobs, name }, input) => {
     const { attempt, job_id: id, signals } = input
     checkPlaces(name, id, { attempt, signals })
@@ -118,7 +118,7 @@ function closeFunction(access: QueueAccess): SystemFunction {
   })
 }
 
-function suspendFunction(access: QueueAccess): SystemFunction {
+function suspendOperation(access: QueueAccess): Operation {
   return operation('queue_job_suspend', (input, call) => {
     const { local_only: isLocal, queue_name: name, token, wait: given, ...others } = input
     const { attempt, job_id: id, signals, wake_at: at } = input
@@ -138,7 +138,7 @@ function suspendFunction(access: QueueAccess): SystemFunction {
 }
 
 /** It names no attempt, so during a merge it has to search for the queue that has the job. */
-function historyFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+function historyOperation(access: QueueAccess, jobs: NodeJobs): Operation {
   return operation('queue_job_history', (input, call) => {
     const { job_id: id, max_bytes: bytes, queue_name: queueName, signals, steps } = input
     checkPlaces(queueName, id, { steps, signals })
@@ -158,7 +158,7 @@ function historyFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
   })
 }
 
-function exportFunction(access: QueueAccess, jobs: NodeJobs): SystemFunction {
+function exportOperation(access: QueueAccess, jobs: NodeJobs): Operation {
   return operation('queue_job_export', (input, call) => {
     const { job_id: id, max_bytes: bytes, queue_name: queueName, signals, steps } = input
     checkPlaces(queueName, id, { steps, signals })

@@ -1,17 +1,11 @@
-/** What the functions for jobs, steps and output share in reading their requests. */
-import type { Call } from '../../../core/rpc/index.ts'
+import type { Call } from '../../../core/rpc/calls.ts'
 import { queueRefusal } from '../../../core/wire/index.ts'
 import { JOB_PLACE_MAX, QUEUE_WAIT_SECONDS_MAX, type QueueInput } from '../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { checkJobId } from '../front/jobs/job-id.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
-import type { FabricQueues } from '../remote/fabric-queues.ts'
-import {
-  type JobFunctionsDeps,
-  type QueueAccess,
-  QueueNotFoundError,
-} from '../serving/queue-access.ts'
+import { type QueueAccess, QueueNotFoundError } from '../registry/queue-access.ts'
 
 /** The part of a call's timeout that is reserved for the reply to reach the caller. */
 const ANSWER_MS = 1_000
@@ -20,16 +14,6 @@ const ANSWER_MS = 1_000
  * How long a queue that must exist may take to appear, because another node has just declared it.
  */
 export const APPEARING_MS = 2_000
-
-export async function isMissing(
-  access: QueueAccess,
-  { anywhere }: JobFunctionsDeps,
-  queueName: string,
-  waitMs: number,
-): Promise<boolean> {
-  if (await anywhere.isKnown(queueName, waitMs)) return false
-  return (access.joined?.absent.of(queueName).length ?? 0) === 0
-}
 
 export function notFound(queueName: string): SubmitAnswer {
   const { code, text } = queueRefusal('queue_not_found', queueName)
@@ -67,14 +51,14 @@ export function waitMsOf(call: Call, askedSeconds: number): number {
  */
 export async function whyMissing(
   error: unknown,
-  { anywhere, jobs }: { readonly anywhere: FabricQueues; readonly jobs: NodeJobs },
+  { access, jobs }: { readonly access: QueueAccess; readonly jobs: NodeJobs },
   input: Pick<QueueInput<'queue_job_status'>, 'local_only' | 'queue_name' | 'wait_seconds'>,
   call: Call,
 ): Promise<string | undefined> {
   if (!(error instanceof QueueNotFoundError) || input.local_only || jobs.isStopping) throw error
   // A node that has just started learns of the queues of others within a moment.
   const limitMs = waitMsOf(call, QUEUE_WAIT_SECONDS_MAX)
-  if (input.wait_seconds > 0 && (await anywhere.isKnown(input.queue_name, limitMs, call.signal)))
+  if (input.wait_seconds > 0 && (await access.appears(input.queue_name, limitMs, call.signal)))
     return undefined
   if (jobs.isStopping || call.signal.aborted) throw error
   return error.message

@@ -1,6 +1,5 @@
-/** The functions with which workers write the output of a job, and readers follow it. */
+/** The operations with which workers write the output of a job, and readers follow it. */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import {
   OUTPUT_BATCH_CHARACTERS,
   OUTPUT_CHUNK_CHARACTERS_MAX,
@@ -12,9 +11,10 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import type { JobFunctionsDeps, QueueAccess } from '../serving/queue-access.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
 import { checkPlaces, claimOf, waitMsOf, whyMissing } from './job-requests.ts'
-import { operation, operationAtQueue } from './queue-operation.ts'
+import type { JobServiceDeps, Operation } from './operation.ts'
+import { operation, operationAtQueue } from './operation.ts'
 
 const PAGE_CHARACTERS = 100_000
 /** Escapes and UTF-8 make a page several times as large as its characters. */
@@ -22,14 +22,14 @@ const BYTES_PER_CHARACTER = 4
 const LINES_CHARACTERS_MAX = OUTPUT_CHUNK_CHARACTERS_MAX + OUTPUT_BATCH_CHARACTERS
 const BATCH = `[job_id, after, lines], with 1 to ${LINES_CHARACTERS_MAX} characters in its lines`
 
-export function outputFunctions(
+export function outputOperations(
   access: QueueAccess,
   jobs: NodeJobs,
-  deps: JobFunctionsDeps,
-): SystemFunction[] {
+  deps: JobServiceDeps,
+): Operation[] {
   const { outputs } = jobs
   return [
-    readFunction(access, jobs, deps),
+    readOperation(access, jobs, deps),
     operationAtQueue(access, 'queue_job_output_mark', (queue, input) => {
       checkPlaces(queue.name, input.job_id, { attempt: input.attempt })
       return outputs.change(queue, claimOf(input), changeIn(queue.name, input.job_id, input.change))
@@ -48,11 +48,7 @@ export function outputFunctions(
   ]
 }
 
-function readFunction(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  { anywhere, queues }: JobFunctionsDeps,
-): SystemFunction {
+function readOperation(access: QueueAccess, jobs: NodeJobs, { queues }: JobServiceDeps): Operation {
   return operation('queue_job_output', async (input, call) => {
     const { after, job_id: id, max_bytes: bytes, queue_name: name, revision } = input
     if (!isOffset(after)) throw new JobArgumentError(name, 'after', '0 or the offset of an event')
@@ -70,7 +66,7 @@ function readFunction(
       const kwargs = { after, revision, wait_seconds: waitMs / 1000, max_bytes: bytesMax }
       return await jobs.at(input, call, kwargs, read)
     } catch (error) {
-      const why = await whyMissing(error, { anywhere, jobs }, input, call)
+      const why = await whyMissing(error, { access, jobs }, input, call)
       if (why !== undefined) return unknownOutput(why)
       return { rewind: null, chunks: [], after, revision, end: null }
     }

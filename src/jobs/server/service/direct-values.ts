@@ -1,35 +1,43 @@
 /**
- * The way from the application that embeds a node to its queues, for the operations that every
- * message, job or step needs. Arguments and results pass as values, so no frame is encoded or
- * parsed. The executor still runs each call, and so applies rights, traces and measurements.
- *
- * The application and the queue never share an object. Its payloads and results are encoded when it
- * makes a call, and parsed anew for each answer. A call with an argument that a node would refuse
- * takes the way of a frame instead, which gives it the usual error.
+ * Copies the arguments and results of the calls that a process makes to its own job service. The
+ * application and the queue never share an object, and each sees what a frame would have carried.
  */
 
-import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import type { Call } from '../../../core/rpc/index.ts'
+import {
+  bindArguments,
+  declaredParameters,
+  type Signature,
+  signatureOf,
+} from '../../../core/rpc/calls.ts'
 import {
   encodeJson,
   encodeValidated,
   fitsInList,
+  isLossy,
+  parseJson,
   RawJson,
+  refuseUnfit,
   wholeCharacters,
 } from '../../../core/wire/index.ts'
-import {
-  QUEUE_OPERATIONS,
-  type QueueInput,
-  type QueueOutput,
-  type QueueParameter,
-} from '../../wire/index.ts'
-import type { QueueAccess } from '../serving/queue-access.ts'
-import type { Port, PortCall } from '../serving/queue-api.ts'
-import { implementationOf } from './queue-operation.ts'
+import { QUEUE_OPERATIONS, type QueueOutput, type QueueParameter } from '../../wire/index.ts'
+import type { Arguments } from '../registry/queue-access.ts'
+import { type Input, inputReader, type Operation } from './operation.ts'
+
+/** A call whose arguments have been copied. */
+export interface DirectCall {
+  readonly name: string
+  /** The copies, for a node that must pass the call to its middleware after all. */
+  readonly args: readonly unknown[]
+  readonly kwargs: Arguments
+  /** @throws {ArgumentError} If the arguments do not match the parameters. */
+  input(): Input
+  /** Returns the caller's copy of an answer. */
+  read(answer: unknown): unknown
+}
 
 const asItIs = <T>(answer: T): T => answer
 
-/** The operations of the port, each with the function that copies its answer for the caller. */
+/** The operations that every message, job or step needs, each with the copier of its answer. */
 const ANSWERS = {
   queue_send: asItIs,
   queue_send_many: asItIs,
@@ -53,46 +61,57 @@ const ANSWERS = {
   readonly [Name in keyof typeof QUEUE_OPERATIONS]?: (answer: QueueOutput<Name>) => unknown
 }
 
-type PortOperation = keyof typeof ANSWERS
-
-interface Entry {
-  readonly parameters: readonly (readonly [name: string, QueueParameter<unknown>, Copy])[]
-  run(input: QueueInput<PortOperation>, call: Call): unknown
-  read(answer: unknown): unknown
-}
-
-/** Stands for an argument that the port does not take. */
+/** Stands for an argument that needs the general copy. */
 const UNFIT = Symbol('unfit')
 
 type Copy = (given: unknown) => unknown
 
-export class QueuePort implements Port {
-  readonly #access: QueueAccess
-  readonly #entries = new Map<string, Entry>()
+export class DirectValues {
+  readonly #operation: Operation
+  readonly #parameters: readonly (readonly [name: string, QueueParameter<unknown>, Copy])[]
+  readonly #readFast: DirectCall['read'] | undefined
+  readonly #inputOf: ReturnType<typeof inputReader>
+  #signature: Signature | undefined
 
-  constructor(access: QueueAccess, functions: readonly SystemFunction[]) {
-    this.#access = access
-    for (const fn of functions) {
-      if (!Object.hasOwn(ANSWERS, fn.name)) continue
-      const fun = fn.name as PortOperation
-      const parameters = Object.entries<QueueParameter<unknown>>(QUEUE_OPERATIONS[fun].input).map(
-        ([name, parameter]) => [name, parameter, copyFor(name, parameter)] as const,
-      )
-      const read = ANSWERS[fun] as Entry['read']
-      this.#entries.set(fun, { parameters, run: implementationOf(fn, fun), read })
+  constructor(operation: Operation) {
+    const { input } = QUEUE_OPERATIONS[operation.name]
+    this.#operation = operation
+    this.#parameters = Object.entries<QueueParameter<unknown>>(input).map(
+      ([name, parameter]) => [name, parameter, copyFor(name, parameter)] as const,
+    )
+    this.#readFast = ANSWERS[operation.name as keyof typeof ANSWERS] as
+      | DirectCall['read']
+      | undefined
+    this.#inputOf = inputReader(operation.name)
+  }
+
+  /**
+   * Copies any arguments, and checks them as a node checks those of a frame.
+   * @throws {EncodingError} If one cannot be encoded as JSON.
+   */
+  copy(given: readonly unknown[], named: Arguments = {}): DirectCall {
+    const { encode, name, raw } = this.#operation
+    const args = given.map(copied)
+    const kwargs: Record<string, unknown> = {}
+    for (const key in named) if (named[key] !== undefined) kwargs[key] = copied(named[key])
+    this.#signature ??= signatureOf(name, declaredParameters(QUEUE_OPERATIONS[name].input), true)
+    const signature = this.#signature
+    return {
+      name,
+      args,
+      kwargs,
+      input: () => this.#inputOf(bindArguments(signature, args, kwargs, raw)),
+      read: (answer) => parseJson(encodeJson(encode?.(answer) ?? answer)),
     }
   }
 
-  prepare(
-    fun: string,
-    given: readonly unknown[],
-    named: Readonly<Record<string, unknown>> = {},
-  ): PortCall | undefined {
-    const entry = this.#entries.get(fun)
-    if (entry === undefined) return undefined
+  /** Like {@link copy}, for arguments that the client has built. It encodes only users' values. */
+  copyBuilt(given: readonly unknown[], named: Arguments = {}): DirectCall {
+    const read = this.#readFast
+    if (read === undefined) return this.copy(given, named)
     const values: Record<string, unknown> = {}
     let args: readonly unknown[] = []
-    for (const [at, [name, parameter, copy]] of entry.parameters.entries()) {
+    for (const [at, [name, parameter, copy]] of this.#parameters.entries()) {
       let value: unknown
       if (parameter.kind === 'var_positional') {
         const rest = given.slice(at).map(carried)
@@ -100,18 +119,18 @@ export class QueuePort implements Port {
         value = rest.includes(UNFIT) ? UNFIT : rest
       } else if (at >= given.length) value = argumentOf(parameter, named[name], copy)
       else value = name === 'payload' ? carried(given[at]) : copy(given[at])
-      if (value === UNFIT) return undefined
+      if (value === UNFIT) return this.copy(given, named)
       values[name] = value
     }
-    const input = values as QueueInput<PortOperation>
-    return {
-      fun,
-      args,
-      kwargs: args.length > 0 ? {} : values,
-      run: (call) => this.#access.whenFound(input.queue_name, call, () => entry.run(input, call)),
-      read: entry.read,
-    }
+    const kwargs = args.length > 0 ? {} : values
+    return { name: this.#operation.name, args, kwargs, input: () => values as Input, read }
   }
+}
+
+function copied(value: unknown): unknown {
+  const text = wholeCharacters(encodeValidated(encodeJson, value)).toWellFormed()
+  refuseUnfit(text, '')
+  return isLossy(text) ? new RawJson(text) : JSON.parse(text)
 }
 
 function argumentOf(parameter: QueueParameter<unknown>, given: unknown, copy: Copy): unknown {
