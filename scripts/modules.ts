@@ -259,6 +259,7 @@ const node: Feature = {
         monitoring: 'Starts all this, and gives `http-api` its views',
       },
     },
+    worker: { holds: 'The worker that needs only PostgreSQL' },
     app: {
       holds: 'Turns settings into a running node, and is what applications see of it',
       folders: {

@@ -16,5 +16,6 @@ export {
   type NextNode,
   type NextNodeOptions,
   NodeUnavailableError,
+  type ServerlessOptions,
   startThroughRoute,
 } from './integrations/next/index.ts'

@@ -14,6 +14,7 @@ export interface ArchivedWork {
   readonly archive: {
     open(keys: Keys): Promise<void>
     add(replicaId: string, keys: Keys): Promise<void>
+    readWorkers(pairs: PostgresStorage['workerHistory']): Promise<void>
     close(): void
   }
   forgetOwn(): void
@@ -47,7 +48,7 @@ export class EndedReplicas {
    * @param all The replicas of the cluster, the oldest first.
    */
   async settle(
-    { cluster, replicas: table }: PostgresStorage,
+    { cluster, replicas: table, workerHistory }: PostgresStorage,
     all: readonly RegisteredReplica[],
   ): Promise<void> {
     if (this.#isSettling || cluster === undefined) return
@@ -63,6 +64,7 @@ export class EndedReplicas {
         await table.forget(replica)
         this.#log.info(`replica removed from the registry id=${replica.urls[0] ?? replica.id}`)
       }
+      await archive?.readWorkers(workerHistory)
     } catch (error) {
       if (this.#log.debugOn) this.#log.debug(`ended replicas remain: ${errorLine(error)}`)
     } finally {

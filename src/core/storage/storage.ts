@@ -1,9 +1,11 @@
 /** The storage interfaces, which are independent of the back end. */
+
 import type { DiskSpace } from './disk-space.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
 import type { LeaseTable } from './postgres/leases.ts'
 import type { ReplicaTable } from './postgres/replicas.ts'
+import type { SharedPairs } from './postgres/shared-pairs.ts'
 import type { SettingTable } from './postgres/shared-settings.ts'
 import type { DatabaseStatistics } from './postgres/statistics.ts'
 import type { Promised } from './promised.ts'
@@ -82,6 +84,8 @@ export interface PostgresStorage extends StateStorage {
   readonly leases: LeaseTable
   readonly settings: SettingTable
   readonly statistics: DatabaseStatistics
+  /** The measurements of the cluster's workers that are no nodes. */
+  readonly workerHistory: SharedPairs
   /** Sets the id by which other nodes know this node. */
   identify(nodeId: string): void
   /** Returns how many connections the node has needed in the last seconds. */

@@ -1,3 +1,5 @@
+import { checkServerless, serverlessKeeper } from './serverless-keeper.ts'
+import { isNextDev } from './surroundings.ts'
 import type { Defaults } from '../../client.ts'
 import {
   optionRules as is,
@@ -18,6 +20,7 @@ const OPTIONS: OptionRules<KeptOptions> = {
   contract: contractRule,
   settings: is.object,
   separateWorkers: is.flag,
+  serverless: is.object,
   setup: is.callback,
   authenticate: is.callback,
   jwt: is.object,
@@ -40,17 +43,22 @@ export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem = optionProblem('createNextNode', options, OPTIONS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
-  const { contract, settings, setup } = options
+  const { contract, serverless, settings, setup } = options
+  if (serverless !== undefined) checkServerless(serverless)
   const defaults = settings?.defaults === undefined ? '0.6' : settings.defaults
   const asWorker = (node: never) => setup?.(node, { isWorker: true })
   const substitute = substituteFor({ contract, defaults, setup: asWorker })
   if (substitute !== undefined) return substitute
   const keeper = keeperWith(options)
+  const current = () =>
+    serverless === undefined || isNextDev() || keeper.isWorker
+      ? keeper
+      : serverlessKeeper({ ...options, serverless })
   const handle = async (request: Request): Promise<Response> =>
-    isStartRequest(request) ? new Response(null, { status: 204 }) : keeper.handle(request)
+    isStartRequest(request) ? new Response(null, { status: 204 }) : current().handle(request)
   return {
-    start: () => keeper.start(),
-    node: () => keeper.node(),
+    start: () => current().start(),
+    node: () => current().node(),
     handlers: { GET: handle, POST: handle },
     runWorker: () => keeper.runWorker(),
   } satisfies NextNode

@@ -5,6 +5,6 @@
  */
 export { createNextNode } from './create-next-node.ts'
 export { NodeUnavailableError } from './errors.ts'
-export type { NextNode, NextNodeOptions } from './next-node-api.ts'
+export type { NextNode, NextNodeOptions, ServerlessOptions } from './next-node-api.ts'
 export { startThroughRoute } from './process-keeper.ts'
 export { isNextDev } from './surroundings.ts'

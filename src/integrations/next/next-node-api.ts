@@ -15,6 +15,11 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
    */
   readonly separateWorkers?: boolean | undefined
   /**
+   * Runs the application on a host that freezes it between requests, such as Vercel. Under
+   * `next dev` and in `runWorker`, the option has no effect.
+   */
+  readonly serverless?: ServerlessOptions | undefined
+  /**
    * Defines workflows, functions and consumers on the started node. Under `next dev`, it runs again
    * after each edit, and replaces what it defined before. Requests wait until it has finished.
    * `isWorker` is true in a process that has called `runWorker`.
@@ -22,6 +27,20 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
   readonly setup?:
     | ((node: N & ScopeMethods, process: { readonly isWorker: boolean }) => unknown)
     | undefined
+}
+
+export interface ServerlessOptions {
+  /** The function `after` of `next/server`. Work then begins right after the request that caused it. */
+  after(task: () => Promise<unknown>): void
+  /**
+   * The host's scheduler must send it as a bearer token to `PATH/work`. Without one, that route
+   * refuses all requests.
+   */
+  readonly secret: string | undefined
+  /** How long one request may work. Choose about ten seconds less than `maxDuration`. */
+  readonly forMs: number
+  /** The time that a step can count on. The default is a fifth of `forMs`. */
+  readonly stepMs?: number | undefined
 }
 
 export interface NextNode<N = Node> {
@@ -35,7 +54,7 @@ export interface NextNode<N = Node> {
    * Returns the process's node, and starts it if necessary.
    * @throws {NodeUnavailableError} While the node cannot start, and during `next build`.
    * @throws {InvalidOptionError} If the node has no durable storage, or runs in a serverless
-   *   function.
+   *   function without the option `serverless`.
    */
   node(): Promise<N>
   /** The route handlers for `app/mpreg/[...path]/route.ts`. See `createHandler`. */

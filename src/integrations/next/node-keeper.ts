@@ -15,7 +15,7 @@ import {
   type SettingsInput,
   settingsFromEnvironment,
 } from '../../node/app/index.ts'
-import { NodeUnavailableError } from './errors.ts'
+import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
 import type { NextNodeOptions } from './next-node-api.ts'
 import { stopWithNext } from './stop-with-next.ts'
 import { isNextBuild, isNextDev, refuseServerless, warnOfOldNext } from './surroundings.ts'
@@ -69,6 +69,10 @@ export class NodeKeeper {
 
   constructor(options: KeptOptions) {
     this.#options = options
+  }
+
+  get isWorker(): boolean {
+    return this.#isWorker
   }
 
   /** Takes the options of an edited module. In production, all bundles have the same ones. */
@@ -128,10 +132,7 @@ export class NodeKeeper {
 
   async #current(): Promise<Outcome> {
     this.start()
-    if (this.#outcome === undefined)
-      return unavailable(
-        'no node runs during next build. In a page that needs one, first await connection() from next/server',
-      )
+    if (this.#outcome === undefined) return unavailable(NO_NODE_IN_BUILD)
     const late = Promise.withResolvers<Outcome>()
     const timer = setTimeout(() => {
       late.resolve(unavailable('the node is still starting, or its setup has not returned'))
@@ -177,7 +178,15 @@ export class NodeKeeper {
   async #open(): Promise<Outcome> {
     if (this.#isStopping) return unavailable('the server is stopping')
     const options = this.#options
-    const { contract, databaseUrl, separateWorkers, settings: given, setup, ...login } = options
+    const {
+      contract,
+      databaseUrl,
+      separateWorkers,
+      serverless,
+      settings: given,
+      setup,
+      ...login
+    } = options
     const settings: SettingsInput = {
       defaults: '0.6',
       development: isNextDev(),
@@ -252,10 +261,4 @@ function failureOf(error: unknown): Outcome {
 
 function unavailable(message: string, cause?: unknown): Outcome {
   return { kind: 'unavailable', error: new NodeUnavailableError(message, { cause }) }
-}
-
-/** The cause may name the database, so only the server's log has it. */
-function notRunning(): Response {
-  const error = { code: 'unavailable', message: "the node is not running: see the server's log" }
-  return Response.json({ error }, { status: 503, headers: { 'retry-after': '2' } })
 }

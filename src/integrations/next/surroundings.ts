@@ -36,6 +36,6 @@ export function refuseServerless(): void {
   const sign = ['VERCEL_REGION', 'AWS_LAMBDA_FUNCTION_NAME'].find((name) => variables[name])
   if (sign === undefined || isNextDev()) return
   throw new InvalidOptionError(
-    `${sign} is set, so this is a serverless function, which cannot run a node. Start runs with connect from mpreg/postgres, and run the worker on another host. See docs/build/nextjs.md#serverless-hosts`,
+    `${sign} is set, so this is a serverless function, which cannot run a node. Pass the option serverless to createNextNode, or use connect from mpreg/postgres. See docs/deploy/serverless.md`,
   )
 }

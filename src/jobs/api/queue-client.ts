@@ -23,7 +23,7 @@ import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
 import { OwnHandler } from '../client/own-handler.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, type SpareReceives } from '../client/spare-receives.ts'
-import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
+import { checkWorkflow } from '../workflows/check-workflow-options.ts'
 import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import { Worker } from '../workflows/worker.ts'
@@ -106,10 +106,7 @@ export abstract class QueueClient extends SendingClient {
     given: WorkflowOptions<never, boolean> = {},
   ): WorkflowWorker {
     const options = given as WorkflowOptions
-    checkName('the name of a workflow', name)
-    checkCallback('the second argument of workflow', define)
-    checkWorkflowOptions('workflow', options)
-    checkStepOptions(options.steps ?? {})
+    checkWorkflow(name, define, given)
     const { flags, options: resolved } = resolveWorkflow(options, this.flags)
     const worker = new Worker(
       { env: this.#env, client: this, flags, workflow: name, poisonRuns: this.#poisonRuns },

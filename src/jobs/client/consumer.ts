@@ -17,6 +17,7 @@ import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
 import { FailureHandler } from './failure-handler.ts'
 import type { FailedJob } from './job-api.ts'
+import { WorkTimeLimitError } from './job-errors.ts'
 import { JobFollowers } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { OutputPublisher } from './output/output-publisher.ts'
@@ -291,6 +292,8 @@ export class QueueConsumer<T> implements Consumer {
     const hasKey = keyHeldMs !== undefined
     if (job !== undefined) await job.end()
     const isOver = job?.isOver === true
+    if (!isOver && error instanceof WorkTimeLimitError && error.beganLate)
+      return this.#settler.giveBack(work).then(() => this.#end(work))
     if (!isOver) void this.#calls.report(error, message)
     const isFinal = job?.fate === 'hopeless' || isNonRetryable(error)
     const settle = () =>
@@ -313,6 +316,7 @@ export class QueueConsumer<T> implements Consumer {
     if (!needsWatching(env, timeoutMs)) return this.#handle(message)
     return runHandler(env, {
       timeoutMs,
+      isRun: workflowOfQueue(this.queue) !== undefined,
       handle: () => this.#handle(message),
       onGiveUp: (error, running) => message.abort(error, running),
     })

@@ -82,3 +82,16 @@ export function jobErrorOf(
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }
+
+/** A step or a handler was still running when the time of `work({ forMs })` was over. */
+export class WorkTimeLimitError extends MpregError {
+  override readonly name = 'WorkTimeLimitError'
+  readonly code = 'work_time_limit'
+  /** Whether the work began so late that the next call of `work` may have enough time for it. */
+  readonly beganLate: boolean
+
+  constructor(message: string, { beganLate }: { readonly beganLate: boolean }) {
+    super(message)
+    this.beganLate = beganLate
+  }
+}

@@ -3,11 +3,15 @@
  * of its callbacks has thrown outside its promise. Such a promise usually never settles, and the
  * consumer would extend the message for ever.
  */
+
 import { type Cancel, type Env, errorFrom, isThenable } from '../../core/base/index.ts'
 import { HandlerTimeoutError } from '../../core/wire/browser.ts'
+import type { WorkTimeLimitError } from './job-errors.ts'
 
 export interface HandlerRun {
   readonly timeoutMs: number | undefined
+  /** Set for the delivery of a run, whose steps are watched one by one. */
+  readonly isRun?: boolean
   handle(): unknown
   /** @param running is set if the handler may still be at work, and resolves when it has ended */
   onGiveUp(error: Error, running?: Promise<void>): void
@@ -16,18 +20,28 @@ export interface HandlerRun {
 /** A handler that ends this soon after an uncaught error did not depend on the failed callback. */
 const UNCAUGHT_GRACE_MS = 1_000
 
-export type HandlerEnv = Pick<Env, 'timers' | 'uncaught'>
+export type HandlerEnv = Pick<Env, 'timers' | 'uncaught'> & { readonly timeLimit?: TimeLimit }
+
+/** The end of `work({ forMs })`, by which all handlers and steps must be over. */
+export interface TimeLimit {
+  /** Calls `onEnd` if the work that begins now has not been cancelled by then. */
+  watch(onEnd: (error: WorkTimeLimitError) => void, isRun: boolean): Cancel
+}
 
 /** Whether {@link runHandler} has anything to watch. If not, the handler can be called directly. */
-export function needsWatching({ uncaught }: HandlerEnv, timeoutMs: number | undefined): boolean {
-  return timeoutMs !== undefined || uncaught?.areSurvived() === true
+export function needsWatching(
+  { timeLimit, uncaught }: HandlerEnv,
+  timeoutMs: number | undefined,
+): boolean {
+  return (timeoutMs ?? timeLimit) !== undefined || uncaught?.areSurvived() === true
 }
 
 /** Returns what the handler returns. A promise rejects as soon as the handler is given up. */
-export function runHandler({ timers, uncaught }: HandlerEnv, run: HandlerRun): unknown {
+export function runHandler({ timeLimit, timers, uncaught }: HandlerEnv, run: HandlerRun): unknown {
   const { handle, onGiveUp, timeoutMs } = run
   let cancelGrace: Cancel | undefined
   let cancelLimit: Cancel | undefined
+  let cancelEnd: Cancel | undefined
   /** Set while the handler's promise is awaited. */
   let reject: ((error: unknown) => void) | undefined
 
@@ -35,6 +49,7 @@ export function runHandler({ timers, uncaught }: HandlerEnv, run: HandlerRun): u
     reject = undefined
     cancelGrace?.()
     cancelLimit?.()
+    cancelEnd?.()
   }
 
   function giveUp(error: Error, running?: Promise<void>): void {
@@ -56,5 +71,6 @@ export function runHandler({ timers, uncaught }: HandlerEnv, run: HandlerRun): u
   const running = Promise.resolve(result).then(outcome.resolve, outcome.reject).then(end)
   if (timeoutMs !== undefined)
     cancelLimit = timers.after(timeoutMs, () => giveUp(new HandlerTimeoutError(timeoutMs), running))
+  cancelEnd = timeLimit?.watch((error) => giveUp(error, running), run.isRun === true)
   return outcome.promise
 }

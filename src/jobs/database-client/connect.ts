@@ -27,7 +27,15 @@ export async function connectToDatabase(
   target: string | DatabaseClientOptions,
 ): Promise<PostgresClient> {
   const options = typeof target === 'string' ? { databaseUrl: target } : target
-  const problem = optionProblem('connect', options, RULES) ?? sourceProblem(options)
+  return new PostgresClient(...(await clientParts(options)))
+}
+
+/** @param more The rules for the options of a subclass. */
+export async function clientParts(
+  options: DatabaseClientOptions,
+  more: object = {},
+): Promise<ConstructorParameters<typeof PostgresClient>> {
+  const problem = optionProblem('connect', options, { ...RULES, ...more }) ?? sourceProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
   const { defaults = '0.6' } = options
@@ -40,7 +48,7 @@ export async function connectToDatabase(
     cluster: clusterId,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
-  return new PostgresClient(env, { contract, defaults, tracer }, database)
+  return [env, { contract, defaults, tracer }, database]
 }
 
 /** The messages show neither value, because both can contain a password. */

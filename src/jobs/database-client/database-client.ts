@@ -4,6 +4,7 @@
  * poll into one read, followed by a pause if there is no news.
  */
 
+import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
 import {
   type Cancel,
   type Clock,
@@ -30,6 +31,7 @@ import type { ClientDatabase } from '../storage/for-clients.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
 import { callError, rethrowSendError } from './errors.ts'
 
+const HANDS_OVER = /_(?:send|submit|many|signal|request|cancel|retry|fork|trigger|backfill)$/
 const CALLS_MAX = 10_000
 /** `startOrSignal` validates its signal, and then its input. */
 const SCHEMAS_PER_CALL_MAX = 2
@@ -42,6 +44,8 @@ const PAUSE_MS_MAX = 500
 const SHORTEST_WAIT_SECONDS = 0.001
 
 export class PostgresClient extends SendingClient {
+  /** Called in the context of each call that may give a worker something to do. */
+  onHandOver: (() => void) | undefined
   readonly #env: Env
   readonly #timers: DormantTimers
   readonly #database: ClientDatabase
@@ -68,7 +72,19 @@ export class PostgresClient extends SendingClient {
     const { kwargs = {} } = options
     if (Number(kwargs.wait_seconds) > 0) return this.#poll(options, fun)
     this.#activeMs = this.#env.clock.monotonic()
+    if (HANDS_OVER.test(fun) && kwargs.is_sent !== true) this.onHandOver?.()
     return this.#call(options, fun, { args, kwargs })
+  }
+
+  /** Makes a call for a browser, which expects a long poll to last until there is news. */
+  async relay(options: CallOptions, fun: string): Promise<unknown> {
+    const { kwargs = {} } = options
+    const { clock } = this.#env
+    const waitSeconds = Math.min(Number(kwargs.wait_seconds ?? 0), QUEUE_WAIT_SECONDS_MAX)
+    for (const endMs = clock.monotonic() + 1000 * waitSeconds; ; ) {
+      const answer = await this.callWith(options, fun)
+      if (clock.monotonic() >= endMs || hasNews(answer, kwargs.after)) return answer
+    }
   }
 
   override send(queue: string, payload: unknown, options?: SendOptions): Promise<string> {
@@ -93,6 +109,9 @@ export class PostgresClient extends SendingClient {
     return this.close()
   }
 
+  /** A worker sets up the schema and its queues before its first call. */
+  protected async beforeCall(): Promise<void> {}
+
   async #close(): Promise<void> {
     this.flushSends()
     // A call that was not awaited reaches its next schema, or `callWith`, within one turn.
@@ -114,8 +133,7 @@ export class PostgresClient extends SendingClient {
     const isStatus = fun === 'queue_job_status'
     const kwargs = { ...asked, wait_seconds: isStatus ? SHORTEST_WAIT_SECONDS : 0 }
     const answer = await this.#call(options, fun, { args: [], kwargs })
-    const isNews = isStatus ? (answer as unknown[]).length > 0 : hasNews(answer, asked.after)
-    if (isNews) this.#activeMs = this.#env.clock.monotonic()
+    if (hasNews(answer, asked.after)) this.#activeMs = this.#env.clock.monotonic()
     else await this.#pause(Number(asked.wait_seconds) * 1000, signal)
     return answer
   }
@@ -157,6 +175,7 @@ export class PostgresClient extends SendingClient {
   }
 
   async #run(options: CallOptions, fun: string, given: DirectCall): Promise<unknown> {
+    await this.beforeCall()
     const queues = await this.#queuesFor(options)
     const { after, queue_name: name = given.args[0] } = given.kwargs
     try {
@@ -196,6 +215,7 @@ function noAnswer(): RequestTimeoutError {
 }
 
 function hasNews(answer: unknown, offset: unknown): boolean {
+  if (Array.isArray(answer)) return answer.length > 0
   const { after, end, rewind } = answer as OutputPage
   return after !== offset || end !== null || rewind !== null
 }

@@ -5,16 +5,13 @@
 
 import type { Env } from '../../core/base/index.ts'
 import type { ClientStore } from '../storage/index.ts'
-import { roomWithin } from './front/frame-room.ts'
+import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
 import { ClientCatalog } from './registry/client-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import type { DirectValues } from './service/direct-values.ts'
 import { JobService } from './service/job-service.ts'
-
-/** The default size limit of a node's frames. A worker could not receive a larger message. */
-const FRAME_BYTES_MAX = 20 * 1024 * 1024
 
 /** The functions that a client may call. Those that add messages must know the queue's size. */
 const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([

@@ -14,7 +14,6 @@ export { QUEUE_RECEIVE_MAX } from './queue-message-operations.ts'
 export type * from './queue-messages.ts'
 export * from './queue-news.ts'
 export * from './queue-operations.ts'
-export { LONG_POLLS } from './queue-operations.ts'
 export {
   type Parameter as QueueParameter,
   QUEUE_WAIT_SECONDS_MAX,

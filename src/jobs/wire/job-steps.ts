@@ -167,8 +167,13 @@ export interface StepRecord {
   readonly branches?: readonly string[] | undefined
   /** The names of the signals, in the record that begins a wait. Only operators read it. */
   readonly signal_names?: readonly string[] | undefined
-  /** The attempts so far that were told to wait and have used no retry, and their total wait. */
-  readonly postponed?: { readonly count: number; readonly ms: number } | undefined
+  /**
+   * The attempts so far that have used no retry, and their total wait. They were told to wait, or
+   * were interrupted by the end of `work({ forMs })`. `late` counts the latter since any progress.
+   */
+  readonly postponed?:
+    | { readonly count: number; readonly ms: number; readonly late?: number }
+    | undefined
   /** Set if the latest refusal says that the queue of `job` does not exist. */
   readonly lacks_queue?: true | undefined
   /** How often in a row the queue of `job` has refused it. */

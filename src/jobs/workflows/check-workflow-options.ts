@@ -1,6 +1,13 @@
 /** Validates the options of workflows and of their steps. */
+
 import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
-import { checkByRules, type Rules, requireOption } from '../../core/client/check-options.ts'
+import {
+  checkByRules,
+  checkCallback,
+  checkName,
+  type Rules,
+  requireOption,
+} from '../../core/client/check-options.ts'
 import { NEEDS_CRON, SUBMIT, transaction } from '../client/check-job-options.ts'
 import type { ScheduleOptions } from '../client/management-api.ts'
 import { STEP_LIMIT_RULES } from '../wire/browser.ts'
@@ -102,4 +109,16 @@ export function checkWorkflowOptions(where: keyof typeof RULES, given: object): 
 export function checkStepOptions(given: StepOptions): void {
   checkWorkflowOptions('step', given)
   if (given.limit !== undefined) checkWorkflowOptions('limit', given.limit)
+}
+
+/** Checks the arguments of `workflow`. */
+export function checkWorkflow(
+  name: string,
+  define: unknown,
+  options: WorkflowOptions<never, boolean> = {},
+): void {
+  checkName('the name of a workflow', name)
+  checkCallback('the second argument of workflow', define)
+  checkWorkflowOptions('workflow', options)
+  checkStepOptions(options.steps ?? {})
 }

@@ -1,4 +1,5 @@
 /** A step that runs code: the function of `run.step`, or the call of `run.call`. */
+
 import {
   type Cancel,
   callerLabel,
@@ -24,6 +25,7 @@ import {
   storedErrorText,
   workflowQueue,
 } from '../../core/wire/browser.ts'
+import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
 import { runHandler } from '../client/run-handler.ts'
 import { RUN_INSTANCE_HEADER, type StepLimit, type StepRecord } from '../wire/browser.ts'
@@ -41,7 +43,7 @@ import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
 import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
-import { type FailedAttempt, retryAfterFailure } from './step-retries.ts'
+import { type FailedAttempt, retryAfterFailure, retryAfterTimeLimit } from './step-retries.ts'
 import { storedResult } from './stored-result.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
@@ -61,6 +63,8 @@ export class CodeStep extends OpenStep {
   #inContext: InContext | undefined
   /** This step's own attempt, or the one of an earlier delivery for which it waits. */
   #attempt: RunningAttempt | undefined
+  /** The length of the history when the latest attempt began. */
+  #firstPlace = 0
 
   constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
     super(init)
@@ -127,6 +131,13 @@ export class CodeStep extends OpenStep {
       : client.checks.decodeFor(workflowQueue(workflow), result)
   }
 
+  /** Whether the latest attempt has stored something that the next one need not do again. */
+  protected get hasProgressed(): boolean {
+    return this.host.store.history.records
+      .slice(this.#firstPlace)
+      .some(({ record }) => record.inside === this.name && record.state === 'completed')
+  }
+
   get #key(): string {
     const { history, message } = this.host.store
     const generation = history.start?.generation
@@ -156,6 +167,7 @@ export class CodeStep extends OpenStep {
     const delivery = deps.scopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
+    this.#firstPlace = store.history.length
     const output = new AttemptOutput(store.message, store.storedLists)
     // A step that was cancelled has kept its chunks, and runs again after a retry of the run.
     output.replace(store.history.outputs.get(this.name))
@@ -236,7 +248,11 @@ export class CodeStep extends OpenStep {
       return promise
     }
     void attempt.over.then(() => reject(this.cancellation?.error))
-    const onGiveUp = (error: Error) => attempt.abort(error, this.graceMs)
+    const onGiveUp = (error: Error) => {
+      attempt.abort(error, this.graceMs)
+      // The process is about to be frozen, so there is no time for a grace.
+      if (error instanceof WorkTimeLimitError) attempt.end()
+    }
     const start = () =>
       runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, handle, onGiveUp })
     const outcome = this.#inContext?.(start) ?? start()
@@ -253,10 +269,16 @@ export class CodeStep extends OpenStep {
     const { attempt, error: thrown } = failed
     // A limit does the waiting for all its steps, so that an operator can end the pause.
     const limitPauseMs = await permit?.reportPause()
+    const hasProgressed = thrown instanceof WorkTimeLimitError && this.hasProgressed
     const retry = output.isRefusedForGood
       ? undefined
-      : retryAfterFailure(deps, this.#options, failed)
+      : (retryAfterTimeLimit(failed, hasProgressed) ??
+        retryAfterFailure(deps, this.#options, failed))
     const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
+    if (retry !== undefined && hasProgressed) {
+      const error = { ...brief, message: 'it continues in the next call of work' }
+      return { state: 'waiting', error, wake_at: store.readAt, postponed: retry.postponed }
+    }
     const isTraced = retry === undefined || attempt <= TRACED_ATTEMPTS
     const error = isTraced ? withoutOwnFrames(storedError(thrown)) : brief
     if (isTraced) {

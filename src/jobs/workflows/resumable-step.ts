@@ -24,15 +24,25 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 type Work = (step: Step) => unknown
 
 export class ResumableStep extends CodeStep {
+  readonly #checkpoint: Checkpoint
+
   constructor(init: StepInit, work: Work, options: StepOptions & GateOptions, initial: unknown) {
     const checkpoint = new Checkpoint(init.host, init.name.toWellFormed(), initial)
     super(init, (step) => checkpoint.attempt(step, work), options)
     this.work = work
     this.marks = { has_checkpoint: true }
+    this.#checkpoint = checkpoint
+  }
+
+  protected override get hasProgressed(): boolean {
+    return this.#checkpoint.hasChanged || super.hasProgressed
   }
 }
 
 class Checkpoint {
+  /** Whether the latest attempt has stored another value than it found. */
+  hasChanged = false
+  #found: string | undefined
   readonly #host: StepHost
   readonly #step: string
   /** It is encoded at once, because the function may change the value afterwards. */
@@ -56,9 +66,11 @@ class Checkpoint {
     const { deps, store } = this.#host
     const requests = new DeliveryRequests(deps.env, store.message)
     this.#current = requests
+    this.hasChanged = false
     try {
       const { text: stored, version } = await this.#inTurn(() => this.#ask(requests, {}))
       this.#version = Math.max(version, this.#version)
+      this.#found = stored ?? this.#initial
       const subject = stored === undefined ? 'the option checkpoint' : 'the stored checkpoint'
       const checkpoint = await this.#decoded(stored ?? this.#initial, subject)
       signal.throwIfAborted()
@@ -94,6 +106,7 @@ class Checkpoint {
         this.#next = undefined
         await this.#decoded(latest, 'a checkpoint')
         await this.#ask(requests, { version: ++this.#version, text: latest })
+        this.hasChanged = latest !== this.#found
       }),
     }
     this.#next.text = text

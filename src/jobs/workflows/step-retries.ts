@@ -4,6 +4,7 @@ import { backoffMs, describeThrown } from '../../core/base/index.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { retryAfterMs, type StoredError, storedError } from '../../core/wire/browser.ts'
+import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import type { RunDeps } from './open-step.ts'
@@ -11,6 +12,8 @@ import type { StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 const RETRIES = 3
+/** A step that keeps beginning too late for `work({ forMs })` uses its retries after all. */
+const LATE_ATTEMPTS_MAX = 5
 const RETRY_DELAYS = { initialMs: 1_000, maxMs: 300_000 }
 
 export interface FailedAttempt {
@@ -54,6 +57,22 @@ export function retryAfterFailure(
   if (delayMs === false) return undefined
   const pauseMs = askedMs && spreadOut(askedMs, random.next())
   return { delayMs, pauseMs, postponed: isFree ? total : postponed }
+}
+
+/**
+ * Returns a retry that does not count, if the end of `work({ forMs })` has interrupted an attempt
+ * that was not at fault. As after a crash, this also repeats a step with `retries: 0`.
+ * @param hasProgressed Whether the attempt has stored a checkpoint or an inner step.
+ */
+export function retryAfterTimeLimit(
+  { error, postponed }: FailedAttempt,
+  hasProgressed: boolean,
+): StepRetry | undefined {
+  if (!(error instanceof WorkTimeLimitError)) return undefined
+  const { count = 0, late = 0, ms = 0 } = postponed ?? {}
+  if (!hasProgressed && (!error.beganLate || late >= LATE_ATTEMPTS_MAX)) return undefined
+  const total = { count: count + 1, ms, late: hasProgressed ? 0 : late + 1 }
+  return { delayMs: 0, pauseMs: 0, postponed: total }
 }
 
 /** Whether the attempt, or a step inside it, has ended with an error that allows no retry. */

@@ -35,8 +35,8 @@ function filesIn(cwd: string): Files {
   )
 }
 
-async function init(folder: string) {
-  const { code, stderr, stdout } = await mpreg(['init', folder, '--json'])
+async function init(folder: string, ...flags: string[]) {
+  const { code, stderr, stdout } = await mpreg(['init', folder, '--json', ...flags])
   expect([code, stderr]).toEqual([0, ''])
   return JSON.parse(stdout) as { files: { action: string; file: string; text?: string }[] }
 }
@@ -50,6 +50,39 @@ describe('mpreg init', () => {
     const example = sources(filesIn(path.join(root, 'examples/nextjs')))
     expect(example).toHaveLength(11)
     expect(Object.fromEntries(sources(filesIn(folder)))).toEqual(Object.fromEntries(example))
+  })
+
+  it('adds the scheduler and the time limit for a serverless host', async () => {
+    const config = "export default { basePath: '/shop', trailingSlash: true } // mpreg"
+    const folder = projectWith({ ...NEXT, ...TYPESCRIPT, 'next.config.mjs': config })
+    await init(folder, '--serverless')
+    const files = filesIn(folder)
+    expect(files['lib/mpreg.ts']).toMatch(/import \{ after \}.*serverless: \{ after,/s)
+    expect(files['app/mpreg/[...path]/route.ts']).toContain('maxDuration = 60')
+    expect(JSON.parse(`${files['vercel.json']}`).crons[0].path).toBe('/shop/mpreg/work/')
+  })
+
+  it('says what a project that is already set up needs for a serverless host', async () => {
+    const folder = projectWith({ ...NEXT, ...TYPESCRIPT })
+    await init(folder)
+    const changed = (await init(folder, '--serverless')).files.filter(
+      ({ action }) => action !== 'keep',
+    )
+    expect(changed.map(({ action, file }) => `${action} ${file}`)).toEqual([
+      'add_by_hand lib/mpreg.ts',
+      'add_by_hand app/mpreg/[...path]/route.ts',
+      'create vercel.json',
+    ])
+  })
+
+  it('writes a handler for a serverless host without Next.js', async () => {
+    const folder = projectWith({ 'package.json': '{}' })
+    await init(folder, '--serverless')
+    const { defineReport } = await import(path.join(folder, 'workflows/report.mjs'))
+    const names: string[] = []
+    defineReport({ workflow: (name: string) => names.push(name) })
+    expect(names).toEqual(['report'])
+    expect(filesIn(folder)['workflows/handler.mjs']).toContain("from './report.mjs'")
   })
 
   it.for([

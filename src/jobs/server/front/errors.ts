@@ -98,3 +98,14 @@ export function missingQueueHint(nearest: string | undefined): string {
     ? 'create it with declareQueue() or mpreg queue declare'
     : `did you mean '${nearest}'?`
 }
+
+export class TooManyQueuesError extends MpregError {
+  override readonly name = 'TooManyQueuesError'
+  readonly code = 'too_many_queues'
+
+  constructor(queue: string, why: string) {
+    super(
+      `queue ${queue} was not created: ${why}. Delete queues that are no longer used, or use keys within one queue`,
+    )
+  }
+}

@@ -107,6 +107,11 @@ export class NodeLimits {
     return this.#declaring
   }
 
+  /** Takes up the rounds that are due, and resolves with the time until the next one. */
+  async nextRoundInMs(): Promise<number> {
+    return this.#isKeeping ? this.#sweep() : Number.POSITIVE_INFINITY
+  }
+
   async list(): Promise<LimitStatus[]> {
     const { nowMs, states } = await this.#table.list()
     return states.map((text) => statusOf(JSON.parse(text) as LimitState, nowMs))
@@ -237,9 +242,9 @@ export class NodeLimits {
     this.#timers.set(limit.name, this.#host.env.timers.after(Math.max(0, dueMs - nowMs), run))
   }
 
-  async #sweep(): Promise<void> {
+  async #sweep(): Promise<number> {
     const { nowMs, states } = await this.#table.list()
-    if (!this.#isKeeping) return
+    if (!this.#isKeeping) return Number.POSITIVE_INFINITY
     const all = states.map((text) => JSON.parse(text) as LimitState)
     const reported = this.#stalled
     this.#stalled = new Set()
@@ -251,6 +256,9 @@ export class NodeLimits {
       else if (isStalled(state, nowMs)) this.#warnOfStall(statusOf(state, nowMs))
     }
     this.facts = factsAbout(all, nowMs, this.#host.env.clock.wall())
+    return (
+      all.reduce((ms, { dueMs }) => Math.min(ms, dueMs ?? ms), Number.POSITIVE_INFINITY) - nowMs
+    )
   }
 
   #warnOfStall({ holders, name }: LimitStatus): void {

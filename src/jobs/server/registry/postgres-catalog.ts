@@ -18,7 +18,6 @@ import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
 import { SharedQueueError } from '../front/errors.ts'
-import type { Queue } from '../front/queue.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
 import { PendingQueueLookups } from './pending-queue-lookups.ts'
@@ -99,7 +98,7 @@ export class PostgresCatalog implements QueueCatalog {
     return this.#deps.storage().shared
   }
 
-  get(name: string): Queue | undefined {
+  get(name: string): PostgresQueue | undefined {
     return this.#queues.get(name)
   }
 
@@ -247,6 +246,7 @@ export class PostgresCatalog implements QueueCatalog {
       }
       if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.#reload())
     } catch (error) {
+      if (this.open.isClosed) return
       this.#store.cursors.forget()
       for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
       this.#warnings.log('', (more) =>

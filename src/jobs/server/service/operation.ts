@@ -29,7 +29,7 @@ interface OperationOptions<Name extends QueueOperationName> {
   /** Encodes a result for a frame, where that is faster than the general encoder. */
   encode?(output: QueueOutput<Name>): RawJson
   /** A node registers the operation's function with these options. */
-  readonly authorize?: (call: Call) => boolean
+  readonly authorize?: (call: Call, args: readonly unknown[]) => boolean | Promise<boolean>
   readonly scope?: 'local'
   readonly tags?: readonly string[]
 }

@@ -45,6 +45,7 @@ import * as backlog from './statements/backlog.ts'
 import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
+import { findNextDue, type ServedQueueNames } from './statements/next-due.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 import type { Wakes } from './wakes.ts'
@@ -223,6 +224,12 @@ export class PostgresQueueTables {
     await queues.pruneDeliveryCounts(this.#query, {})
     await queues.pruneKeyRates(this.#query, {})
     await queues.pruneFingerprints(this.#query, {})
+  }
+
+  /** See {@link findNextDue}. Resolves with infinity if nothing is ever due. */
+  async nextDueInMs(served: ServedQueueNames): Promise<number> {
+    const [found] = await findNextDue(this.#query, { ...this.#scope, ...served })
+    return found?.inMs ?? Number.POSITIVE_INFINITY
   }
 
   // --- keys ---

@@ -3,11 +3,13 @@
  * database. Its size does not depend on how many replicas there have been. One replica at a time
  * has it open, so that a question to all nodes counts it once.
  */
+
 import { BoundedQueue, type Env } from '../../../core/base/index.ts'
-import type { StateStorage } from '../../../core/storage/index.ts'
+import type { SharedPairs, StateStorage } from '../../../core/storage/index.ts'
 import type { WorkChange } from '../../../core/wire/index.ts'
 import { CHANGES_MAX, StoredHistory } from './stored-history.ts'
 import { type Period, WorkHistory } from './work-history.ts'
+import { WorkerHistoryReader } from './worker-history.ts'
 
 type Keys = StateStorage['keys']
 
@@ -23,6 +25,7 @@ interface Contents {
 export class HistoryArchive {
   readonly #env: Pick<Env, 'clock' | 'log'>
   #open: Contents | undefined
+  #workers: WorkerHistoryReader | undefined
 
   constructor(env: Pick<Env, 'clock' | 'log'>) {
     this.#env = env
@@ -31,6 +34,10 @@ export class HistoryArchive {
   /** Undefined unless this node has the archive open. */
   get history(): WorkHistory | undefined {
     return this.#open?.history
+  }
+
+  get historyOfWorkers(): WorkHistory | undefined {
+    return this.#workers?.history
   }
 
   get changes(): Iterable<WorkChange> {
@@ -42,7 +49,14 @@ export class HistoryArchive {
     this.#open ??= await this.#read(keys)
   }
 
+  /** Keeps {@link historyOfWorkers} up to date. Rejects with `StorageError`. */
+  readWorkers(pairs: SharedPairs): Promise<void> {
+    this.#workers ??= new WorkerHistoryReader(this.#env)
+    return this.#workers.refresh(pairs)
+  }
+
   close(): void {
+    this.#workers = undefined
     this.#open = undefined
   }
 

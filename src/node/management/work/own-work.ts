@@ -215,7 +215,8 @@ export class OwnWork {
   }
 
   #histories(): WorkHistory[] {
-    return [this.#history, ...this.#inherited, this.archive.history ?? []].flat()
+    const { history = [], historyOfWorkers = [] } = this.archive
+    return [this.#history, ...this.#inherited, history, historyOfWorkers].flat()
   }
 
   #cover(since: number, until: number, step?: number): Period[] {

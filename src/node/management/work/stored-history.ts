@@ -33,7 +33,7 @@ export class StoredHistory {
     for (let after = ''; ; ) {
       const page = await this.#keys.page(PERIODS, after, PERIODS_PER_READ, nowMs)
       for (const { key, value } of page) {
-        const period = readIntact(this.#log, `entry ${key} of ${PERIODS}`, () => parsed(value))
+        const period = readIntact(this.#log, `entry ${key} of ${PERIODS}`, () => periodIn(value))
         if (period !== undefined) periods.push(period)
         after = key
       }
@@ -58,8 +58,7 @@ export class StoredHistory {
   savePeriod(period: Period): Promise<void> {
     const { seconds, start } = period
     const { periods } = TIERS.find((tier) => tier.seconds === seconds) as Tier
-    const key = `${seconds}/${(start / seconds) % periods}`
-    return this.#put(PERIODS, key, period, start + periods * seconds)
+    return this.#put(PERIODS, slotOf(period), period, start + periods * seconds)
   }
 
   saveChange(change: WorkChange): Promise<void> {
@@ -83,7 +82,13 @@ interface NumberedChange {
   readonly change: WorkChange
 }
 
-function parsed(text: string): Period {
+/** Returns the key of a period in the ring of its tier. */
+export function slotOf({ seconds, start }: Pick<Period, 'seconds' | 'start'>): string {
+  const { periods } = TIERS.find((tier) => tier.seconds === seconds) as Tier
+  return `${seconds}/${(start / seconds) % periods}`
+}
+
+export function periodIn(text: string): Period {
   const period = JSON.parse(text) as Period
   // Decompressing finds damage now, instead of in each later query.
   unpackRows(period.packed, 'call', '')

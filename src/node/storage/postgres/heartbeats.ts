@@ -104,6 +104,11 @@ const leave = statement<{ owner: string }>(`
   UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL
   WHERE owner = @owner AND consumers = '{}'`)
 
+/** A serverless worker is a new owner in each invocation, and too brief to run {@link rescue}. */
+const erase = statement<{ owner: string }>(`
+  DELETE FROM mpreg.owner
+  WHERE id = @owner OR seen < now() - interval '1 hour'`)
+
 export interface HeartbeatsInit {
   /** Identifies the current run of this node. */
   readonly owner: string
@@ -176,6 +181,11 @@ export class Heartbeats {
    */
   async leave(): Promise<void> {
     await leave(this.#query, this.#init).catch(() => {})
+  }
+
+  /** Like {@link leave}, for a worker that is no node. It has no subscribers. */
+  async erase(): Promise<void> {
+    await erase(this.#query, this.#init).catch(() => {})
   }
 
   async #write(): Promise<Roll> {

@@ -2,6 +2,7 @@
  * PostgreSQL storage for nodes on several machines. Each node has its own keys and logs in the
  * database, and the nodes of a cluster share its queues.
  */
+
 import { randomUUID } from 'node:crypto'
 import { Blockers } from '../../../core/storage/postgres/blockers.ts'
 import type { PostgresConnection } from '../../../core/storage/postgres/connection.ts'
@@ -15,6 +16,7 @@ import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
 import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome, ReplicaTable, replicaHome } from '../../../core/storage/postgres/replicas.ts'
+import { SharedPairs } from '../../../core/storage/postgres/shared-pairs.ts'
 import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
 import { DatabaseStatistics } from '../../../core/storage/postgres/statistics.ts'
 import type { StorageRemark } from '../../../core/storage/storage.ts'
@@ -38,6 +40,8 @@ export interface PostgresOptions {
   readonly isReplica?: boolean
   /** If omitted, the node takes its share of the connections that the server admits. */
   readonly connectionsMax?: number | undefined
+  /** Set by a worker that is no node. It is told of each statement, and leaves no heartbeat behind. */
+  readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
 }
 
 export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
@@ -59,7 +63,8 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     (sql, values) =>
       isOpen ? ask(sql, values) : opened.then(() => ask(sql, values))
   const ask = askIn('work')
-  const query = whenOpen(ask)
+  const { worker } = options
+  const query = whenOpen(worker ? (sql, values) => worker.watch(ask(sql, values)) : ask)
 
   async function open(): Promise<void> {
     try {
@@ -99,6 +104,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
     settings: new SettingTable(query, cluster, epochs),
     statistics: new DatabaseStatistics(database, new IntervalClaims(query, 'statistics', cluster)),
+    workerHistory: new SharedPairs(query, `${clusterHome(cluster)}worker_history`),
     identify(id) {
       nodeId = id
     },
@@ -121,7 +127,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
       epochs.stop()
       heartbeats.stop()
       wakes.close()
-      await heartbeats.leave()
+      await (worker ? heartbeats.erase() : heartbeats.leave())
       isClosed = true
       await database.close()
     },

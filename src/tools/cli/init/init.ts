@@ -17,26 +17,29 @@ interface Step {
 const DONE = { create: 'created', append: 'appended to', keep: 'kept', add_by_hand: 'kept' }
 
 export function declareInit(command: Command): void {
-  command.argument('[folder]', 'the folder of the project', '.').action((folder: string) => {
-    const project = projectIn(path.resolve(folder))
-    const changes = planFor(project)
-    for (const change of changes) apply(project, change)
-    const steps = stepsFor(project, changes)
-    const files = changes.map((change) =>
-      change.action === 'add_by_hand' ? change : { action: change.action, file: change.file },
-    )
-    const text = isJsonMode()
-      ? jsonLine({
-          kind: project.kind,
-          packageManager: project.manager.name,
-          files,
-          notes: notesFor(project),
-          steps,
-          mcp: mcpFor(project),
-        })
-      : reportOf(project, changes, steps)
-    process.stdout.write(`${text}\n`)
-  })
+  command
+    .argument('[folder]', 'the folder of the project', '.')
+    .option('--serverless', 'for a host without a lasting process, such as Vercel or AWS Lambda')
+    .action((folder: string, options: { serverless?: boolean }) => {
+      const project = projectIn(path.resolve(folder), options)
+      const changes = planFor(project)
+      for (const change of changes) apply(project, change)
+      const steps = stepsFor(project, changes)
+      const files = changes.map((change) =>
+        change.action === 'add_by_hand' ? change : { action: change.action, file: change.file },
+      )
+      const text = isJsonMode()
+        ? jsonLine({
+            kind: project.kind,
+            packageManager: project.manager.name,
+            files,
+            notes: notesFor(project),
+            steps,
+            mcp: mcpFor(project),
+          })
+        : reportOf(project, changes, steps)
+      process.stdout.write(`${text}\n`)
+    })
 }
 
 function apply({ folder }: Project, change: Change): void {
@@ -80,6 +83,10 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
         command: devScript === undefined ? `${manager.exec} next dev` : `${manager.run} dev`,
       }
     : { purpose: 'Start the worker for development', command: `${worker} --dev` }
+  const produce = {
+    purpose: `Run a worker in production, with ${project.databaseVariable} set`,
+    command: worker,
+  }
   const test = {
     purpose: 'Run the test',
     command: `${node} --test ${fileIn(project, 'workflows/report.test.ts')}`,
@@ -88,17 +95,24 @@ function stepsFor(project: Project, changes: readonly Change[]): Step[] {
     ...(missing.length === 0 ? [] : [install]),
     start,
     ...(has('report.test') ? [...(has('report/page') ? [] : [startRun]), test] : []),
-    {
-      purpose: `Run a worker in production, with ${project.databaseVariable} set`,
-      command: worker,
-    },
+    ...(project.isServerless ? [] : [produce]),
   ]
 }
 
 function notesFor(project: Project): string[] {
   const { folder, kind } = project
   const place = folder === process.cwd() ? [] : [`Run the commands below in ${folder}.`]
-  return [...(kind === 'nextjs' ? notesOnRoute(project) : []), ...place]
+  return [...(kind === 'nextjs' ? notesOnRoute(project) : []), ...notesOnHost(project), ...place]
+}
+
+function notesOnHost(project: Project): string[] {
+  const { databaseVariable, isServerless, kind, next } = project
+  if (!isServerless) return []
+  return [
+    kind === 'nextjs'
+      ? `At your host, set ${databaseVariable}, and set CRON_SECRET to a long random text. Its scheduler must request ${next.basePath}/mpreg/work every minute, with that secret as a bearer token. On Vercel, vercel.json arranges this.`
+      : `At your host, set ${databaseVariable}, and let its scheduler call the handler in ${fileIn(project, 'workflows/handler.ts')} every minute, with a time limit of 60 seconds.`,
+  ]
 }
 
 function notesOnRoute(project: Project): string[] {

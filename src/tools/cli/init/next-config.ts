@@ -16,6 +16,7 @@ export interface NextOptions {
   readonly basePath: string
   readonly pageExtensions: readonly string[]
   readonly output?: string
+  readonly trailingSlash?: boolean
   readonly hasRoutingRules?: boolean
   /** Why the file could not be run. The options then have their default values. */
   readonly failure?: string
@@ -42,9 +43,10 @@ async function load() {
   return typeof config === 'function' ? config(phase, { defaultConfig: ${JSON.stringify(DEFAULTS)} }) : config
 }
 load()
-  .then(({ basePath, output, pageExtensions, redirects, rewrites }) => ({
+  .then(({ basePath, output, pageExtensions, redirects, rewrites, trailingSlash }) => ({
     basePath: basePath || undefined,
     output,
+    trailingSlash,
     pageExtensions: pageExtensions?.map(String),
     hasRoutingRules: Boolean(redirects || rewrites),
   }))

@@ -15,6 +15,7 @@ const SKILL = 'skills/mpreg/SKILL.md'
 
 export function planFor(project: Project): Change[] {
   const sources = [...templatesFor(project), ...(project.kind === 'nextjs' ? [nextConfig()] : [])]
+  if (project.kind === 'nextjs' && project.isServerless) sources.push(vercelConfig(project))
   const changes = sources.map((template) => writing(project, template))
   const actionOn = (file: RegExp): string | undefined =>
     changes.find((change) => file.test(change.file))?.action
@@ -53,6 +54,13 @@ function nextConfig(): Template {
       /serverExternalPackages.*/.exec(exampleText('next.config.ts'))?.[0]
     }\n`,
   }
+}
+
+/** Vercel's scheduler follows no redirect, so the path must be the final one. */
+function vercelConfig({ next }: Project): Template {
+  const path = `${next.basePath}/mpreg/work${next.trailingSlash ? '/' : ''}`
+  const text = `${JSON.stringify({ crons: [{ path, schedule: '* * * * *' }] }, null, 2)}\n`
+  return { file: 'vercel.json', text, sign: '/mpreg/work' }
 }
 
 /** A file with another extension counts too, because a new one would hide it or be hidden. */

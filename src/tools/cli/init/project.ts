@@ -16,6 +16,8 @@ export interface Project {
   readonly folder: string
   readonly kind: 'nextjs' | 'node'
   readonly isTypeScript: boolean
+  /** Whether it is to run on a host that freezes it between requests. */
+  readonly isServerless: boolean
   /** The folder of the sources, which is `src/` or empty. */
   readonly sources: string
   /** The packages that package.json names. */
@@ -28,7 +30,7 @@ export interface Project {
 }
 
 /** @throws {CommandFailure} If the folder has no readable package.json, or cannot run a node. */
-export function projectIn(folder: string): Project {
+export function projectIn(folder: string, { serverless = false } = {}): Project {
   const has = (name: string): boolean => existsSync(path.join(folder, name))
   if (!has('package.json'))
     throw new CommandFailure(
@@ -59,6 +61,7 @@ export function projectIn(folder: string): Project {
     folder,
     kind: isNext ? 'nextjs' : 'node',
     isTypeScript: has('tsconfig.json'),
+    isServerless: serverless,
     sources: isInSrc ? 'src/' : '',
     packages: Object.keys(ranges),
     devScript: typeof scripts?.dev === 'string' ? scripts.dev : undefined,

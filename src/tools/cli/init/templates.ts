@@ -60,12 +60,37 @@ async function main() {
 void main()
 `
 
+const PLAIN_HANDLER = `import { connect } from 'mpreg/postgres'
+import { contract } from './contract'
+import { defineReport } from './report'
+
+export const worker = await connect({
+  databaseUrl: process.env.DATABASE_URL,
+  defaults: '0.7',
+  contract,
+})
+defineReport(worker)
+
+// Keep forMs about ten seconds below the time limit of the function.
+export function handler() {
+  return worker.work({ forMs: 50_000 })
+}
+`
+const IMPORT_OF_AFTER = "import { after } from 'next/server'\n"
+const SERVERLESS_OPTION = `  // Each route that starts runs needs a maxDuration of about ten seconds more than forMs.
+  serverless: { after, secret: process.env.CRON_SECRET, forMs: 50_000 },
+`
+const MAX_DURATION = 'export const maxDuration = 60\n'
+
 const SOURCE_EXTENSIONS = ['.ts', '.tsx', '.mts', '.js', '.jsx', '.mjs', '.cjs'] as const
 /** Next.js finds these files only if they have one of its `pageExtensions`. */
 const FOUND_BY_NEXT = /^(?:app\/|instrumentation\.)/
 
 export function templatesFor(project: Project): Template[] {
-  const templates = project.kind === 'nextjs' ? forNext(project) : forNode()
+  const usual = project.kind === 'nextjs' ? forNext(project) : forNode()
+  const templates = project.isServerless
+    ? usual.flatMap((one) => forServerless(project, one))
+    : usual
   return templates.map(({ addition, file, sign, text }) => ({
     sign,
     file: fileIn(project, file),
@@ -134,6 +159,28 @@ function forNode(): Template[] {
   return [...fromExample(SHARED), worker]
 }
 
+function forServerless({ kind }: Project, template: Template): Template[] {
+  const { file, text } = template
+  if (file === 'lib/mpreg.ts') {
+    const whole = text
+      .replace(/(?<='mpreg\/next'\n)/, IMPORT_OF_AFTER)
+      .replace(/(?<= {2}contract,\n)/, SERVERLESS_OPTION)
+    const addition = `${IMPORT_OF_AFTER}// In the options of createNextNode:\n${SERVERLESS_OPTION}`
+    return [{ file, text: whole, sign: 'serverless', addition }]
+  }
+  if (file.endsWith('/route.ts'))
+    return [{ file, text: text + MAX_DURATION, sign: 'maxDuration', addition: MAX_DURATION }]
+  if (kind === 'nextjs' || file !== 'workflows/report.ts') return [template]
+  // A worker that has only the database registers no functions.
+  const workflow = `${text.slice(0, text.indexOf('\n  // The option `user`'))}}\n`
+    .replace(/import type .* from 'mpreg'/, "import type { DatabaseWorker } from 'mpreg/postgres'")
+    .replace(/TypedNode<[^>]*>/, "Pick<DatabaseWorker<typeof contract>, 'workflow'>")
+  return [
+    { ...template, text: workflow },
+    { file: 'workflows/handler.ts', text: PLAIN_HANDLER, sign: '.work(' },
+  ]
+}
+
 function fromExample(signs: Readonly<Record<string, string>>): Template[] {
   return Object.entries(signs).map(([file, sign]) => ({ file, sign, text: exampleText(file) }))
 }
@@ -155,6 +202,6 @@ function adapted({ databaseVariable, isTypeScript, kind, next }: Project, given:
 function withoutTypes(text: string): string {
   return text
     .replace(/^import type .*\n/gm, '')
-    .replace(/: [A-Z]\w*(?:<[^>]*>)?\)/g, ')')
+    .replace(/: [A-Z]\w*(?:<[^):]*>)?\)/g, ')')
     .trimStart()
 }

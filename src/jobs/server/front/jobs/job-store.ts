@@ -175,7 +175,7 @@ export interface OutcomeLimits {
   readonly unreadCharactersMax: number
 }
 
-const OUTCOME_LIMITS: OutcomeLimits = {
+export const OUTCOME_LIMITS: OutcomeLimits = {
   seconds: 86_400,
   countMax: 10_000,
   unreadCharactersMax: 128_000_000,

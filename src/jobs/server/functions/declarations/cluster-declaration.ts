@@ -9,8 +9,9 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { isTransientError } from '../../../../core/base/index.ts'
 import type { Call } from '../../../../core/rpc/index.ts'
-import { errorLine, MpregError, type QueueEntry } from '../../../../core/wire/index.ts'
+import { errorLine, type QueueEntry } from '../../../../core/wire/index.ts'
 import type { QueueConfig, QueueDeclared } from '../../../wire/index.ts'
+import { TooManyQueuesError } from '../../front/errors.ts'
 import type { Queue } from '../../front/queue.ts'
 import { isUnchanged, withDeclaredDefaults } from '../../registry/option-changes.ts'
 import { claimOf, isStored, ownerAmong, targetOf } from '../../remote/merging/ownership.ts'
@@ -18,11 +19,6 @@ import type { FabricAccess, QueueFunctionsDeps } from '../../serving/fabric-acce
 import type { QueueCreation } from '../creation-functions.ts'
 import type { CreatorChoice } from './creator-choice.ts'
 import { askToDeclare, declaringNodes, queueNodes } from './queue-nodes.ts'
-
-class TooManyQueuesError extends MpregError {
-  override readonly name = 'TooManyQueuesError'
-  readonly code = 'too_many_queues'
-}
 
 export interface Declaration {
   readonly call: Call
@@ -107,9 +103,7 @@ export class ClusterDeclaration {
     const queue = this.#deps.queues.get(name)
     if (made.created && queue !== undefined) return this.#answer(queue, 'created', {})
     if (made.error_code === 'too_many_queues')
-      throw new TooManyQueuesError(
-        `queue ${name} was not created: ${made.error_message}. Delete queues that are no longer used, or use keys within one queue`,
-      )
+      throw new TooManyQueuesError(name, String(made.error_message))
     // Another node or another call has created the queue at the same moment.
     if (queue !== undefined) return this.#update(declaration, queue)
     if (made.node_id === declaration.fabric.nodeId) return this.#deferred('the queue is moving')

@@ -1,0 +1,170 @@
+/**
+ * Serves an application on a host that freezes it between requests. Nothing runs in the background.
+ * Work is done in the request of the host's scheduler, and after each request that has caused some.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { hash, timingSafeEqual } from 'node:crypto'
+import {
+  optionRules as is,
+  type OptionRules,
+  optionProblem,
+  realClock,
+} from '../../core/base/index.ts'
+import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
+import {
+  createHandler,
+  type Handler,
+  type Node,
+  settingsFromEnvironment,
+} from '../../node/app/index.ts'
+import { type PostgresWorker, TimeBudget, type WorkResult } from '../../node/worker/index.ts'
+import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
+import type { ServerlessOptions } from './next-node-api.ts'
+import type { KeptOptions } from './node-keeper.ts'
+import { createServerlessNode } from './serverless-node.ts'
+import { isNextBuild } from './surroundings.ts'
+
+type Options = KeptOptions & { readonly serverless: ServerlessOptions }
+
+interface Opened {
+  readonly node: Node
+  readonly worker: PostgresWorker
+  readonly handle: Handler
+}
+
+const RULES: OptionRules<ServerlessOptions> = {
+  after: is.callback,
+  // A message about a wrong value would show the secret.
+  secret: is.anything,
+  forMs: is.anything,
+  stepMs: is.anything,
+}
+const KEEPER = Symbol.for('mpreg.next-node.serverless')
+const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
+
+/** Returns the process's keeper. Next.js evaluates the application's module once for each bundle. */
+export function serverlessKeeper(options: Options): ServerlessKeeper {
+  holder[KEEPER] ??= new ServerlessKeeper(options)
+  return holder[KEEPER]
+}
+
+/** @throws {InvalidOptionError} */
+export function checkServerless(options: ServerlessOptions): void {
+  const { after, forMs, stepMs } = options
+  const problem = optionProblem('serverless', options, RULES)
+  if (problem !== undefined) throw new InvalidOptionError(problem)
+  if (after === undefined || forMs === undefined)
+    throw new InvalidOptionError("serverless needs forMs, and the function after of 'next/server'")
+  void new TimeBudget(realClock, { forMs, stepMs })
+}
+
+class ServerlessKeeper {
+  readonly #options: Options
+  #opened: Promise<Opened> | undefined
+  /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
+  readonly #nodeInSetup = new AsyncLocalStorage<Node>()
+  /** It is set inside `work`, whose steps must not add further time to their request. */
+  readonly #isWorking = new AsyncLocalStorage<true>()
+  #hasWarned = false
+
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  /** The host would freeze what begins outside a request. */
+  start(): void {}
+
+  async node(): Promise<Node> {
+    return this.#nodeInSetup.getStore() ?? (await this.#open()).node
+  }
+
+  async handle(request: Request): Promise<Response> {
+    // The URL may lack the `basePath` that the option has.
+    const folder = (this.#options.path ?? '/mpreg').replace(/\/$/, '').split('/').at(-1)
+    const isWork = new URL(request.url).pathname.replace(/\/$/, '').endsWith(`/${folder}/work`)
+    if (isWork && !this.#isScheduler(request)) return this.#refusal()
+    try {
+      const { handle, worker } = await this.#open()
+      if (!isWork) return handle(request)
+      return Response.json(await this.#work(worker), { headers: { 'cache-control': 'no-store' } })
+    } catch (error) {
+      console.error(`mpreg: ${errorLine(error)}`)
+      return notRunning()
+    }
+  }
+
+  #isScheduler({ headers }: Request): boolean {
+    const { secret } = this.#options.serverless
+    const digest = (text: string) => hash('sha256', text, 'buffer')
+    const isEqual = timingSafeEqual(
+      digest(headers.get('authorization') ?? ''),
+      digest(`Bearer ${secret}`),
+    )
+    return typeof secret === 'string' && secret !== '' && isEqual
+  }
+
+  #refusal(): Response {
+    if (!this.#options.serverless.secret)
+      console.error(
+        "mpreg: the scheduler's request was refused, because serverless.secret is empty. Sleeps, retries and schedules wait until you set its variable, such as CRON_SECRET",
+      )
+    const error = { code: 'unauthorized', message: "send the scheduler's secret as a bearer token" }
+    return Response.json({ error }, { status: 401, headers: { 'www-authenticate': 'Bearer' } })
+  }
+
+  async #work(worker: PostgresWorker): Promise<WorkResult> {
+    const {
+      separateWorkers,
+      serverless: { forMs, stepMs },
+    } = this.#options
+    if (separateWorkers === true || !worker.hasDefinitions) return { nextDueAt: null }
+    return this.#isWorking.run(true, () => worker.work({ forMs, stepMs }))
+  }
+
+  #workAfterRequest(worker: PostgresWorker): void {
+    if (this.#isWorking.getStore()) return
+    const failed = (error: unknown) =>
+      console.error(`mpreg: work is left to the scheduler's next request: ${errorLine(error)}`)
+    try {
+      this.#options.serverless.after(() => this.#work(worker).catch(failed))
+    } catch (error) {
+      // Next.js refuses `after` outside the App Router's requests.
+      if (!this.#hasWarned) failed(error)
+      this.#hasWarned = true
+    }
+  }
+
+  /** After a failure, the next request tries again. */
+  #open(): Promise<Opened> {
+    this.#opened ??= this.#create().catch((error: unknown) => {
+      this.#opened = undefined
+      throw error
+    })
+    return this.#opened
+  }
+
+  async #create(): Promise<Opened> {
+    if (isNextBuild()) throw new NodeUnavailableError(NO_NODE_IN_BUILD)
+    const { contract, databaseUrl, separateWorkers, serverless, settings, setup, ...login } =
+      this.#options
+    const { node, worker } = await createServerlessNode(
+      { defaults: '0.6', databaseUrl, ...settings, ...settingsFromEnvironment() },
+      contract,
+    )
+    try {
+      await this.#nodeInSetup.run(node, () => setup?.(node, { isWorker: false }))
+    } catch (error) {
+      await node.stop()
+      throw error
+    }
+    // What `setup` has started is left to the scheduler, whose request may be this very one.
+    worker.onHandOver = () => this.#workAfterRequest(worker)
+    // An application without a login may use only the scheduler's route.
+    let handler: Handler | undefined
+    const handle = (request: Request) => {
+      handler ??= createHandler(node, login)
+      return handler(request)
+    }
+    return { node, worker, handle }
+  }
+}

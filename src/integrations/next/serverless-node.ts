@@ -1,0 +1,127 @@
+/**
+ * What `setup` gets as its node on a serverless host. A worker that has only the database serves its
+ * jobs and workflows. Its functions and logins are those of a node without a network, storage or
+ * peers, which a freeze cannot harm.
+ */
+import type { Contract } from '../../core/client/contract/contract.ts'
+import {
+  ConnectionLostError,
+  NotConnectedError,
+  RequestTimeoutError,
+} from '../../core/client/errors.ts'
+import type { Call } from '../../core/rpc/index.ts'
+import type { SocketNetwork } from '../../core/transport/index.ts'
+import { InvalidOptionError, RPC_CODES, RpcError } from '../../core/wire/index.ts'
+import { LONG_POLLS, QUEUE_OPERATIONS } from '../../jobs/wire/index.ts'
+import {
+  createNode,
+  type Node,
+  type ScopeMethods,
+  type SettingsInput,
+} from '../../node/app/index.ts'
+import { connectWorker, type PostgresWorker } from '../../node/worker/index.ts'
+
+/** What browsers call. The node has checked the user's right to the job before it runs these. */
+const RELAYED = [
+  'queue_job_cancel',
+  'queue_job_output',
+  'queue_job_status',
+  'queue_job_submit',
+] as const
+const OF_WORKER: readonly PropertyKey[] = [
+  'consume',
+  'consumeBatch',
+  'declareQueue',
+  'job',
+  'jobs',
+  'send',
+  'submit',
+  'workflow',
+  'workflows',
+]
+/** These would seem to work, but would reach only this one instance of the application. */
+const OF_FABRIC: readonly PropertyKey[] = [
+  'anywhere',
+  'attach',
+  'cache',
+  'coordination',
+  'presence',
+  'publish',
+  'queues',
+  'subscribe',
+  'users',
+  'watchPresence',
+]
+
+/** It opens no port. `upgrades` tells the node that it is not simulated, and may serve requests. */
+const NO_NETWORK: Pick<SocketNetwork, 'dial' | 'listen' | 'upgrades'> = {
+  upgrades() {
+    throw new InvalidOptionError('a serverless function accepts no WebSockets')
+  },
+  listen: async ({ protocol }) => ({
+    protocol,
+    url: `${protocol}://serverless.invalid:1`,
+    port: 1,
+    connections: 0,
+    connectionsTotal: 0,
+    reloadCertificates: async () => false,
+    async close() {},
+  }),
+  dial: () => Promise.reject(new NotConnectedError('a serverless function has no peers')),
+}
+
+export async function createServerlessNode(
+  { databaseUrl, ...given }: SettingsInput,
+  contract: Contract | undefined,
+): Promise<{ readonly node: Node & ScopeMethods; readonly worker: PostgresWorker }> {
+  if (!databaseUrl)
+    throw new InvalidOptionError(
+      'a serverless application keeps its work in PostgreSQL: set databaseUrl, usually from DATABASE_URL',
+    )
+  const { databaseConnectionsMax, ...others } = given
+  const alone = await createNode(
+    { logLevel: 'WARNING', ...others, enableDefaultQueue: false, monitoringEnabled: false },
+    { contract, network: NO_NETWORK },
+  )
+  const { clusterId, defaults, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
+  const worker = await connectWorker({
+    ...{ clusterId, contract, databaseUrl, jobOutcomeSeconds, jobOutcomesMax, name: given.name },
+    databaseConnectionsMax: databaseConnectionsMax ?? undefined,
+    defaults: defaults ?? undefined,
+    release: release ?? undefined,
+  })
+  for (const fun of RELAYED) relay(alone, worker, fun)
+  await alone.start()
+  const node = new Proxy(alone.scope('mpreg/next'), {
+    get(scope, key, self: unknown) {
+      if (key === 'untyped') return self
+      if (key === 'stop') return () => worker.close().then(() => alone.stop())
+      if (OF_FABRIC.includes(key))
+        throw new InvalidOptionError(
+          `node.${String(key)} needs a fabric, and a serverless function has only the database: use jobs, workflows and their output, or connect to a node with mpreg/client`,
+        )
+      if (!OF_WORKER.includes(key)) return Reflect.get(scope, key)
+      const member: unknown = Reflect.get(worker, key)
+      return typeof member === 'function' ? member.bind(worker) : member
+    },
+  })
+  return { node, worker }
+}
+
+function relay(node: Node, worker: PostgresWorker, fun: (typeof RELAYED)[number]): void {
+  const { input: params } = QUEUE_OPERATIONS[fun]
+  const run = async ({ signal }: Call, ...values: unknown[]): Promise<unknown> => {
+    const kwargs = Object.fromEntries(Object.keys(params).map((name, at) => [name, values[at]]))
+    try {
+      return await worker.relay({ kwargs, signal }, fun)
+    } catch (error) {
+      const isOutage = [ConnectionLostError, NotConnectedError, RequestTimeoutError].some(
+        (kind) => error instanceof kind,
+      )
+      if (!isOutage || !LONG_POLLS.includes(fun)) throw error
+      // A page then keeps following its run.
+      throw new RpcError({ code: RPC_CODES.overloaded, message: 'the database is unavailable' })
+    }
+  }
+  node.register(fun, run, { params, raw: true, withCall: true })
+}

@@ -1,0 +1,142 @@
+/**
+ * The queue system for a worker that has only the database. It has the engine, the job service and
+ * the background work of a node, but no fabric.
+ */
+
+import type { Env } from '../../core/base/index.ts'
+import type { WorkTable } from '../../core/telemetry/index.ts'
+import type { PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
+import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
+import { QUEUES_PRESETS } from './front/config.ts'
+import { createQueueMeter } from './front/counts/observer.ts'
+import { TooManyQueuesError } from './front/errors.ts'
+import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
+import { OUTCOME_LIMITS } from './front/jobs/job-store.ts'
+import { NodeLimits } from './limits/node-limits.ts'
+import { isUnchanged, withDeclaredDefaults } from './registry/option-changes.ts'
+import { PostgresCatalog } from './registry/postgres-catalog.ts'
+import { QueueAccess } from './registry/queue-access.ts'
+import { QueueRegistry } from './registry/queue-registry.ts'
+import { consumerOperations } from './service/consumer-operations.ts'
+import { JobService } from './service/job-service.ts'
+import { limitOperations } from './service/limit-operations.ts'
+import { operation } from './service/operation.ts'
+
+export interface WorkerQueuesInit {
+  readonly env: Env
+  readonly storage: PostgresQueueStorage
+  readonly work: WorkTable
+  readonly clusterId: string
+  /** It stands in place of a node's id. */
+  readonly name: string
+  readonly jobOutcomeSeconds?: number | undefined
+  readonly jobOutcomesMax?: number | undefined
+}
+
+/** The time limit of a call to the service. It is that of a node with default settings. */
+export const CALL_MS = 30_000
+/** Nothing is published here, so the topic routes of queues are left to the nodes. */
+const NO_TOPICS = { subscribe: () => ({ ok: true }) as const, unsubscribe: () => true }
+/** Only the HTTP API of a node shows timelines. */
+const NO_EVENTS = { answered() {}, report: () => '' }
+
+export class WorkerQueues {
+  readonly service: JobService
+  readonly #storage: PostgresQueueStorage
+  readonly #catalog: PostgresCatalog
+  readonly #queues: QueueRegistry
+  readonly #access: QueueAccess
+  readonly #limits: NodeLimits
+
+  constructor(init: WorkerQueuesInit) {
+    const { clusterId, env, name, work } = init
+    const storage = () => init.storage
+    const host = {
+      env,
+      settings: { clusterId, clientMessageBytesMax: FRAME_BYTES_MAX },
+      nodeId: () => name,
+    }
+    const observer = createQueueMeter({
+      clock: env.clock,
+      events: NO_EVENTS,
+      work,
+      systemName: name,
+      subscriptions: () => 0,
+      waiting: () => this.#queues.depth(),
+    })
+    const outcomes = {
+      ...OUTCOME_LIMITS,
+      seconds: init.jobOutcomeSeconds ?? OUTCOME_LIMITS.seconds,
+      countMax: init.jobOutcomesMax ?? OUTCOME_LIMITS.countMax,
+    }
+    const messageBytesMax = roomWithin(FRAME_BYTES_MAX)
+    this.#storage = init.storage
+    this.#catalog = new PostgresCatalog(
+      { ...host, clusterId, exchange: NO_TOPICS, messageBytesMax, observer, storage },
+      { ...QUEUES_PRESETS.standard, outcomes },
+    )
+    this.#queues = new QueueRegistry(this.#catalog)
+    this.#access = new QueueAccess(host, this.#queues)
+    const deps = { host, queues: this.#queues, meters: observer.meters }
+    this.service = new JobService(deps, this.#access)
+    this.#limits = new NodeLimits({
+      env,
+      work,
+      storage,
+      signal: (signal) => this.service.call('queue_job_signal', signal, { timeoutMs: CALL_MS }),
+      declareQueue: () => this.#declare(LIMITS_QUEUE, {}),
+    })
+    this.service.add([
+      ...consumerOperations(this.#access, deps),
+      ...limitOperations(this.#access, this.#limits),
+      operation('queue_declare', ({ config, queue_name }) =>
+        this.#declare(queue_name, config ?? {}),
+      ),
+    ])
+  }
+
+  /** Begins the background work. What a node does every few seconds is also done at once. */
+  start(): void {
+    this.#queues.restore()
+    this.service.jobs.start()
+    this.#limits.start(this.#queues)
+    void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs()])
+  }
+
+  /** Looks for new work now. Behind a pooler, no notification tells of it. */
+  wake(): void {
+    for (const { name } of this.#queues.list())
+      this.#catalog.get(name)?.engine.wakeUps.wakeThisNode()
+  }
+
+  /** Resolves with infinity if only a new message, job or signal can bring further work. */
+  async nextDueInMs(served: ServedQueueNames): Promise<number> {
+    const times = [this.#storage.shared.nextDueInMs(served), this.#limits.nextRoundInMs()]
+    return Math.min(...(await Promise.all(times)))
+  }
+
+  close(): void {
+    this.service.jobs.close()
+    this.#limits.close()
+    this.#queues.close()
+  }
+
+  async #declare(name: string, given: Partial<QueueConfig>): Promise<QueueDeclared> {
+    const queues = this.#queues
+    const here = this.#access.here()
+    if (queues.get(name) === undefined && (await queues.create(name, withDeclaredDefaults(given))))
+      return { status: 'created', changes: {}, ...here }
+    const changes = await queues.update(name, (now) => withDeclaredDefaults(given, now))
+    if (changes !== undefined)
+      return { status: isUnchanged(changes) ? 'unchanged' : 'updated', changes, ...here }
+    const { length } = queues.list()
+    if (length >= QUEUES_PRESETS.standard.queuesMax)
+      throw new TooManyQueuesError(name, `the cluster has ${length} queues`)
+    return {
+      status: 'deferred',
+      changes: {},
+      reason: 'the queue was deleted at the same moment',
+      ...here,
+    }
+  }
+}

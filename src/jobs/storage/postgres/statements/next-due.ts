@@ -1,0 +1,41 @@
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { HAS_TICKET } from '../functions/fragments.ts'
+import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
+
+export interface ServedQueueNames {
+  readonly consumed: readonly string[]
+  /** The queues whose failed jobs get a handler. */
+  readonly withFailureHandler: readonly string[]
+}
+
+/**
+ * Finds the time until a worker next has something to do in its queues, which is negative if that is
+ * overdue. A message that another worker has is due when its visibility timeout ends.
+ */
+export const findNextDue = statement<
+  Bounds & ServedQueueNames & { cluster: string },
+  { inMs: number | null }
+>(`
+  WITH served AS MATERIALIZED (
+    SELECT number, name FROM mpreg.queue
+    WHERE cluster = @cluster AND name = ANY (@consumed::text[]) AND NOT paused),
+  times (due) AS (
+    SELECT least(
+      (SELECT now() FROM ${readyIn('q.number', spansOf('q.number'), 'id')} LIMIT 1),
+      (SELECT now() FROM mpreg.pending_signal WHERE queue = q.number LIMIT 1),
+      (SELECT now() FROM mpreg.slot_change WHERE queue = q.number LIMIT 1),
+      (SELECT min(due) FROM mpreg.message WHERE queue = q.number AND ${TIMED}),
+      (SELECT min(slot_due) FROM mpreg.job WHERE queue * 1 = q.number AND ${HAS_TICKET}),
+      (SELECT to_timestamp(min(due) / 1000.0) FROM mpreg.schedule WHERE queue = q.number AND NOT paused),
+      (SELECT min(failure_due) FROM mpreg.job
+        WHERE queue + 0 = q.number AND q.name = ANY (@withFailureHandler::text[])))
+    FROM served q
+    UNION ALL
+    SELECT min(wake) FROM mpreg.job
+    WHERE state = 'suspended' AND queue - 0 = ANY (ARRAY(SELECT number FROM served))
+    UNION ALL
+    SELECT min(deadline) FROM mpreg.job
+    WHERE ended IS NULL AND state <> 'blocked' AND queue - 0 = ANY (ARRAY(SELECT number FROM served)))
+  SELECT 1000 * (date_part('epoch', min(due)) - date_part('epoch', now())) AS "inMs"
+  FROM times
+  WHERE isfinite(due)`)

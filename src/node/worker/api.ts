@@ -1,0 +1,85 @@
+/** The types of the worker that needs only PostgreSQL. */
+import type { Defaults } from '../../core/client/contract/api-types.ts'
+import type { BatchHandler, ConsumeBatchOptions } from '../../jobs/client/batch-consumer.ts'
+import type { ConsumeOptions, Consumer } from '../../jobs/client/consumer-api.ts'
+import type { QueuedMessage } from '../../jobs/client/queued-message.ts'
+import type { TypedQueueMethods } from '../../jobs/client/typed-queues.ts'
+import type { DatabaseClient, DatabaseClientOptions } from '../../jobs/database-client/index.ts'
+import type { UntypedWorkflowMethods, WorkflowMethods } from '../../jobs/workflows/workflow-api.ts'
+
+/** The further options matter only for a client that defines workflows or consumers. */
+export interface DatabaseWorkerOptions extends DatabaseClientOptions {
+  /** Measurements show it in place of a node's name. The default is `worker`. */
+  readonly name?: string | undefined
+  /** The release of your application. The default is the variable `MPREG_RELEASE`. */
+  readonly release?: string | undefined
+  /** How many connections `work` may open. The default is 4, and the minimum is 2. */
+  readonly databaseConnectionsMax?: number | undefined
+  /** How long ended jobs are kept. Give the same value as on your nodes, because both prune. */
+  readonly jobOutcomeSeconds?: number | undefined
+  /** How many ended jobs each queue keeps. Give the same value as on your nodes. */
+  readonly jobOutcomesMax?: number | undefined
+}
+
+export interface WorkOptions {
+  /**
+   * The call returns within this time, and sooner if nothing more is due in it. Choose a few seconds
+   * less than the time limit of your host. Without it, the worker goes on until it is closed.
+   */
+  readonly forMs?: number | undefined
+  /**
+   * The time that a step or a handler can count on. None begins once less is left. The default is a
+   * fifth of `forMs`.
+   */
+  readonly stepMs?: number | undefined
+}
+
+export interface WorkResult {
+  /**
+   * When there is next something to do, which may be now. It is null if only a new run, message or
+   * signal can bring further work.
+   */
+  readonly nextDueAt: Date | null
+}
+
+/** What a worker has besides the methods of a client and those that define its work. */
+export interface WorkMethods {
+  /**
+   * Works on the workflows and consumers that are defined, fires schedules, and prunes ended jobs.
+   * Before it returns, it hands back its open runs, stores its measurements and disconnects. Calls
+   * that overlap share their work.
+   */
+  work(options?: WorkOptions): Promise<WorkResult>
+  /**
+   * Creates or migrates the schema, and declares the queues of the workflows. The first call of a
+   * worker does that too, but a long migration may not fit into the time limit of a function.
+   */
+  setUp(): Promise<void>
+}
+
+/** A client that can also do the work. Its definitions run only during a call of `work`. */
+export interface DatabaseWorker<A = unknown>
+  extends DatabaseClient<A>,
+    WorkMethods,
+    Pick<WorkflowMethods<A & Defaults>, 'workflow'>,
+    Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {}
+
+/** The same without a contract, where each function declares the type of its input. */
+export interface UntypedDatabaseWorker
+  extends DatabaseClient,
+    WorkMethods,
+    Pick<UntypedWorkflowMethods<true>, 'workflow'>,
+    Pick<TypedQueueMethods<unknown>, 'declareQueue'> {
+  /** Defines the handler of a queue's messages and jobs. */
+  consume<T = unknown>(
+    queue: string,
+    handle: (message: QueuedMessage<T>) => unknown,
+    options?: ConsumeOptions,
+  ): Consumer
+  /** Like `consume`, but passes several messages at a time. */
+  consumeBatch<T = unknown>(
+    queue: string,
+    handle: BatchHandler<T>,
+    options?: ConsumeBatchOptions,
+  ): Consumer
+}

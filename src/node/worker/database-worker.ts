@@ -1,0 +1,214 @@
+/**
+ * The client of `mpreg/postgres`, with the methods of a worker. Between calls of `work` it only keeps
+ * its definitions, so the host may freeze it. A process that only sends never loads the rest.
+ */
+
+import { withTimeLimit } from '../../core/base/index.ts'
+import { RequestTimeoutError } from '../../core/client/errors.ts'
+import { type Env, optionRules as is, type OptionRules } from '../../core/base/index.ts'
+import { checkCallback, checkName } from '../../core/client/check-options.ts'
+import { ClientClosedError } from '../../core/client/errors.ts'
+import { SHARED_WARNINGS } from '../../core/client/value-warnings.ts'
+import { copyValue, InvalidOptionError } from '../../core/wire/index.ts'
+import type { QueueClient } from '../../jobs/api/queue-client.ts'
+import { checkJobOptions } from '../../jobs/client/check-job-options.ts'
+import type { Consumer } from '../../jobs/client/consumer-api.ts'
+import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-api.ts'
+import {
+  clientParts,
+  type DatabaseClientOptions,
+  PostgresClient,
+} from '../../jobs/database-client/index.ts'
+import { checkWorkflow } from '../../jobs/workflows/check-workflow-options.ts'
+import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
+import type { DatabaseWorkerOptions, WorkOptions, WorkResult } from './api.ts'
+import { Definition } from './definition.ts'
+import type { Invocation } from './invocation.ts'
+import { TimeBudget } from './time-budget.ts'
+import type { SessionOptions, WorkerSession } from './worker-session.ts'
+
+const DECLARING_MS = 30_000
+
+const atLeast = (least: number) => ({
+  holds: (value: unknown) => Number.isSafeInteger(value) && (value as number) >= least,
+  wanted: `a whole number, ${least} or more`,
+})
+const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions>> = {
+  name: is.text,
+  release: is.text,
+  databaseConnectionsMax: atLeast(2),
+  jobOutcomeSeconds: atLeast(1),
+  jobOutcomesMax: atLeast(1),
+}
+
+export async function connectWorker(
+  target: string | DatabaseWorkerOptions,
+): Promise<PostgresWorker> {
+  const options = typeof target === 'string' ? { databaseUrl: target } : target
+  return new PostgresWorker(await clientParts(options, RULES), options)
+}
+
+export class PostgresWorker extends PostgresClient {
+  readonly #env: Env
+  readonly #options: SessionOptions
+  readonly #definitions = new Set<Definition>()
+  #invocation: Invocation | undefined
+  /** Sessions for declarations run one at a time, to save connections. It never rejects. */
+  #declaring: Promise<unknown> = Promise.resolve()
+  #settingUp: Promise<void> | undefined
+  #isClosing = false
+
+  constructor(parts: ConstructorParameters<typeof PostgresClient>, options: DatabaseWorkerOptions) {
+    super(...parts)
+    const [env, program] = parts
+    this.#env = env
+    this.#options = { ...options, program: { ...program, [SHARED_WARNINGS]: this.valueWarnings } }
+  }
+
+  get hasDefinitions(): boolean {
+    return this.#definitions.size > 0
+  }
+
+  workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
+    checkWorkflow(...given)
+    const definition = this.#define((client) => client.workflow(...given))
+    const ready = () => this.beforeCall().then(() => definition.declared)
+    return {
+      ...this.#stopping(definition),
+      // Reading it connects, which defining a workflow must not do during a build.
+      get ready() {
+        return ready()
+      },
+    }
+  }
+
+  consume(...[queue, handle, options = {}]: Parameters<QueueClient['consume']>): Consumer {
+    checkCallback('the handler of messages', handle)
+    checkJobOptions('consume', options)
+    return this.#consumer(queue, (client) => client.consume(queue, handle, options))
+  }
+
+  consumeBatch(
+    ...[queue, handle, options = {}]: Parameters<QueueClient['consumeBatch']>
+  ): Consumer {
+    checkCallback('the handler of batches', handle)
+    checkJobOptions('consumeBatch', options)
+    return this.#consumer(queue, (client) => client.consumeBatch(queue, handle, options))
+  }
+
+  async declareQueue(queue: string, given?: QueueOptions): Promise<DeclaredQueue> {
+    this.#checkUsable()
+    const options = copyValue(given)
+    return this.#inSession(({ client }) => client.declareQueue(queue, options))
+  }
+
+  async setUp(): Promise<void> {
+    this.#checkUsable()
+    await this.#declareAll()
+    for (const { declared } of this.#definitions) await declared
+  }
+
+  async work(options: WorkOptions = {}): Promise<WorkResult> {
+    const budget = new TimeBudget(this.#env.clock, options)
+    this.#checkUsable()
+    if (!this.hasDefinitions)
+      throw new InvalidOptionError('work has nothing to do: call workflow or consume first')
+    const { Invocation } = await import('./invocation.ts')
+    budget.loadingMs = budget.forMs - budget.leftMs
+    let result: WorkResult = { nextDueAt: new Date() }
+    while (this.#invocation !== undefined) {
+      const shared = await this.#invocation.join(budget)
+      result = shared ?? result
+      const isServed = shared !== undefined && !budget.covers(shared.nextDueAt)
+      if (isServed || budget.beginsForMs <= 0) return result
+    }
+    if (this.#isClosing) return result
+    const invocation = new Invocation(this.#env, this.#options, budget, this.#definitions)
+    this.#invocation = invocation
+    return invocation.run(() => {
+      this.#invocation = undefined
+    })
+  }
+
+  /** Running handlers may still use the client. */
+  override async close(): Promise<void> {
+    this.#isClosing = true
+    if (this.#invocation !== undefined) await this.#invocation.stop()
+    await Promise.all([super.close(), this.#declaring])
+  }
+
+  protected override async beforeCall(): Promise<void> {
+    await (this.#settingUp ?? this.#declaring)
+    while ([...this.#definitions].some(({ declared }) => declared === undefined)) {
+      this.#settingUp ??= this.#declareAll().finally(() => {
+        this.#settingUp = undefined
+      })
+      await this.#settingUp
+    }
+  }
+
+  #declareAll(): Promise<void> {
+    return this.#inSession(async ({ client }) => {
+      const all = [...this.#definitions]
+      await Promise.all(all.map((one) => one.startOn(client)))
+      await Promise.all(all.map((one) => one.stopOn(client)))
+    })
+  }
+
+  #inSession<T>(use: (session: WorkerSession) => Promise<T>): Promise<T> {
+    const using = this.#declaring.then(async () => {
+      const { WorkerSession } = await import('./worker-session.ts')
+      const session = new WorkerSession(this.#env, this.#options)
+      try {
+        await session.opened()
+        return await withTimeLimit(this.#env.timers, DECLARING_MS, () => use(session), noAnswer)
+      } finally {
+        await session.close()
+      }
+    })
+    this.#declaring = using.catch(() => {})
+    return using
+  }
+
+  #consumer(queue: string, start: (client: QueueClient) => Consumer): Consumer {
+    checkName('the name of a queue', queue)
+    const definition = this.#define(start)
+    return {
+      ...this.#stopping(definition),
+      queue,
+      get running() {
+        return definition.running
+      },
+    }
+  }
+
+  #define(...given: ConstructorParameters<typeof Definition>): Definition {
+    this.#checkUsable()
+    const definition = new Definition(...given)
+    this.#definitions.add(definition)
+    this.#invocation?.add(definition)
+    return definition
+  }
+
+  #stopping(definition: Definition): Pick<Consumer, 'stop' | typeof Symbol.asyncDispose> {
+    const stop = () => {
+      this.#definitions.delete(definition)
+      return definition.stop()
+    }
+    return { stop, [Symbol.asyncDispose]: stop }
+  }
+
+  #checkUsable(): void {
+    if (this.#isClosing) throw new ClientClosedError('the client is closed')
+    if (this.#options.databaseUrl === undefined)
+      throw new InvalidOptionError(
+        'a worker opens connections of its own: pass databaseUrl to connect, in place of pool',
+      )
+  }
+}
+
+function noAnswer(): RequestTimeoutError {
+  return new RequestTimeoutError(
+    `PostgreSQL has not stored the declarations within ${DECLARING_MS / 1000} s`,
+  )
+}

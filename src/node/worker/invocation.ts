@@ -1,0 +1,189 @@
+/**
+ * One call of `work`, from connecting to disconnecting. It takes work until its time for that is
+ * over, or until nothing is due within that time. Then it lets the running steps finish, interrupts
+ * those that do not, and hands their runs back.
+ */
+import type { Cancel, Env } from '../../core/base/index.ts'
+import { RequestTimeoutError } from '../../core/client/errors.ts'
+import { WorkTimeLimitError } from '../../jobs/client/job-errors.ts'
+import type { TimeLimit } from '../../jobs/client/run-handler.ts'
+import { callError } from '../../jobs/database-client/index.ts'
+import type { WorkResult } from './api.ts'
+import type { Definition } from './definition.ts'
+import type { TimeBudget } from './time-budget.ts'
+import { type SessionOptions, WorkerSession } from './worker-session.ts'
+
+/** How often a busy worker checks whether it has become idle. */
+const CHECK_MS = 50
+/** How often a worker that waits for due work asks whether that is still due. */
+const WAIT_MS = { min: 200, max: 2_000 }
+/** How long `close` waits for running steps, as a node that stops does. */
+const STOP_MS = 30_000
+/** Work that has had this share of the longest possible time would not fit into another call either. */
+const FULL_SHARE = 0.9
+
+interface Watched {
+  readonly beganMs: number
+  readonly isRun: boolean
+  onEnd(error: WorkTimeLimitError): void
+}
+
+export class Invocation implements TimeLimit {
+  readonly #env: Env
+  readonly #budget: TimeBudget
+  readonly #definitions: ReadonlySet<Definition>
+  readonly #session: WorkerSession
+  readonly #started = new Set<Definition>()
+  readonly #watched = new Set<Watched>()
+  readonly #stopRequest = Promise.withResolvers<void>()
+  /** It resolves with undefined if the invocation fails. */
+  readonly #ended = Promise.withResolvers<WorkResult | undefined>()
+  #state: 'opening' | 'working' | 'finishing' = 'opening'
+  /** Whether the application has closed the worker. */
+  #isClosed = false
+  /** The longest time that any call with this budget can give to a step. */
+  #longestMs = Number.POSITIVE_INFINITY
+
+  constructor(
+    env: Env,
+    options: SessionOptions,
+    budget: TimeBudget,
+    definitions: ReadonlySet<Definition>,
+  ) {
+    this.#env = env
+    this.#budget = budget
+    this.#definitions = definitions
+    this.#session = new WorkerSession({ ...env, timeLimit: this } as Env, options)
+  }
+
+  /** @param onEnd Called before any call that has joined this one goes on. */
+  async run(onEnd: () => void): Promise<WorkResult> {
+    const budget = this.#budget
+    let result: WorkResult | undefined
+    try {
+      const working = this.#work()
+      // Taking work ends on time even while a statement hangs.
+      await this.#within(budget.beginsForMs, Promise.race([working, this.#stopRequest.promise]))
+      result = await this.#finish()
+      return result
+    } finally {
+      this.#state = 'finishing'
+      for (const definition of this.#started) definition.forget(this.#session.client)
+      await this.#within(budget.leftMs, this.#session.close())
+      onEnd()
+      this.#ended.resolve(result)
+    }
+  }
+
+  /**
+   * Lets another call of `work` wait for this one. Resolves with undefined if that call must look for
+   * itself, or has no time left.
+   */
+  async join(budget: TimeBudget): Promise<WorkResult | undefined> {
+    const isInTime = this.#state !== 'finishing'
+    if (this.#state === 'working') this.#session.queues.wake()
+    const result = await this.#within(budget.runsForMs, this.#ended.promise)
+    return isInTime ? result : undefined
+  }
+
+  add(definition: Definition): void {
+    if (this.#state === 'working') void this.#start(definition)
+  }
+
+  async stop(): Promise<void> {
+    this.#isClosed = true
+    this.#stopRequest.resolve()
+    await this.#ended.promise
+  }
+
+  watch(onEnd: Watched['onEnd'], isRun: boolean): Cancel {
+    const watched = { beganMs: this.#env.clock.monotonic(), isRun, onEnd }
+    this.#watched.add(watched)
+    return () => void this.#watched.delete(watched)
+  }
+
+  #start(definition: Definition): Promise<void> {
+    this.#started.add(definition)
+    return definition.startOn(this.#session.client)
+  }
+
+  /** Resolves when there is nothing to do within the budget. */
+  async #work(): Promise<void> {
+    const { clock } = this.#env
+    const [budget, session] = [this.#budget, this.#session]
+    const beganMs = clock.monotonic()
+    await session.opened()
+    if (this.#state !== 'opening') return
+    this.#state = 'working'
+    session.start()
+    await Promise.all([...this.#definitions].map((one) => this.#start(one)))
+    if (budget.forMs === Number.POSITIVE_INFINITY) return this.#stopRequest.promise
+    this.#longestMs =
+      budget.forMs - budget.closingMs - budget.loadingMs - (clock.monotonic() - beganMs)
+    for (let pauseMs = CHECK_MS; ; ) {
+      await session.pause(pauseMs)
+      if (this.#state !== 'working') return
+      pauseMs = CHECK_MS
+      if (!session.isIdle) continue
+      // The database may be back before the end.
+      const inMs = await session.nextDueInMs().catch(() => 0)
+      if (inMs > budget.beginsForMs && !session.hasWork) return
+      pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
+    }
+  }
+
+  async #finish(): Promise<WorkResult> {
+    const [budget, session] = [this.#budget, this.#session]
+    const hasBegun = this.#state === 'working'
+    this.#state = 'finishing'
+    if (!hasBegun && this.#isClosed) return { nextDueAt: new Date() }
+    if (!hasBegun)
+      throw new RequestTimeoutError(
+        `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${budget.forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
+      )
+    const stopped = Promise.all([...this.#started].map((one) => one.stopOn(session.client)))
+    const closed = this.#stopRequest.promise.then(() => session.pause(STOP_MS))
+    await this.#within(budget.runsForMs, Promise.race([stopped, closed]))
+    // A run stores the interruption of its steps, and is then suspended. The second pass is for a
+    // run whose function awaits something else.
+    for (const ofRuns of [false, true]) {
+      this.#interrupt(ofRuns)
+      await this.#within(Math.min(budget.closingMs, budget.leftMs) / 2, stopped)
+    }
+    // The last step may have ended a job that another one waits for, or have returned a permit.
+    const isSettled = await this.#within(
+      Math.min(budget.closingMs, budget.leftMs) / 3,
+      session.settled(),
+    )
+    const inMs = await this.#within(
+      Math.min(budget.closingMs, budget.leftMs) / 2,
+      session.nextDueInMs(),
+    ).catch((error: unknown) => {
+      throw callError(error, 'function')
+    })
+    if (inMs === undefined || isSettled === undefined) return { nextDueAt: new Date() }
+    return { nextDueAt: Number.isFinite(inMs) ? new Date(Date.now() + Math.max(0, inMs)) : null }
+  }
+
+  #interrupt(ofRuns: boolean): void {
+    const nowMs = this.#env.clock.monotonic()
+    for (const { beganMs, isRun, onEnd } of [...this.#watched]) {
+      if (isRun && !ofRuns) continue
+      const ranMs = nowMs - beganMs
+      const beganLate = ranMs < FULL_SHARE * this.#longestMs
+      const call = `work({ forMs: ${this.#budget.forMs} })`
+      const message = beganLate
+        ? `it was interrupted, because ${this.#isClosed ? 'the worker was closed' : `the time of ${call} was over; set stepMs to the time that it needs`}`
+        : `it does not fit into ${call}, which gave it ${(ranMs / 1000).toFixed(1)} s: divide it into shorter steps, save checkpoints, raise forMs and the time limit of the host, or run it on a node`
+      onEnd(new WorkTimeLimitError(message, { beganLate }))
+    }
+  }
+
+  /** Resolves with undefined if the promise takes longer. */
+  async #within<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
+    if (ms === Number.POSITIVE_INFINITY) return promise
+    const late = Promise.withResolvers<undefined>()
+    const cancel = this.#env.timers.after(Math.max(0, Math.ceil(ms)), () => late.resolve(undefined))
+    return Promise.race([promise, late.promise]).finally(cancel)
+  }
+}

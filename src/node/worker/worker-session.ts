@@ -1,0 +1,215 @@
+/**
+ * The connections, queues, client and measurements of a worker, for one call of `work` or one
+ * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
+ */
+import type { Cancel, Env, Timers } from '../../core/base/index.ts'
+import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
+import { directAnswer } from '../../core/rpc/calls.ts'
+import { type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
+import { errorLine, InvalidOptionError, type WorkInterval } from '../../core/wire/index.ts'
+import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
+import { callError } from '../../jobs/database-client/index.ts'
+import { CALL_MS, WorkerQueues } from '../../jobs/server/for-workers.ts'
+import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
+import { DependencyMeters } from '../../observe/recording/dependency-meters.ts'
+import { watchDrivers } from '../../observe/recording/drivers/watch-drivers.ts'
+import { InProcessClient, type OwnNode } from '../client/in-process-client.ts'
+import { storeInterval } from '../management/work/worker-history.ts'
+import { openPostgresStorage } from '../storage/postgres/storage.ts'
+import type { DatabaseWorkerOptions } from './api.ts'
+
+export interface SessionOptions extends DatabaseWorkerOptions {
+  readonly program: ProgramOptions
+}
+
+const CONNECTIONS = 4
+/**
+ * Releasing a blocked job or waking a run takes several statements in a row. After this long without
+ * one, no such work is under way.
+ */
+const QUIET_MS = 20
+
+export class WorkerSession implements OwnNode {
+  readonly client: InProcessClient
+  readonly queues: WorkerQueues
+  readonly #env: Env
+  readonly #timers: SessionTimers
+  readonly #storage: PostgresQueueStorage
+  readonly #work: WorkTable
+  readonly #dependencies: DependencyMeters
+  readonly #origin: WorkOrigin
+  readonly #tracer: ProgramOptions['tracer']
+  readonly #consumed = new Set<string>()
+  readonly #withFailureHandler = new Set<string>()
+  readonly #statements = new Set<Promise<unknown>>()
+  #lastStatementMs = 0
+  #storing: Promise<void> = Promise.resolve()
+  #stopDrivers: Cancel | undefined
+
+  constructor(given: Env, options: SessionOptions) {
+    const { clusterId = 'default-cluster', name = 'worker', release = releaseIn() } = options
+    const program = ownProgram()
+    this.#timers = new SessionTimers(given.timers)
+    const env = {
+      ...given,
+      timers: { ...given.timers, after: this.#timers.after, every: this.#timers.every },
+    }
+    const work = new WorkTable(env, () => name)
+    const storage = openPostgresStorage({
+      url: options.databaseUrl as string,
+      cluster: clusterId,
+      node: name,
+      connectionsMax: options.databaseConnectionsMax ?? CONNECTIONS,
+      worker: this,
+    })
+    this.#env = env
+    this.#storage = storage
+    this.#work = work
+    this.#dependencies = new DependencyMeters(env, work, release)
+    this.#origin = work.origins.of({ program: program.program, release })
+    this.#tracer = options.program.tracer
+    this.queues = new WorkerQueues({ ...options, clusterId, env, name, storage, work })
+    this.client = new InProcessClient(env, { ...options.program, program, release }, this)
+  }
+
+  /** Resolves when the schema is that of this release. */
+  async opened(): Promise<void> {
+    try {
+      await this.#storage.opened
+    } catch (error) {
+      throw callError(error, 'lookup')
+    }
+  }
+
+  /** Begins the background work and the measurements, and lets consumers receive. */
+  start(): void {
+    for (const { level, text } of this.#storage.remarks)
+      this.#env.log.scope('core.persistence')[level](text)
+    this.#dependencies.watchProcess()
+    this.#stopDrivers = watchDrivers(this.#dependencies)
+    this.#work.onInterval((interval) => this.#store(interval))
+    this.queues.start()
+    this.client.start()
+  }
+
+  get hasWork(): boolean {
+    return this.client.consumers.some(({ running }) => running > 0)
+  }
+
+  get isIdle(): boolean {
+    return !this.hasWork && this.#isQuiet
+  }
+
+  /** Resolves when no background work is under way. */
+  async settled(): Promise<true> {
+    while (!this.#isQuiet) await this.pause(QUIET_MS)
+    return true
+  }
+
+  /** It never resolves if the session is closed first. */
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#env.timers.after(ms, resolve))
+  }
+
+  nextDueInMs(): Promise<number> {
+    return this.queues.nextDueInMs({
+      consumed: [...this.#consumed],
+      withFailureHandler: [...this.#withFailureHandler],
+    })
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    this.client.close()
+    this.queues.close()
+    this.#stopDrivers?.()
+    this.#dependencies.close()
+    this.#timers.close()
+    this.#store(this.#work.takeUnfinished())
+    await Promise.allSettled([this.#storing, ...this.#statements])
+    await this.#storage.close().catch(() => {})
+  }
+
+  watch<T>(statement: Promise<T>): Promise<T> {
+    const ended = (): void => {
+      this.#statements.delete(statement)
+      this.#lastStatementMs = this.#env.clock.monotonic()
+    }
+    this.#statements.add(statement)
+    statement.then(ended, ended)
+    return statement
+  }
+
+  direct(
+    ...[fun, args, kwargs, copy]: Parameters<OwnNode['direct']>
+  ): ReturnType<OwnNode['direct']> {
+    const { service } = this.queues
+    const call = service.valuesOf(fun)?.[copy](args, kwargs)
+    if (call === undefined) return undefined
+    if (fun === 'queue_receive') this.#consumed.add(kwargs?.queue_name as string)
+    if (fun === 'queue_job_take_failure') this.#withFailureHandler.add(kwargs?.queue_name as string)
+    return (respond, within) => {
+      const origin =
+        within === undefined ? this.#origin : this.#work.origins.within(this.#origin, within)
+      return service.start(call, { timeoutMs: CALL_MS, origin, tracer: this.#tracer }, (end) =>
+        respond(directAnswer(end, false, this.#env.clock)),
+      )
+    }
+  }
+
+  request(_frame: string, fun: string): never {
+    throw new InvalidOptionError(
+      `a worker of mpreg/postgres has only the database, and cannot call the function '${fun}': do that work in run.step, or run this workflow on a node`,
+    )
+  }
+
+  get #isQuiet(): boolean {
+    return (
+      this.#statements.size === 0 && this.#env.clock.monotonic() - this.#lastStatementMs >= QUIET_MS
+    )
+  }
+
+  #store(interval: WorkInterval): void {
+    const log = this.#env.log.scope('core.persistence')
+    this.#storing = this.#storing
+      .then(() => storeInterval(log, this.#storage.workerHistory, interval))
+      .catch((error: unknown) =>
+        log.warn(`the worker's measurements were not stored: ${errorLine(error)}`),
+      )
+  }
+}
+
+/** The timers of a session end with it, even those of a step that has ignored its interruption. */
+class SessionTimers {
+  readonly #timers: Timers
+  readonly #cancels = new Set<Cancel>()
+  #isClosed = false
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  readonly after = (ms: number, run: () => void): Cancel => {
+    const cancel = this.#timers.after(ms, () => {
+      this.#cancels.delete(cancel)
+      run()
+    })
+    return this.#keep(cancel)
+  }
+
+  readonly every = (ms: number, run: () => void): Cancel => this.#keep(this.#timers.every(ms, run))
+
+  close(): void {
+    this.#isClosed = true
+    for (const cancel of this.#cancels) cancel()
+  }
+
+  #keep(cancel: Cancel): Cancel {
+    if (this.#isClosed) cancel()
+    else this.#cancels.add(cancel)
+    return () => {
+      this.#cancels.delete(cancel)
+      cancel()
+    }
+  }
+}

@@ -1,0 +1,271 @@
+/** The worker of `mpreg/postgres`, on a database without a node unless a test starts one. */
+import { startMonitored } from '../../support/monitored-node.ts'
+import { execFile } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { connect, type DatabaseWorkerOptions, type WorkOptions } from '../../../src/postgres.ts'
+import { newName, poolOf, startNode } from '../../jobs/database-client/database.ts'
+import {
+  createPostgresServer,
+  freePort,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../storage/postgres-server.ts'
+
+/** A call with this much time ends because nothing is due, also on a busy machine. */
+const AMPLE = { forMs: 60_000 }
+const BRIEF = { forMs: 3_000 }
+const HOUR_MS = 3_600_000
+const never = () => new Promise<never>(() => {})
+
+describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
+  let server: PostgresServer
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+  })
+  afterAll(() => server?.dispose())
+
+  async function newWorker(options: DatabaseWorkerOptions = {}) {
+    const worker = await connect({ databaseUrl: server.url, clusterId: newName(), ...options })
+    onTestFinished(() => worker.close())
+    return worker
+  }
+
+  /** Calls `work` as a scheduler would. On a busy machine, a brief call may not even connect. */
+  async function workUntilDone(
+    worker: Awaited<ReturnType<typeof newWorker>>,
+    options: WorkOptions,
+  ) {
+    for (;;) {
+      const result = await worker.work(options).catch((error) => {
+        if (error.code !== 'request_timeout') throw error
+      })
+      if (result?.nextDueAt === null) return
+    }
+  }
+
+  it('sets up an empty database, and finishes children, jobs, sleeps and limits in one call', async () => {
+    const worker = await newWorker()
+    const limit = { name: 'api', concurrency: 1 }
+    worker.workflow(
+      'double',
+      (run, n: number) => run.step('double', () => sleep(20, 2 * n), { limit }),
+      { queue: { maxOpenPerKey: 2 } },
+    )
+    worker.consume<number[]>('sums', ({ payload }) => payload.reduce((a, b) => a + b))
+    worker.workflow('main', async (run) => {
+      const parts = await Promise.all(
+        [1, 2, 3].map((n) => run.child(`part-${n}`, 'double', n, { fairKey: 'a' })),
+      )
+      await run.sleep('rest', 1_200)
+      await run.step('say', (step) => step.output.write('hello'))
+      return run.job('sum', 'sums', parts)
+    })
+    void worker.declareQueue('sums')
+    const run = await worker.workflows.start('main', null)
+    expect((await run.status()).state).toBe('waiting')
+    expect(await worker.work(AMPLE)).toEqual({ nextDueAt: null })
+    expect(await run.status()).toMatchObject({ state: 'completed', result: 12 })
+    expect(JSON.stringify(await Array.fromAsync(run.output()))).toContain('hello')
+  })
+
+  it('says when the next sleep, delay, deadline or schedule is due, and does not wait for it', async () => {
+    const worker = await newWorker()
+    worker.workflow('wait', (run, ms: number | null) =>
+      ms ? run.sleep('rest', ms) : run.waitFor('go'),
+    )
+    const { workflows } = worker
+    const dueInHours = async () => {
+      const { nextDueAt } = await worker.work(AMPLE)
+      return nextDueAt && Math.round((nextDueAt.getTime() - Date.now()) / HOUR_MS)
+    }
+    const waiting = await workflows.start('wait', null)
+    expect(await dueInHours()).toBe(null)
+    await workflows.start('wait', 9 * HOUR_MS)
+    expect(await dueInHours()).toBe(9)
+    await workflows.start('wait', null, { delaySeconds: 7 * 3_600 })
+    expect(await dueInHours()).toBe(7)
+    await workflows.start('wait', null, { timeoutMs: 5 * HOUR_MS })
+    expect(await dueInHours()).toBe(5)
+    const at = new Date(Date.now() + 3 * HOUR_MS)
+    await workflows.schedule('wait', 'daily', {
+      cron: `${at.getUTCMinutes()} ${at.getUTCHours()} * * *`,
+    })
+    await waiting.signal('go', 'now')
+    expect(await dueInHours()).toBe(3)
+    expect((await waiting.status()).result).toBe('now')
+  })
+
+  it('fails a step that can never fit, and says what to do', async () => {
+    const worker = await newWorker()
+    const failures: unknown[] = []
+    const options = { onError() {}, onFailed: ({ id }: { id: string }) => failures.push(id) }
+    worker.workflow('long', (run) => run.step('render', never, { retries: 0 }), options)
+    const run = await worker.workflows.start('long', null)
+    await workUntilDone(worker, BRIEF)
+    await expect(run.result()).rejects.toThrow(/'render'.*work\(\{ forMs: 3000 \}\)/)
+    expect(failures).toEqual([run.id])
+  })
+
+  it('repeats a step or a job that began too late, without using a retry', async () => {
+    const worker = await newWorker()
+    const signals: Record<string, AbortSignal> = {}
+    const hangOnce = (name: string, signal: AbortSignal) => {
+      if (name in signals) return 'done'
+      signals[name] = signal
+      return never()
+    }
+    await worker.declareQueue('late', { maxRetries: 0 })
+    worker.consume('late', ({ signal }) => hangOnce('job', signal))
+    worker.workflow('late', async (run) => {
+      await run.step('first', () => sleep(1_500))
+      const step = run.step('second', ({ signal }) => hangOnce('step', signal), { retries: 0 })
+      return Promise.all([step, run.job('third', 'late', null)])
+    })
+    const run = await worker.workflows.start('late', null)
+    await workUntilDone(worker, { forMs: 12_000, stepMs: 0 })
+    expect(await run.result()).toEqual(['done', 'done'])
+    expect(Object.values(signals).map(({ reason }) => reason.code)).toEqual(
+      Array(2).fill('work_time_limit'),
+    )
+  })
+
+  it('lets a step span many calls while it saves checkpoints or stores inner steps', async () => {
+    const worker = await newWorker()
+    worker.workflow('import', (run) =>
+      Promise.all([
+        run.step(
+          'rows',
+          async ({ checkpoint, saveCheckpoint }) =>
+            checkpoint < 2 ? saveCheckpoint(checkpoint + 1).then(never) : checkpoint,
+          { checkpoint: 0, retries: 0 },
+        ),
+        run.step(
+          'outer',
+          ({ attempt }) =>
+            attempt < 3 ? run.step(`inner-${attempt}`, () => 1).then(never) : 'done',
+          { retries: 0 },
+        ),
+      ]),
+    )
+    const run = await worker.workflows.start('import', null)
+    await workUntilDone(worker, BRIEF)
+    expect(await run.result()).toEqual([2, 'done'])
+  })
+
+  it('serves each of many calls that overlap', async () => {
+    const worker = await newWorker()
+    worker.workflow('echo', (run, n: number) => run.step('echo', () => n))
+    await worker.setUp()
+    const requests = Array.from({ length: 30 }, async (_, n) => {
+      await sleep(3 * n * n)
+      const run = await worker.workflows.start('echo', n)
+      await worker.work(AMPLE)
+      return (await run.status()).result
+    })
+    expect(await Promise.all(requests)).toEqual([...requests.keys()])
+  })
+
+  it('prunes ended jobs, and leaves no heartbeat behind', async () => {
+    const worker = await newWorker({ jobOutcomesMax: 1, name: 'tidy' })
+    worker.workflow('echo', () => null)
+    for (let round = 0; round < 3; round++) {
+      await worker.workflows.start('echo', null, { id: `run-${round}` })
+      await worker.work(AMPLE)
+    }
+    expect((await worker.workflows.get('echo', 'run-0').status()).state).toBe('unknown')
+    expect(
+      (await poolOf(server.url).query("SELECT FROM mpreg.owner WHERE node = 'tidy'")).rows,
+    ).toEqual([])
+  })
+
+  it('works without a time limit until it is closed, and a node goes on with its run', async () => {
+    const clusterId = newName()
+    const worker = await newWorker({ clusterId })
+    const begun = Promise.withResolvers<void>()
+    const working = Promise.withResolvers<string>()
+    worker.workflow('relay', async (run) => [
+      await run.step('a', () => {
+        begun.resolve()
+        return working.promise
+      }),
+      await run.step('b', () => 'worker'),
+    ])
+    const work = worker.work()
+    const { id } = await worker.workflows.start('relay', null)
+    await begun.promise
+    const closed = worker.close()
+    setImmediate(() => working.resolve('worker'))
+    await Promise.all([closed, work])
+    const node = await startNode(server.url, { clusterId, defaults: '0.6' })
+    onTestFinished(() => node.stop())
+    node.workflow('relay', async (run) => [
+      await run.step('a', () => 'node'),
+      await run.step('b', () => 'node'),
+    ])
+    expect(await node.workflows.get('relay', id).result()).toEqual(['worker', 'node'])
+  })
+
+  it('stores its measurements, which a node that starts later counts exactly once', async () => {
+    const clusterId = newName()
+    const requests = Array.from({ length: 4 }, async () => {
+      const worker = await newWorker({ clusterId })
+      worker.workflow('order', (run) => run.step('charge', () => null))
+      for (let round = 0; round < 3; round++) {
+        await worker.workflows.start('order', null)
+        await workUntilDone(worker, AMPLE)
+      }
+    })
+    await Promise.all(requests)
+    const laptop = await startMonitored({ clusterId, databaseUrl: server.url, port: 0 })
+    onTestFinished(laptop.stop)
+    const steps = async () => (await laptop.json('/mgmt/v1/work?kind=step')).body.work
+    await expect.poll(steps, { interval: 500 }).toMatchObject([{ name: 'order/charge', count: 12 }])
+  })
+
+  it('refuses what it cannot do', async () => {
+    const worker = await newWorker()
+    await expect(worker.work(AMPLE)).rejects.toThrow('call workflow or consume first')
+    await expect(worker.work({ forMs: 50 })).rejects.toThrow(/forMs.*milliseconds/)
+    await expect(worker.work({ forMs: 5_000, stepMs: 5_000 })).rejects.toThrow('lower stepMs')
+    const borrowing = await connect({ pool: poolOf(server.url) })
+    expect(() => borrowing.workflow('a', () => {})).toThrow('pass databaseUrl')
+    worker.workflow('calling', (run) => run.call('ask', 'price'), {
+      onError() {},
+      steps: { retries: 0 },
+    })
+    const run = await worker.workflows.start('calling', null)
+    await worker.work(AMPLE)
+    await expect(run.result()).rejects.toThrow("cannot call the function 'price'")
+    const lost = await newWorker({ databaseUrl: `postgres://a@127.0.0.1:${await freePort()}/a` })
+    lost.workflow('a', () => {})
+    await expect(lost.work(AMPLE)).rejects.toMatchObject({ code: 'not_connected' })
+    await expect(lost.workflows.start('a', null)).rejects.toMatchObject({ code: 'not_connected' })
+  })
+
+  it('lets its process end, says nothing, and has loaded neither the executor nor the cluster', async () => {
+    const program = `
+      import { registerHooks } from 'node:module'
+      const files = []
+      registerHooks({ load: (url, context, next) => (files.push(url), next(url, context)) })
+      const { connect } = await import('${new URL('../../../src/postgres.ts', import.meta.url)}')
+      const worker = await connect('${server.url}')
+      worker.workflow('echo', (run) => run.step('echo', () => 7))
+      const run = await worker.workflows.start('echo', null)
+      await worker.work({ forMs: 60_000 })
+      console.log(JSON.stringify([await run.result(), files]))`
+    const env = { ...process.env, NODE_OPTIONS: '' }
+    const { stderr, stdout } = await promisify(execFile)(
+      process.execPath,
+      ['--input-type=module', '-e', program],
+      { env },
+    )
+    const [result, files] = JSON.parse(stdout) as [number, string[]]
+    expect([result, stderr]).toEqual([7, ''])
+    expect(
+      files.filter((file) => /job-service|executor|\/cluster\/|\/node\/host\//.test(file)),
+    ).toEqual([expect.stringContaining('job-service')])
+  })
+})
