@@ -2,6 +2,9 @@
  * Measures what a serverless function pays in a fresh process: the time from the import of the
  * client until its first run is stored. Both packages are installed as a user would have them, and
  * both schemas exist already. No worker runs meanwhile.
+ *
+ * A second pair measures a cold worker: from the import until it has stored the first step of a run
+ * that it has started itself.
  */
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
@@ -31,13 +34,14 @@ await DBOS.shutdown()
 console.log('{}')
 process.exit()`
 
-const timed = (load: string, start: string): string => `
+const timed = (load: string, start: string, finish = ''): string => `
 const [url] = process.argv.slice(2)
 const beganMs = performance.now()
 ${load}
 const importMs = performance.now() - beganMs
 ${start}
 console.log(JSON.stringify({ importMs, totalMs: performance.now() - beganMs }))
+${finish}
 process.exit()`
 
 const PROGRAMS = {
@@ -51,6 +55,27 @@ await client.workflows.start('import', { file: 'a.csv' })`,
     `const { DBOSClient } = await import('@dbos-inc/dbos-sdk')`,
     `const client = await DBOSClient.create({ systemDatabaseUrl: url })
 await client.enqueue({ workflowName: 'import', queueName: 'imports' }, { file: 'a.csv' })`,
+  ),
+  mpregWorker: timed(
+    `const { connect } = await import('mpreg/postgres')`,
+    `const worker = await connect({ databaseUrl: url })
+const stored = Promise.withResolvers()
+worker.workflow('cold', (run) => run.step('first', () => 1).then(stored.resolve))
+const working = worker.work({ forMs: 10_000 })
+await worker.workflows.start('cold', null)
+await stored.promise`,
+    'await working',
+  ),
+  dbosWorker: timed(
+    `const { DBOS } = await import('@dbos-inc/dbos-sdk')`,
+    `const stored = Promise.withResolvers()
+const first = () => DBOS.runStep(async () => 1, { name: 'first' }).then(stored.resolve)
+const cold = DBOS.registerWorkflow(first, { name: 'cold' })
+DBOS.setConfig({ name: 'bench', systemDatabaseUrl: url, enableOTLP: false, logLevel: 'error', listenQueues: [] })
+await DBOS.launch()
+const working = cold()
+await stored.promise`,
+    'await working',
   ),
 }
 
@@ -92,6 +117,18 @@ export async function benchColdStart({ runs }: BenchOptions): Promise<void> {
     )
     for (const [side, times] of Object.entries(imports))
       report.result(`import_${side}`, 'ms', summarize(times))
+    const ofWorkers = await measurePairs(
+      runs,
+      async () => (await run('mpregWorker')).totalMs,
+      async () => (await run('dbosWorker')).totalMs,
+    )
+    report.pair(
+      'first_step_vs_dbos',
+      'ms',
+      ['first_step_mpreg', 'first_step_dbos'],
+      ofWorkers,
+      '<= 0.8',
+    )
   } finally {
     await server.dispose()
     project.remove()

@@ -84,7 +84,7 @@ const benches: Readonly<Record<string, Bench>> = {
     run: benchRuntimes,
   },
   'cold-start': {
-    about: "from the import of the database client to its first start, beside DBOS's client",
+    about: 'from the import of mpreg/postgres to its first start and its first step, beside DBOS',
     run: benchColdStart,
   },
   'deploy-check': {

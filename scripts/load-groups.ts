@@ -31,6 +31,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   node: NODE_MODULES,
   monitoring: [...NODE_MODULES, 'node/management/monitoring/node-monitoring'],
   server: [...NODE_MODULES, 'tools/cli/server'],
+  worker: ['node/worker/database-worker', 'node/worker/invocation'],
   call: ['tools/cli/client'],
 }
 

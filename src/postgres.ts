@@ -1,6 +1,6 @@
 /**
- * The client and worker that needs only PostgreSQL. It starts workflows and jobs, and works on them,
- * in serverless functions and scripts.
+ * The client and worker that needs only PostgreSQL. It starts workflows and jobs, and works on
+ * them, in serverless functions and scripts.
  */
 import './core/platform/node-version.ts'
 import type { Api, Contract } from './client.ts'

@@ -1,5 +1,3 @@
-import { checkServerless, serverlessKeeper } from './serverless-keeper.ts'
-import { isNextDev } from './surroundings.ts'
 import type { Defaults } from '../../client.ts'
 import {
   optionRules as is,
@@ -14,6 +12,8 @@ import type { TypedNode } from '../../node/app/index.ts'
 import type { NextNode, NextNodeOptions } from './next-node-api.ts'
 import type { KeptOptions } from './node-keeper.ts'
 import { isStartRequest, keeperWith } from './process-keeper.ts'
+import { checkServerless, serverlessKeeper } from './serverless-keeper.ts'
+import { isNextDev } from './surroundings.ts'
 
 const OPTIONS: OptionRules<KeptOptions> = {
   databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },

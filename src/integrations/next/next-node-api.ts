@@ -30,7 +30,7 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
 }
 
 export interface ServerlessOptions {
-  /** The function `after` of `next/server`. Work then begins right after the request that caused it. */
+  /** The function `after` of `next/server`. It lets work go on after the response. */
   after(task: () => Promise<unknown>): void
   /**
    * The host's scheduler must send it as a bearer token to `PATH/work`. Without one, that route

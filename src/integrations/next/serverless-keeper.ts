@@ -42,7 +42,9 @@ const RULES: OptionRules<ServerlessOptions> = {
 const KEEPER = Symbol.for('mpreg.next-node.serverless')
 const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
 
-/** Returns the process's keeper. Next.js evaluates the application's module once for each bundle. */
+/**
+ * Returns the process's keeper. Next.js evaluates the application's module once for each bundle.
+ */
 export function serverlessKeeper(options: Options): ServerlessKeeper {
   holder[KEEPER] ??= new ServerlessKeeper(options)
   return holder[KEEPER]
@@ -65,6 +67,8 @@ class ServerlessKeeper {
   readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** It is set inside `work`, whose steps must not add further time to their request. */
   readonly #isWorking = new AsyncLocalStorage<true>()
+  /** The steps of all users share a worker, so they must not see the context of one request. */
+  readonly #outsideRequests = AsyncLocalStorage.snapshot()
   #hasWarned = false
 
   constructor(options: Options) {
@@ -83,10 +87,13 @@ class ServerlessKeeper {
     const folder = (this.#options.path ?? '/mpreg').replace(/\/$/, '').split('/').at(-1)
     const isWork = new URL(request.url).pathname.replace(/\/$/, '').endsWith(`/${folder}/work`)
     if (isWork && !this.#isScheduler(request)) return this.#refusal()
+    const budget = this.#newBudget()
     try {
       const { handle, worker } = await this.#open()
       if (!isWork) return handle(request)
-      return Response.json(await this.#work(worker), { headers: { 'cache-control': 'no-store' } })
+      return Response.json(await this.#work(worker, budget), {
+        headers: { 'cache-control': 'no-store' },
+      })
     } catch (error) {
       console.error(`mpreg: ${errorLine(error)}`)
       return notRunning()
@@ -112,21 +119,30 @@ class ServerlessKeeper {
     return Response.json({ error }, { status: 401, headers: { 'www-authenticate': 'Bearer' } })
   }
 
-  async #work(worker: PostgresWorker): Promise<WorkResult> {
-    const {
-      separateWorkers,
-      serverless: { forMs, stepMs },
-    } = this.#options
-    if (separateWorkers === true || !worker.hasDefinitions) return { nextDueAt: null }
-    return this.#isWorking.run(true, () => worker.work({ forMs, stepMs }))
+  #newBudget(): TimeBudget {
+    const { forMs, stepMs } = this.#options.serverless
+    return new TimeBudget(realClock, { forMs, stepMs })
   }
 
-  #workAfterRequest(worker: PostgresWorker): void {
+  async #work(worker: PostgresWorker, budget: TimeBudget): Promise<WorkResult> {
+    if (this.#options.separateWorkers === true || !worker.hasDefinitions) return { nextDueAt: null }
+    return this.#outsideRequests(() => this.#isWorking.run(true, () => worker.workWithin(budget)))
+  }
+
+  /**
+   * Work begins as soon as it is stored, because the request may wait for its result. `after` keeps
+   * the host from freezing it. A transaction is known to have ended only after the response.
+   */
+  #workForRequest(worker: PostgresWorker, stored: Promise<unknown> | undefined): void {
     if (this.#isWorking.getStore()) return
+    const budget = this.#newBudget()
     const failed = (error: unknown) =>
       console.error(`mpreg: work is left to the scheduler's next request: ${errorLine(error)}`)
+    const work = () => this.#work(worker, budget).catch(failed)
+    let working: Promise<unknown> | undefined
     try {
-      this.#options.serverless.after(() => this.#work(worker).catch(failed))
+      this.#options.serverless.after(() => working ?? work())
+      working = stored?.then(work, () => {})
     } catch (error) {
       // Next.js refuses `after` outside the App Router's requests.
       if (!this.#hasWarned) failed(error)
@@ -158,7 +174,7 @@ class ServerlessKeeper {
       throw error
     }
     // What `setup` has started is left to the scheduler, whose request may be this very one.
-    worker.onHandOver = () => this.#workAfterRequest(worker)
+    worker.onHandOver = (stored) => this.#workForRequest(worker, stored)
     // An application without a login may use only the scheduler's route.
     let handler: Handler | undefined
     const handle = (request: Request) => {

@@ -1,8 +1,9 @@
 /**
- * What `setup` gets as its node on a serverless host. A worker that has only the database serves its
- * jobs and workflows. Its functions and logins are those of a node without a network, storage or
- * peers, which a freeze cannot harm.
+ * What `setup` gets as its node on a serverless host. A worker that has only the database serves
+ * its jobs and workflows. Its functions and logins are those of a node without a network, storage
+ * or peers, which a freeze cannot harm.
  */
+import { consoleLogWith, createLiteEnv, unlessAborted } from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import {
   ConnectionLostError,
@@ -79,17 +80,33 @@ export async function createServerlessNode(
       'a serverless application keeps its work in PostgreSQL: set databaseUrl, usually from DATABASE_URL',
     )
   const { databaseConnectionsMax, ...others } = given
+  const lite = createLiteEnv({ log: consoleLogWith() })
+  // The node would report each freeze as a blocked event loop.
+  const env = { ...lite, timers: { ...lite.timers, wakeUpLateMs: 0 } }
   const alone = await createNode(
     { logLevel: 'WARNING', ...others, enableDefaultQueue: false, monitoringEnabled: false },
-    { contract, network: NO_NETWORK },
+    { contract, env, network: NO_NETWORK },
   )
   const { clusterId, defaults, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
-  const worker = await connectWorker({
-    ...{ clusterId, contract, databaseUrl, jobOutcomeSeconds, jobOutcomesMax, name: given.name },
-    databaseConnectionsMax: databaseConnectionsMax ?? undefined,
-    defaults: defaults ?? undefined,
-    release: release ?? undefined,
-  })
+  const worker = await connectWorker(
+    {
+      ...{
+        clusterId,
+        contract,
+        databaseUrl,
+        jobOutcomeSeconds,
+        jobOutcomesMax,
+        name: given.name ?? undefined,
+      },
+      databaseConnectionsMax: databaseConnectionsMax ?? undefined,
+      defaults: defaults ?? undefined,
+      detectDependencies: alone.settings.detectDependencies,
+      release: release ?? undefined,
+    },
+    // The step itself keeps to its timeout.
+    ({ signal, timeoutMs: _, ...target }, ...call) =>
+      unlessAborted(alone.callWith(target, ...call), signal),
+  )
   for (const fun of RELAYED) relay(alone, worker, fun)
   await alone.start()
   const node = new Proxy(alone.scope('mpreg/next'), {

@@ -292,9 +292,9 @@ export class QueueConsumer<T> implements Consumer {
     const hasKey = keyHeldMs !== undefined
     if (job !== undefined) await job.end()
     const isOver = job?.isOver === true
+    if (!isOver) void this.#calls.report(error, message)
     if (!isOver && error instanceof WorkTimeLimitError && error.beganLate)
       return this.#settler.giveBack(work).then(() => this.#end(work))
-    if (!isOver) void this.#calls.report(error, message)
     const isFinal = job?.fate === 'hopeless' || isNonRetryable(error)
     const settle = () =>
       isOver ? this.#settler.letGo(work, hasKey) : this.#settler.fail(message, work, error, isFinal)

@@ -4,7 +4,6 @@
  * poll into one read, followed by a pause if there is no news.
  */
 
-import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
 import {
   type Cancel,
   type Clock,
@@ -29,9 +28,11 @@ import type { DirectCall } from '../server/for-clients.ts'
 import { ClientQueues } from '../server/for-clients.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
+import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
 import { callError, rethrowSendError } from './errors.ts'
 
-const HANDS_OVER = /_(?:send|submit|many|signal|request|cancel|retry|fork|trigger|backfill)$/
+const HANDS_OVER =
+  /_(?:send|submit|many|signal|request|cancel|retry|fork|schedule|resume|trigger|backfill)$/
 const CALLS_MAX = 10_000
 /** `startOrSignal` validates its signal, and then its input. */
 const SCHEMAS_PER_CALL_MAX = 2
@@ -44,8 +45,13 @@ const PAUSE_MS_MAX = 500
 const SHORTEST_WAIT_SECONDS = 0.001
 
 export class PostgresClient extends SendingClient {
-  /** Called in the context of each call that may give a worker something to do. */
-  onHandOver: (() => void) | undefined
+  /**
+   * Called in the context of each call that may give a worker something to do.
+   * @param stored It is undefined if that depends on a transaction of the application.
+   */
+  onHandOver: ((stored: Promise<unknown> | undefined) => void) | undefined
+  /** Whether work has gone into a transaction since the application last waited for a job. */
+  #hasUncommitted = false
   readonly #env: Env
   readonly #timers: DormantTimers
   readonly #database: ClientDatabase
@@ -70,10 +76,19 @@ export class PostgresClient extends SendingClient {
 
   async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
     const { kwargs = {} } = options
-    if (Number(kwargs.wait_seconds) > 0) return this.#poll(options, fun)
+    if (Number(kwargs.wait_seconds) > 0) {
+      if (this.#hasUncommitted) this.onHandOver?.(Promise.resolve())
+      this.#hasUncommitted = false
+      return this.#poll(options, fun)
+    }
     this.#activeMs = this.#env.clock.monotonic()
-    if (HANDS_OVER.test(fun) && kwargs.is_sent !== true) this.onHandOver?.()
-    return this.#call(options, fun, { args, kwargs })
+    const call = this.#call(options, fun, { args, kwargs })
+    if (this.onHandOver && HANDS_OVER.test(fun) && kwargs.is_sent !== true) {
+      const isInTransaction = transactionOfCall(options) !== undefined
+      this.#hasUncommitted ||= isInTransaction
+      this.onHandOver(isInTransaction ? undefined : call)
+    }
+    return call
   }
 
   /** Makes a call for a browser, which expects a long poll to last until there is news. */
@@ -81,8 +96,9 @@ export class PostgresClient extends SendingClient {
     const { kwargs = {} } = options
     const { clock } = this.#env
     const waitSeconds = Math.min(Number(kwargs.wait_seconds ?? 0), QUEUE_WAIT_SECONDS_MAX)
+    if (!(waitSeconds > 0)) return this.callWith(options, fun)
     for (const endMs = clock.monotonic() + 1000 * waitSeconds; ; ) {
-      const answer = await this.callWith(options, fun)
+      const answer = await this.#poll(options, fun)
       if (clock.monotonic() >= endMs || hasNews(answer, kwargs.after)) return answer
     }
   }

@@ -1,6 +1,6 @@
 /**
- * The queue system for a client that has only the database. It has the engine and the job service of
- * a node, but no fabric and no background work. Each call has done all its work when it returns.
+ * The queue system for a client that has only the database. It has the engine and the job service
+ * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
 import type { Env } from '../../core/base/index.ts'

@@ -95,12 +95,32 @@ export class WorkerQueues {
     ])
   }
 
-  /** Begins the background work. What a node does every few seconds is also done at once. */
+  /**
+   * Begins the background work. It prunes at once, because a session may not last until the timer
+   * for that.
+   */
   start(): void {
     this.#queues.restore()
     this.service.jobs.start()
     this.#limits.start(this.#queues)
-    void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs()])
+    void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs([])])
+  }
+
+  /** Creates a queue with the default options, unless it exists. */
+  async create(name: string): Promise<void> {
+    if (!this.#access.isListed(name)) await this.#access.create(name)
+  }
+
+  /**
+   * Finds the jobs that other processes have blocked, and begins to release them. With `all`, it
+   * also searches for deadlocks, and for failed jobs whose dependency has been retried.
+   */
+  async catchUp(names: readonly string[], what: 'all' | 'releases'): Promise<void> {
+    const queues = names.flatMap((name) => this.#catalog.get(name) ?? [])
+    await Promise.all(queues.map(({ jobs }) => jobs.findBlocked()))
+    if (what === 'releases') return
+    await this.#catalog.reload()
+    await Promise.all(queues.map((queue) => this.service.jobs.sweepNow(queue)))
   }
 
   /** Looks for new work now. Behind a pooler, no notification tells of it. */
@@ -111,7 +131,10 @@ export class WorkerQueues {
 
   /** Resolves with infinity if only a new message, job or signal can bring further work. */
   async nextDueInMs(served: ServedQueueNames): Promise<number> {
-    const times = [this.#storage.shared.nextDueInMs(served), this.#limits.nextRoundInMs()]
+    const times = [
+      this.#storage.shared.nextDueInMs(served),
+      this.#limits.nextRoundInMs(served.consumed),
+    ]
     return Math.min(...(await Promise.all(times)))
   }
 

@@ -1,8 +1,8 @@
 /**
  * The client through which an application uses the node that it embeds. It has the senders and
  * consumers of any other client, so they behave as they do over a connection. Their calls about
- * messages, jobs and runs go straight to the node's job service. All other calls are frames, which the node
- * runs directly, without a socket or credentials.
+ * messages, jobs and runs go straight to the node's job service. All other calls are frames, which
+ * the node runs directly, without a socket or credentials.
  */
 
 import { createClientCoordination } from '../../coordination/client/coordination.ts'

@@ -15,6 +15,8 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly release?: string | undefined
   /** How many connections `work` may open. The default is 4, and the minimum is 2. */
   readonly databaseConnectionsMax?: number | undefined
+  /** Whether the outgoing requests of steps and handlers are measured. The default is true. */
+  readonly detectDependencies?: boolean | undefined
   /** How long ended jobs are kept. Give the same value as on your nodes, because both prune. */
   readonly jobOutcomeSeconds?: number | undefined
   /** How many ended jobs each queue keeps. Give the same value as on your nodes. */
@@ -23,8 +25,9 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
 
 export interface WorkOptions {
   /**
-   * The call returns within this time, and sooner if nothing more is due in it. Choose a few seconds
-   * less than the time limit of your host. Without it, the worker goes on until it is closed.
+   * The call returns within this time, and sooner if nothing more is due in it. Choose a few
+   * seconds less than the time limit of your host. Without it, the worker goes on until it is
+   * closed.
    */
   readonly forMs?: number | undefined
   /**

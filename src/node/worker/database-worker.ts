@@ -1,13 +1,16 @@
 /**
- * The client of `mpreg/postgres`, with the methods of a worker. Between calls of `work` it only keeps
- * its definitions, so the host may freeze it. A process that only sends never loads the rest.
+ * The client of `mpreg/postgres`, with the methods of a worker. Between calls of `work` it only
+ * keeps its definitions, so the host may freeze it. A process that only sends never loads the rest.
  */
 
-import { withTimeLimit } from '../../core/base/index.ts'
-import { RequestTimeoutError } from '../../core/client/errors.ts'
-import { type Env, optionRules as is, type OptionRules } from '../../core/base/index.ts'
+import {
+  type Env,
+  optionRules as is,
+  type OptionRules,
+  withTimeLimit,
+} from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
-import { ClientClosedError } from '../../core/client/errors.ts'
+import { ClientClosedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { SHARED_WARNINGS } from '../../core/client/value-warnings.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/index.ts'
 import type { QueueClient } from '../../jobs/api/queue-client.ts'
@@ -29,23 +32,24 @@ import type { SessionOptions, WorkerSession } from './worker-session.ts'
 
 const DECLARING_MS = 30_000
 
-const atLeast = (least: number) => ({
-  holds: (value: unknown) => Number.isSafeInteger(value) && (value as number) >= least,
-  wanted: `a whole number, ${least} or more`,
-})
 const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions>> = {
   name: is.text,
   release: is.text,
-  databaseConnectionsMax: atLeast(2),
-  jobOutcomeSeconds: atLeast(1),
-  jobOutcomesMax: atLeast(1),
+  databaseConnectionsMax: {
+    holds: (value) => is.count.holds(value) && value !== 1,
+    wanted: 'a whole number, 2 or more',
+  },
+  detectDependencies: is.flag,
+  jobOutcomeSeconds: is.count,
+  jobOutcomesMax: is.count,
 }
 
 export async function connectWorker(
   target: string | DatabaseWorkerOptions,
+  callFunction?: SessionOptions['callFunction'],
 ): Promise<PostgresWorker> {
   const options = typeof target === 'string' ? { databaseUrl: target } : target
-  return new PostgresWorker(await clientParts(options, RULES), options)
+  return new PostgresWorker(await clientParts(options, RULES), { ...options, callFunction })
 }
 
 export class PostgresWorker extends PostgresClient {
@@ -58,7 +62,10 @@ export class PostgresWorker extends PostgresClient {
   #settingUp: Promise<void> | undefined
   #isClosing = false
 
-  constructor(parts: ConstructorParameters<typeof PostgresClient>, options: DatabaseWorkerOptions) {
+  constructor(
+    parts: ConstructorParameters<typeof PostgresClient>,
+    options: Omit<SessionOptions, 'program'>,
+  ) {
     super(...parts)
     const [env, program] = parts
     this.#env = env
@@ -109,25 +116,31 @@ export class PostgresWorker extends PostgresClient {
   }
 
   async work(options: WorkOptions = {}): Promise<WorkResult> {
-    const budget = new TimeBudget(this.#env.clock, options)
+    return this.workWithin(new TimeBudget(this.#env.clock, options))
+  }
+
+  async workWithin(budget: TimeBudget): Promise<WorkResult> {
+    const env = this.#env
     this.#checkUsable()
     if (!this.hasDefinitions)
       throw new InvalidOptionError('work has nothing to do: call workflow or consume first')
+    const beganMs = env.clock.monotonic()
     const { Invocation } = await import('./invocation.ts')
-    budget.loadingMs = budget.forMs - budget.leftMs
+    budget.loadingMs = env.clock.monotonic() - beganMs
     let result: WorkResult = { nextDueAt: new Date() }
-    while (this.#invocation !== undefined) {
-      const shared = await this.#invocation.join(budget)
-      result = shared ?? result
-      const isServed = shared !== undefined && !budget.covers(shared.nextDueAt)
-      if (isServed || budget.beginsForMs <= 0) return result
+    for (let isFirst = true; !this.#isClosing; isFirst = false) {
+      if (this.#invocation?.isOver !== false)
+        this.#invocation = new Invocation(env, this.#options, budget, this.#definitions)
+      try {
+        result = await this.#invocation.serve(budget)
+      } catch (error) {
+        // The rest of the time may have been too short to connect again.
+        if (isFirst || !(error instanceof RequestTimeoutError)) throw error
+      }
+      // Work may have come while the invocation was ending.
+      if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
-    if (this.#isClosing) return result
-    const invocation = new Invocation(this.#env, this.#options, budget, this.#definitions)
-    this.#invocation = invocation
-    return invocation.run(() => {
-      this.#invocation = undefined
-    })
+    return result
   }
 
   /** Running handlers may still use the client. */
@@ -148,10 +161,10 @@ export class PostgresWorker extends PostgresClient {
   }
 
   #declareAll(): Promise<void> {
-    return this.#inSession(async ({ client }) => {
+    return this.#inSession(async (session) => {
       const all = [...this.#definitions]
-      await Promise.all(all.map((one) => one.startOn(client)))
-      await Promise.all(all.map((one) => one.stopOn(client)))
+      await Promise.all(all.map((one) => one.startOn(session)))
+      await Promise.all(all.map((one) => one.stopOn(session)))
     })
   }
 
@@ -172,7 +185,7 @@ export class PostgresWorker extends PostgresClient {
 
   #consumer(queue: string, start: (client: QueueClient) => Consumer): Consumer {
     checkName('the name of a queue', queue)
-    const definition = this.#define(start)
+    const definition = this.#define(start, queue)
     return {
       ...this.#stopping(definition),
       queue,

@@ -1,4 +1,5 @@
 import type { QueueClient } from '../../jobs/api/queue-client.ts'
+import type { WorkerSession } from './worker-session.ts'
 
 interface Started {
   readonly ready?: Promise<void>
@@ -11,36 +12,48 @@ export class Definition {
   /** The outcome of the latest declaration that the database has answered. */
   declared: Promise<void> | undefined
   readonly #start: (client: QueueClient) => Started
-  readonly #started = new Map<QueueClient, Started>()
+  readonly #queue: string | undefined
+  /** A session has no value here while it creates the queue. */
+  readonly #started = new Map<WorkerSession, Started | undefined>()
 
-  constructor(start: (client: QueueClient) => Started) {
+  /**
+   * @param queue The queue of a consumer. It is created if necessary, because no send does that.
+   */
+  constructor(start: (client: QueueClient) => Started, queue?: string) {
     this.#start = start
+    this.#queue = queue
   }
 
   get running(): number {
-    return [...this.#started.values()].reduce((sum, { running = 0 }) => sum + running, 0)
+    return [...this.#started.values()].reduce((sum, one) => sum + (one?.running ?? 0), 0)
   }
 
-  /** Resolves when its queue is declared. A workflow reports a refused declaration itself. */
-  async startOn(client: QueueClient): Promise<void> {
-    const started = this.#start(client)
-    const { ready = Promise.resolve() } = started
-    this.#started.set(client, started)
+  /** Resolves when its queue exists. The workflow or consumer itself reports a failure. */
+  async startOn(session: WorkerSession): Promise<void> {
+    this.#started.set(session, undefined)
+    const created =
+      this.#queue === undefined ? Promise.resolve() : session.queues.create(this.#queue)
+    await created.catch(() => {})
+    if (!this.#started.has(session)) return
+    const started = this.#start(session.client)
+    const { ready = created } = started
+    this.#started.set(session, started)
     await ready.catch(() => {})
-    if (this.#started.has(client)) this.declared = ready
+    if (this.#started.has(session)) this.declared = ready
   }
 
   /** Resolves when its running handlers have ended. */
-  async stopOn(client: QueueClient): Promise<void> {
-    await this.#started.get(client)?.stop()
-    this.forget(client)
+  async stopOn(session: WorkerSession): Promise<void> {
+    const started = this.#started.get(session)
+    if (started !== undefined) await started.stop()
+    this.forget(session)
   }
 
-  forget(client: QueueClient): void {
-    this.#started.delete(client)
+  forget(session: WorkerSession): void {
+    this.#started.delete(session)
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#started.keys()].map((client) => this.stopOn(client)))
+    await Promise.all([...this.#started.keys()].map((session) => this.stopOn(session)))
   }
 }

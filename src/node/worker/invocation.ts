@@ -1,7 +1,8 @@
 /**
- * One call of `work`, from connecting to disconnecting. It takes work until its time for that is
- * over, or until nothing is due within that time. Then it lets the running steps finish, interrupts
- * those that do not, and hands their runs back.
+ * The work of one call of `work`, and of those that overlap it, from connecting to disconnecting.
+ * It takes work until the latest call's time for that is over, or until nothing is due within that
+ * time. Then it lets the running steps finish, interrupts those that do not, and hands their runs
+ * back.
  */
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
@@ -19,7 +20,9 @@ const CHECK_MS = 50
 const WAIT_MS = { min: 200, max: 2_000 }
 /** How long `close` waits for running steps, as a node that stops does. */
 const STOP_MS = 30_000
-/** Work that has had this share of the longest possible time would not fit into another call either. */
+/**
+ * Work that has had this share of the longest possible time would not fit into another call either.
+ */
 const FULL_SHARE = 0.9
 
 interface Watched {
@@ -30,19 +33,19 @@ interface Watched {
 
 export class Invocation implements TimeLimit {
   readonly #env: Env
-  readonly #budget: TimeBudget
   readonly #definitions: ReadonlySet<Definition>
   readonly #session: WorkerSession
   readonly #started = new Set<Definition>()
   readonly #watched = new Set<Watched>()
-  readonly #stopRequest = Promise.withResolvers<void>()
-  /** It resolves with undefined if the invocation fails. */
-  readonly #ended = Promise.withResolvers<WorkResult | undefined>()
-  #state: 'opening' | 'working' | 'finishing' = 'opening'
-  /** Whether the application has closed the worker. */
+  readonly #stopRequest = Promise.withResolvers<true>()
+  readonly #result: Promise<WorkResult>
+  /** It is that of the call with the most time, which keeps the process from being frozen. */
+  #budget: TimeBudget
+  #state: 'opening' | 'working' | 'finishing' | 'over' = 'opening'
+  /** Whether the application has closed the worker, which it may do in any state. */
   #isClosed = false
-  /** The longest time that any call with this budget can give to a step. */
-  #longestMs = Number.POSITIVE_INFINITY
+  /** The time that loading the code and connecting have taken, and that no step could use. */
+  #openingMs = 0
 
   constructor(
     env: Env,
@@ -54,36 +57,23 @@ export class Invocation implements TimeLimit {
     this.#budget = budget
     this.#definitions = definitions
     this.#session = new WorkerSession({ ...env, timeLimit: this } as Env, options)
+    this.#result = this.#run()
   }
 
-  /** @param onEnd Called before any call that has joined this one goes on. */
-  async run(onEnd: () => void): Promise<WorkResult> {
-    const budget = this.#budget
-    let result: WorkResult | undefined
-    try {
-      const working = this.#work()
-      // Taking work ends on time even while a statement hangs.
-      await this.#within(budget.beginsForMs, Promise.race([working, this.#stopRequest.promise]))
-      result = await this.#finish()
-      return result
-    } finally {
-      this.#state = 'finishing'
-      for (const definition of this.#started) definition.forget(this.#session.client)
-      await this.#within(budget.leftMs, this.#session.close())
-      onEnd()
-      this.#ended.resolve(result)
+  get isOver(): boolean {
+    return this.#state === 'over'
+  }
+
+  /** Resolves when the invocation or the time of this call is over. */
+  async serve(budget: TimeBudget): Promise<WorkResult> {
+    if (this.#state === 'finishing') {
+      await this.#within(budget.leftMs, Promise.allSettled([this.#result]))
+      return dueNow()
     }
-  }
-
-  /**
-   * Lets another call of `work` wait for this one. Resolves with undefined if that call must look for
-   * itself, or has no time left.
-   */
-  async join(budget: TimeBudget): Promise<WorkResult | undefined> {
-    const isInTime = this.#state !== 'finishing'
     if (this.#state === 'working') this.#session.queues.wake()
-    const result = await this.#within(budget.runsForMs, this.#ended.promise)
-    return isInTime ? result : undefined
+    if (budget.outlasts(this.#budget)) this.#budget = budget
+    const result = await this.#within(budget.leftMs, this.#result)
+    return result ?? (budget === this.#budget ? this.#result : dueNow())
   }
 
   add(definition: Definition): void {
@@ -92,8 +82,8 @@ export class Invocation implements TimeLimit {
 
   async stop(): Promise<void> {
     this.#isClosed = true
-    this.#stopRequest.resolve()
-    await this.#ended.promise
+    this.#stopRequest.resolve(true)
+    await Promise.allSettled([this.#result])
   }
 
   watch(onEnd: Watched['onEnd'], isRun: boolean): Cancel {
@@ -104,44 +94,67 @@ export class Invocation implements TimeLimit {
 
   #start(definition: Definition): Promise<void> {
     this.#started.add(definition)
-    return definition.startOn(this.#session.client)
+    return definition.startOn(this.#session)
+  }
+
+  async #run(): Promise<WorkResult> {
+    try {
+      const done = Promise.race([this.#work(), this.#stopRequest.promise])
+      // Taking work ends on time even while a statement hangs. A later call may extend that time.
+      let isDone: true | undefined
+      do isDone = await this.#within(this.#budget.beginsForMs, done)
+      while (!isDone && this.#budget.beginsForMs > 0)
+      return await this.#finish()
+    } finally {
+      this.#state = 'finishing'
+      for (const definition of this.#started) definition.forget(this.#session)
+      await this.#within(this.#budget.leftMs, this.#session.close())
+      this.#state = 'over'
+    }
   }
 
   /** Resolves when there is nothing to do within the budget. */
-  async #work(): Promise<void> {
+  async #work(): Promise<true> {
     const { clock } = this.#env
-    const [budget, session] = [this.#budget, this.#session]
-    const beganMs = clock.monotonic()
+    const session = this.#session
+    const beganMs = clock.monotonic() - this.#budget.loadingMs
     await session.opened()
-    if (this.#state !== 'opening') return
+    if (this.#state !== 'opening') return true
     this.#state = 'working'
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))
-    if (budget.forMs === Number.POSITIVE_INFINITY) return this.#stopRequest.promise
-    this.#longestMs =
-      budget.forMs - budget.closingMs - budget.loadingMs - (clock.monotonic() - beganMs)
-    for (let pauseMs = CHECK_MS; ; ) {
+    this.#openingMs = clock.monotonic() - beganMs
+    for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs); ) {
       await session.pause(pauseMs)
-      if (this.#state !== 'working') return
+      if (this.#state !== 'working') return true
       pauseMs = CHECK_MS
       if (!session.isIdle) continue
       // The database may be back before the end.
-      const inMs = await session.nextDueInMs().catch(() => 0)
-      if (inMs > budget.beginsForMs && !session.hasWork) return
+      const inMs = await this.#idleForMs().catch(() => 0)
+      if (inMs > this.#budget.beginsForMs && !session.hasWork) return true
       pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
     }
+    return this.#stopRequest.promise
+  }
+
+  /** Before it ends, an invocation does the searches that a node would do in the next seconds. */
+  async #idleForMs(): Promise<number> {
+    const inMs = await this.#session.nextDueInMs()
+    if (inMs <= this.#budget.beginsForMs) return inMs
+    await this.#session.catchUp('all')
+    return this.#session.nextDueInMs()
   }
 
   async #finish(): Promise<WorkResult> {
     const [budget, session] = [this.#budget, this.#session]
     const hasBegun = this.#state === 'working'
     this.#state = 'finishing'
-    if (!hasBegun && this.#isClosed) return { nextDueAt: new Date() }
+    if (!hasBegun && this.#isClosed) return dueNow()
     if (!hasBegun)
       throw new RequestTimeoutError(
         `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${budget.forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
       )
-    const stopped = Promise.all([...this.#started].map((one) => one.stopOn(session.client)))
+    const stopped = Promise.all([...this.#started].map((one) => one.stopOn(session)))
     const closed = this.#stopRequest.promise.then(() => session.pause(STOP_MS))
     await this.#within(budget.runsForMs, Promise.race([stopped, closed]))
     // A run stores the interruption of its steps, and is then suspended. The second pass is for a
@@ -153,7 +166,7 @@ export class Invocation implements TimeLimit {
     // The last step may have ended a job that another one waits for, or have returned a permit.
     const isSettled = await this.#within(
       Math.min(budget.closingMs, budget.leftMs) / 3,
-      session.settled(),
+      session.catchUp('releases'),
     )
     const inMs = await this.#within(
       Math.min(budget.closingMs, budget.leftMs) / 2,
@@ -161,17 +174,18 @@ export class Invocation implements TimeLimit {
     ).catch((error: unknown) => {
       throw callError(error, 'function')
     })
-    if (inMs === undefined || isSettled === undefined) return { nextDueAt: new Date() }
+    if (inMs === undefined || isSettled === undefined) return dueNow()
     return { nextDueAt: Number.isFinite(inMs) ? new Date(Date.now() + Math.max(0, inMs)) : null }
   }
 
   #interrupt(ofRuns: boolean): void {
+    const { closingMs, forMs } = this.#budget
     const nowMs = this.#env.clock.monotonic()
     for (const { beganMs, isRun, onEnd } of [...this.#watched]) {
       if (isRun && !ofRuns) continue
       const ranMs = nowMs - beganMs
-      const beganLate = ranMs < FULL_SHARE * this.#longestMs
-      const call = `work({ forMs: ${this.#budget.forMs} })`
+      const beganLate = ranMs < FULL_SHARE * (forMs - closingMs - this.#openingMs)
+      const call = `work({ forMs: ${forMs} })`
       const message = beganLate
         ? `it was interrupted, because ${this.#isClosed ? 'the worker was closed' : `the time of ${call} was over; set stepMs to the time that it needs`}`
         : `it does not fit into ${call}, which gave it ${(ranMs / 1000).toFixed(1)} s: divide it into shorter steps, save checkpoints, raise forMs and the time limit of the host, or run it on a node`
@@ -186,4 +200,8 @@ export class Invocation implements TimeLimit {
     const cancel = this.#env.timers.after(Math.max(0, Math.ceil(ms)), () => late.resolve(undefined))
     return Promise.race([promise, late.promise]).finally(cancel)
   }
+}
+
+function dueNow(): WorkResult {
+  return { nextDueAt: new Date() }
 }

@@ -64,7 +64,13 @@ export class TimeBudget {
     return this.runsForMs - this.#stepMs
   }
 
-  /** Returns whether the call should wait for work that is due then. One without an end always does. */
+  outlasts(other: TimeBudget): boolean {
+    return this.#endMs > other.#endMs && this.beginsForMs >= other.beginsForMs
+  }
+
+  /**
+   * Returns whether the call should wait for work that is due then. One without an end always does.
+   */
   covers(dueAt: Date | null): boolean {
     const dueMs = dueAt?.getTime() ?? Number.POSITIVE_INFINITY
     return dueMs - this.#clock.wall() * 1000 <= this.beginsForMs

@@ -20,12 +20,14 @@ import type { DatabaseWorkerOptions } from './api.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
+  /** Makes the calls of `run.call`, if the process has functions of its own. */
+  readonly callFunction?: InProcessClient['callFunction'] | undefined
 }
 
 const CONNECTIONS = 4
 /**
- * Releasing a blocked job or waking a run takes several statements in a row. After this long without
- * one, no such work is under way.
+ * Releasing a blocked job or waking a run takes several statements in a row. After this long
+ * without one, no such work is under way.
  */
 const QUIET_MS = 20
 
@@ -36,7 +38,7 @@ export class WorkerSession implements OwnNode {
   readonly #timers: SessionTimers
   readonly #storage: PostgresQueueStorage
   readonly #work: WorkTable
-  readonly #dependencies: DependencyMeters
+  readonly #dependencies: DependencyMeters | undefined
   readonly #origin: WorkOrigin
   readonly #tracer: ProgramOptions['tracer']
   readonly #consumed = new Set<string>()
@@ -65,11 +67,13 @@ export class WorkerSession implements OwnNode {
     this.#env = env
     this.#storage = storage
     this.#work = work
-    this.#dependencies = new DependencyMeters(env, work, release)
+    this.#dependencies =
+      options.detectDependencies === false ? undefined : new DependencyMeters(env, work, release)
     this.#origin = work.origins.of({ program: program.program, release })
     this.#tracer = options.program.tracer
     this.queues = new WorkerQueues({ ...options, clusterId, env, name, storage, work })
     this.client = new InProcessClient(env, { ...options.program, program, release }, this)
+    if (options.callFunction) this.client.callFunction = options.callFunction
   }
 
   /** Resolves when the schema is that of this release. */
@@ -85,8 +89,8 @@ export class WorkerSession implements OwnNode {
   start(): void {
     for (const { level, text } of this.#storage.remarks)
       this.#env.log.scope('core.persistence')[level](text)
-    this.#dependencies.watchProcess()
-    this.#stopDrivers = watchDrivers(this.#dependencies)
+    this.#dependencies?.watchProcess()
+    this.#stopDrivers = this.#dependencies && watchDrivers(this.#dependencies)
     this.#work.onInterval((interval) => this.#store(interval))
     this.queues.start()
     this.client.start()
@@ -100,8 +104,10 @@ export class WorkerSession implements OwnNode {
     return !this.hasWork && this.#isQuiet
   }
 
-  /** Resolves when no background work is under way. */
-  async settled(): Promise<true> {
+  /** See {@link WorkerQueues.catchUp}. Resolves when no background work is under way. */
+  async catchUp(what: 'all' | 'releases'): Promise<true> {
+    // The search for due work, which follows, reports a database that is down.
+    await this.queues.catchUp([...this.#consumed], what).catch(() => {})
     while (!this.#isQuiet) await this.pause(QUIET_MS)
     return true
   }
@@ -123,7 +129,7 @@ export class WorkerSession implements OwnNode {
     this.client.close()
     this.queues.close()
     this.#stopDrivers?.()
-    this.#dependencies.close()
+    this.#dependencies?.close()
     this.#timers.close()
     this.#store(this.#work.takeUnfinished())
     await Promise.allSettled([this.#storing, ...this.#statements])

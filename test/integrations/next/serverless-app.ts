@@ -1,6 +1,6 @@
 /**
- * One instance of a serverless application: the tutorial's workflow, and orders with sleeps, signals,
- * children, a limit and a schedule. serverless-host.ts sends it requests.
+ * One instance of a serverless application: the tutorial's workflow, and orders with sleeps,
+ * signals, children, a limit and a schedule. serverless-host.ts sends it requests.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
@@ -66,6 +66,9 @@ const mpreg = createNextNode({
       'shop.break',
       async () => (await node.workflows.start('broken', null, { user: 'ada' })).id,
     )
+    node.register('price', () => 7)
+    node.workflow('quote', (run) => run.call('ask', 'price'))
+    node.register('shop.quote', async () => (await node.workflows.start('quote', null)).result())
     node.register('shop.announce', () => node.publish('news', 1))
   },
 })

@@ -96,7 +96,10 @@ export class ServerlessHost {
     writeFileSync(`${this.#effects}.slow`, '')
   }
 
-  /** Starts and approves orders. Then it checks that all complete, and that no stored step ran again. */
+  /**
+   * Starts and approves orders. Then it checks that all complete, and that no stored step ran
+   * again.
+   */
   async runOrders(ids: readonly string[]): Promise<void> {
     await using client = await connect(this.#variables.DATABASE_URL as string)
     await this.call('shop.order', [ids])
@@ -145,7 +148,7 @@ export class ServerlessHost {
     const env = { ...process.env, ...this.#variables }
     const instance = fork(new URL('./serverless-app.ts', import.meta.url), {
       env,
-      execArgv: [],
+      execArgv: ['--disable-warning=MODULE_TYPELESS_PACKAGE_JSON'],
       silent: true,
     })
     this.#instances.set(instance, 'starting')

@@ -14,8 +14,12 @@ describe('an application on a serverless host, behind PgBouncer', () => {
     await using database = await rentPostgres(POOLED)
     await using host = new ServerlessHost(database.url)
     await host.call('shop.open')
+    let slowSinceMs = 0
     for (let round = 0; round < 20; round++) {
-      if (round === 12) host.slowDownLabels()
+      if (round === 12) {
+        host.slowDownLabels()
+        slowSinceMs = Date.now()
+      }
       await Promise.all([host.runOrders(idsOf(round, 50)), sleep(10_000)])
     }
     await host.frozen()
@@ -24,8 +28,14 @@ describe('an application on a serverless host, behind PgBouncer', () => {
 
     const laptop = await startMonitored({ databaseUrl: database.url, port: 0 })
     onTestFinished(laptop.stop)
+    // Without a time, the command would report the latest change, which is that the runs have
+    // stopped.
     const investigate = async () =>
-      (await mpreg(['investigate', 'order'], { MPREG_MONITORING_URL: laptop.url })).stdout
+      (
+        await mpreg(['investigate', 'order', '--since', new Date(slowSinceMs).toISOString()], {
+          MPREG_MONITORING_URL: laptop.url,
+        })
+      ).stdout
     await expect
       .poll(investigate, { interval: 2_000, timeout: 30_000 })
       .toMatch(/^.*'print-label'.*up from/)

@@ -26,6 +26,8 @@ describe.runIf(isPostgresNeeded)('an application on a serverless host, behind Pg
     await expect.poll(poll).toMatchObject([{ result: 'The report has 300 words.' }])
     expect((await statusFor('eve', 'report', id)).status).toBe(404)
 
+    expect(await host.call('shop.quote')).toBe(7)
+
     const broken = await host.call('shop.break')
     await host.frozen()
     const { text } = await statusFor('ada', 'broken', broken)

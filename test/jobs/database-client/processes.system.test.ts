@@ -80,6 +80,18 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
     expect(output).toBe('guide\nguide\ncompleted\n')
   })
 
+  it('runs the worker of the guide to serverless hosts', async () => {
+    const guide = readFileSync(
+      new URL('../../../docs/deploy/serverless.md', import.meta.url),
+      'utf8',
+    )
+    const program = /```js\n(.*?)```/s.exec(guide)?.[1]?.replaceAll("'import'", "'alone'")
+    const output = await runScript(`${program}
+      const id = await upload({ id: 'guide', file: 'a.csv' })
+      console.log(JSON.stringify([await work(), await worker.workflows.get('alone', id).result()]))`)
+    expect(JSON.parse(output)).toEqual([{ nextDueAt: null }, 5])
+  })
+
   it("puts a run into the application's trace", async () => {
     const output = await runScript(`
       import { context, trace } from '@opentelemetry/api'

@@ -1,11 +1,13 @@
 /** The worker of `mpreg/postgres`, on a database without a node unless a test starts one. */
-import { startMonitored } from '../../support/monitored-node.ts'
+
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { RestoredDatabase } from '../../../src/node/storage/postgres/restored-database.ts'
 import { connect, type DatabaseWorkerOptions, type WorkOptions } from '../../../src/postgres.ts'
 import { newName, poolOf, startNode } from '../../jobs/database-client/database.ts'
+import { startMonitored } from '../../support/monitored-node.ts'
 import {
   createPostgresServer,
   freePort,
@@ -63,12 +65,13 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
       await run.step('say', (step) => step.output.write('hello'))
       return run.job('sum', 'sums', parts)
     })
-    void worker.declareQueue('sums')
     const run = await worker.workflows.start('main', null)
     expect((await run.status()).state).toBe('waiting')
     expect(await worker.work(AMPLE)).toEqual({ nextDueAt: null })
     expect(await run.status()).toMatchObject({ state: 'completed', result: 12 })
-    expect(JSON.stringify(await Array.fromAsync(run.output()))).toContain('hello')
+    const events: unknown[] = []
+    for await (const event of run.output()) events.push(event)
+    expect(JSON.stringify(events)).toContain('hello')
   })
 
   it('says when the next sleep, delay, deadline or schedule is due, and does not wait for it', async () => {
@@ -168,7 +171,64 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(await Promise.all(requests)).toEqual([...requests.keys()])
   })
 
-  it('prunes ended jobs, and leaves no heartbeat behind', async () => {
+  it('gives a step the time of a later call that overlaps', async () => {
+    const worker = await newWorker()
+    worker.workflow('slow', (run) => run.step('slow', ({ attempt }) => sleep(3_500, attempt)))
+    const run = await worker.workflows.start('slow', null)
+    const [first, second] = await Promise.all([worker.work(BRIEF), worker.work(AMPLE)])
+    expect([first.nextDueAt, second.nextDueAt, await run.result()]).toEqual([
+      expect.any(Date),
+      null,
+      1,
+    ])
+  })
+
+  it('releases a job that a handler has blocked, before it returns', async () => {
+    const worker = await newWorker()
+    const seen: unknown[] = []
+    worker.consume('chain', async ({ messageId, payload }) => {
+      seen.push(payload)
+      if (payload === 1)
+        await worker.submit('chain', 2, { after: [worker.job('chain', messageId)] })
+    })
+    await worker.submit('chain', 1)
+    await worker.work(AMPLE)
+    expect(seen).toEqual([1, 2])
+  })
+
+  it('breaks a deadlock of slots, although nothing is due', async () => {
+    const worker = await newWorker()
+    const options = { queue: { maxOpenPerKey: 1 }, onError() {} }
+    worker.workflow(
+      'move',
+      (run, fairKey: string | null) => fairKey && run.child('other', 'move', null, { fairKey }),
+      options,
+    )
+    const runs = [
+      await worker.workflows.start('move', 'b', { fairKey: 'a' }),
+      await worker.workflows.start('move', 'a', { fairKey: 'b' }),
+    ]
+    await worker.work(AMPLE)
+    const states = await Promise.all(runs.map(async (run) => (await run.status()).state))
+    expect(states.sort()).toEqual(['completed', 'failed'])
+  })
+
+  it('keeps its database from being taken for a restored copy between two calls', async () => {
+    await poolOf(server.url).query('CREATE DATABASE production')
+    const databaseUrl = new URL('/production', server.url).href
+    const worker = await newWorker({ databaseUrl })
+    worker.workflow('echo', () => null)
+    await worker.work(AMPLE)
+    const copy = new RestoredDatabase(databaseUrl)
+    onTestFinished(() => copy.close())
+    await copy.open()
+    // The heartbeats of nodes are watched for only seven seconds.
+    const called = sleep(8_000).then(() => worker.work(AMPLE))
+    await expect(copy.inspect()).rejects.toMatchObject({ code: 'storage_in_use' })
+    await called
+  })
+
+  it('prunes ended jobs, and leaves one heartbeat for all its calls', async () => {
     const worker = await newWorker({ jobOutcomesMax: 1, name: 'tidy' })
     worker.workflow('echo', () => null)
     for (let round = 0; round < 3; round++) {
@@ -178,7 +238,7 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect((await worker.workflows.get('echo', 'run-0').status()).state).toBe('unknown')
     expect(
       (await poolOf(server.url).query("SELECT FROM mpreg.owner WHERE node = 'tidy'")).rows,
-    ).toEqual([])
+    ).toHaveLength(1)
   })
 
   it('works without a time limit until it is closed, and a node goes on with its run', async () => {

@@ -1,7 +1,7 @@
 /**
- * Assembles the job service of a node, and exposes it as RPC functions, so that a client in any language can use them without a
- * dedicated library. Every node that has queues offers them. A call for a queue on another node is
- * forwarded to that node (see {@link FabricAccess.at}).
+ * Assembles the job service of a node, and exposes it as RPC functions, so that a client in any
+ * language can use them without a dedicated library. Every node that has queues offers them. A call
+ * for a queue on another node is forwarded to that node (see {@link FabricAccess.at}).
  */
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'

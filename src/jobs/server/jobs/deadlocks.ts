@@ -77,6 +77,15 @@ export class DeadlockFinder {
     this.#rest(SWEEP_MS)
   }
 
+  /** Checks all suspects without a rest, for a worker that is about to end. Never rejects. */
+  async sweepNow(): Promise<void> {
+    this.#checked.clear()
+    while (this.#state === 'watching') {
+      const suspects = await this.#checkNext(this.#env.clock.monotonic())
+      if (suspects === undefined || this.#queue.jobs.slots.hasMoreSuspects !== true) return
+    }
+  }
+
   close(): void {
     this.#state = 'closed'
     this.#cancelRest?.()
@@ -91,6 +100,16 @@ export class DeadlockFinder {
     const { clock } = this.#env
     const startedMs = clock.monotonic()
     this.#isStale = false
+    const suspects = await this.#checkNext(startedMs)
+    if (this.#state === 'closed') return
+    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonic() - startedMs))
+    if (suspects === undefined) this.#checked.clear()
+    if (suspects === undefined && !this.#isStale) this.#state = 'idle'
+    else this.#rest(Math.max(SWEEP_MS, restMs))
+  }
+
+  /** Checks the next page of suspects, and returns it. Returns undefined if no run is held. */
+  async #checkNext(startedMs: number): Promise<readonly string[] | undefined> {
     const { slots } = this.#queue.jobs
     const suspects = await slots.nextSuspects().catch((): string[] => [])
     const borrowers = new Set(suspects && (await slots.idleBorrowers().catch(() => [])))
@@ -101,11 +120,7 @@ export class DeadlockFinder {
     }
     while (due.length > 0 && this.#state !== 'closed')
       await Promise.all(due.splice(0, ASKED_AT_ONCE).map(check))
-    if (this.#state === 'closed') return
-    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (clock.monotonic() - startedMs))
-    if (suspects === undefined) this.#checked.clear()
-    if (suspects === undefined && !this.#isStale) this.#state = 'idle'
-    else this.#rest(Math.max(SWEEP_MS, restMs))
+    return suspects
   }
 
   #due(suspects: readonly string[], nowMs: number): string[] {

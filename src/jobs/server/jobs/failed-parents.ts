@@ -50,6 +50,15 @@ export class FailedParents {
     }
   }
 
+  /** Checks all failed parents without a rest, for a worker that is about to end. */
+  async sweepNow(queue: Queue): Promise<void> {
+    for (let afterId: string | undefined = ''; afterId !== undefined && this.#sweeps.has(queue); ) {
+      const parents = await queue.jobs.failedParents(afterId, JOBS_PER_SWEEP)
+      await this.#resumeAmong(queue, parents)
+      afterId = parents[JOBS_PER_SWEEP - 1]?.id
+    }
+  }
+
   stop(queue: Queue): void {
     this.#sweeps.get(queue)?.cancel?.()
     this.#sweeps.delete(queue)
@@ -66,6 +75,14 @@ export class FailedParents {
     sweep.isStale = false
     const parents = await queue.jobs.failedParents(afterId, JOBS_PER_SWEEP)
     if (parents.length === 0 && afterId === '' && !sweep.isStale) return this.stop(queue)
+    await this.#resumeAmong(queue, parents)
+    this.#schedule(queue, sweep, parents[JOBS_PER_SWEEP - 1]?.id ?? '')
+  }
+
+  async #resumeAmong(
+    queue: Queue,
+    parents: Awaited<ReturnType<Queue['jobs']['failedParents']>>,
+  ): Promise<void> {
     const byQueue = Map.groupBy(parents, ({ cause }) => cause.queue_name)
     // A queue that cannot be asked now must not hold up the others.
     await Promise.allSettled(
@@ -78,6 +95,5 @@ export class FailedParents {
           if (backIds.has(cause.job_id)) await this.#source.resume(queue, id, cause)
       }),
     )
-    this.#schedule(queue, sweep, parents[JOBS_PER_SWEEP - 1]?.id ?? '')
   }
 }

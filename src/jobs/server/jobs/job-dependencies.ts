@@ -102,7 +102,7 @@ export class JobDependencies {
   readonly #log: LogScope
   readonly #holds: JobHolds
   readonly #source: DependencySource
-  readonly #failedParents: FailedParents
+  readonly failedParents: FailedParents
   /** Failed dependencies whose retry a job is waiting for. */
   readonly #parked = new Set<Dependency>()
   #cancelRecheck: Cancel | undefined
@@ -116,7 +116,7 @@ export class JobDependencies {
     this.#log = env.log.scope('queue')
     this.#holds = holds
     this.#source = source
-    this.#failedParents = new FailedParents(env.timers, source)
+    this.failedParents = new FailedParents(env.timers, source)
   }
 
   /** Starts to track the blocked jobs of a queue. */
@@ -128,14 +128,14 @@ export class JobDependencies {
       else this.#stop(queue, id)
     })
     queue.jobs.followFailedParents(() => {
-      if (this.#followed.has(queue)) this.#failedParents.start(queue)
+      if (this.#followed.has(queue)) this.failedParents.start(queue)
     })
   }
 
   remove(queue: Queue): void {
     for (const id of this.#followed.get(queue)?.keys() ?? []) this.#stop(queue, id)
     this.#followed.delete(queue)
-    this.#failedParents.stop(queue)
+    this.failedParents.stop(queue)
   }
 
   /**

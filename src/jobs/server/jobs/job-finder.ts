@@ -16,7 +16,9 @@ export interface JobAddress {
   readonly local_only: boolean
 }
 
-/** Each method rejects with `QueueNotFoundError` or `QueueUnreachableError` if it finds no queue. */
+/**
+ * Each method rejects with `QueueNotFoundError` or `QueueUnreachableError` if it finds no queue.
+ */
 export interface JobFinder {
   status(name: string, isLocal: boolean, call: Call, request: StatusRequest): Promise<JobReport[]>
   /**

@@ -96,6 +96,7 @@ export class NodeJobs {
   readonly #holds: JobHolds
   readonly #dependencies: JobDependencies
   readonly #slotKeepers = new Map<Queue, SlotKeeper>()
+  readonly #deadlockFinders = new WeakMap<Queue, DeadlockFinder>()
   readonly #deadlineWatches = new Map<Queue, Cancel>()
   /**
    * The abort controllers of the calls that wait for dependencies. Each call has its own, because a
@@ -175,9 +176,16 @@ export class NodeJobs {
     const deadlocks = new DeadlockFinder(this.#env, queue, {
       waitsOf: (job) => this.#waitsAnywhere(job),
     })
+    this.#deadlockFinders.set(queue, deadlocks)
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
     reportUnusedSignals(this.#env, queue)
+  }
+
+  /** Does now what the sweeps of a queue would do in the next seconds. */
+  async sweepNow(queue: Queue): Promise<void> {
+    await this.#deadlockFinders.get(queue)?.sweepNow()
+    await this.#dependencies.failedParents.sweepNow(queue)
   }
 
   close(): void {

@@ -107,9 +107,15 @@ export class NodeLimits {
     return this.#declaring
   }
 
-  /** Takes up the rounds that are due, and resolves with the time until the next one. */
-  async nextRoundInMs(): Promise<number> {
-    return this.#isKeeping ? this.#sweep() : Number.POSITIVE_INFINITY
+  /**
+   * Takes up the rounds that are due, and resolves with the time until the next for these queues.
+   */
+  async nextRoundInMs(queues: readonly string[]): Promise<number> {
+    const { all = [], nowMs = 0 } = (this.#isKeeping && (await this.#sweep())) || {}
+    const awaited = all.filter((state) => state.queues.some((name) => queues.includes(name)))
+    return (
+      awaited.reduce((ms, { dueMs }) => Math.min(ms, dueMs ?? ms), Number.POSITIVE_INFINITY) - nowMs
+    )
   }
 
   async list(): Promise<LimitStatus[]> {
@@ -242,9 +248,9 @@ export class NodeLimits {
     this.#timers.set(limit.name, this.#host.env.timers.after(Math.max(0, dueMs - nowMs), run))
   }
 
-  async #sweep(): Promise<number> {
+  async #sweep(): Promise<{ all: LimitState[]; nowMs: number } | undefined> {
     const { nowMs, states } = await this.#table.list()
-    if (!this.#isKeeping) return Number.POSITIVE_INFINITY
+    if (!this.#isKeeping) return undefined
     const all = states.map((text) => JSON.parse(text) as LimitState)
     const reported = this.#stalled
     this.#stalled = new Set()
@@ -256,9 +262,7 @@ export class NodeLimits {
       else if (isStalled(state, nowMs)) this.#warnOfStall(statusOf(state, nowMs))
     }
     this.facts = factsAbout(all, nowMs, this.#host.env.clock.wall())
-    return (
-      all.reduce((ms, { dueMs }) => Math.min(ms, dueMs ?? ms), Number.POSITIVE_INFINITY) - nowMs
-    )
+    return { all, nowMs }
   }
 
   #warnOfStall({ holders, name }: LimitStatus): void {

@@ -109,14 +109,14 @@ export class PostgresCatalog implements QueueCatalog {
     checkPostgresConfig(name, config)
     if (!this.open.hasRoomFor(name)) return false
     const isNew = await this.#store.define(name, JSON.stringify(config))
-    await this.#reload()
+    await this.reload()
     if (isNew) this.open.logCreated(name, config)
     return isNew
   }
 
   async update(name: string, given: OptionsToSet): Promise<QueueOptionChanges | undefined> {
     for (;;) {
-      await this.#reload()
+      await this.reload()
       const [queue, stored] = [this.#queues.get(name), this.#appliedConfigs.get(name)]
       if (queue === undefined || stored === undefined || this.open.isClosed) return undefined
       const config = updatedConfig(name, given(queue.config), queue.config)
@@ -128,14 +128,14 @@ export class PostgresCatalog implements QueueCatalog {
       const text = JSON.stringify({ ...JSON.parse(stored), ...Object.fromEntries(set) })
       // This fails only if another node has just changed the options, so the loop makes progress.
       if (!(await this.#store.redefine(queue.number, stored, text))) continue
-      await this.#reload()
+      await this.reload()
       return changes
     }
   }
 
   async remove(name: string): Promise<boolean> {
     const wasThere = await this.#store.drop(name)
-    await this.#reload()
+    await this.reload()
     return wasThere
   }
 
@@ -159,20 +159,20 @@ export class PostgresCatalog implements QueueCatalog {
     const queue = this.#queues.get(name)
     const wasThere =
       queue !== undefined && (await this.#store.route(queue.number, pattern, null, null))
-    await this.#reload()
+    await this.reload()
     return wasThere
   }
 
   async schedule(name: string, init: ScheduleInit): Promise<QueueSchedule | undefined> {
     if (!(await this.#schedules.add(name, init))) return undefined
-    await this.#reload()
+    await this.reload()
     return this.#schedules.of(name).find((one) => one.name === init.name)
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
     const queue = this.#queues.get(name)
     const wasThere = queue !== undefined && (await this.#store.unschedule(queue.number, schedule))
-    await this.#reload()
+    await this.reload()
     return wasThere
   }
 
@@ -181,14 +181,14 @@ export class PostgresCatalog implements QueueCatalog {
     schedule: string,
     isPaused: boolean,
   ): Promise<boolean | undefined> {
-    await this.#reload()
+    await this.reload()
     const isChanged = await this.#schedules.setPaused(name, schedule, isPaused)
-    await this.#reload()
+    await this.reload()
     return isChanged
   }
 
   async findSchedule(name: string, schedule: string): Promise<FoundSchedule | undefined> {
-    await this.#reload()
+    await this.reload()
     return this.#schedules.find(name, schedule)
   }
 
@@ -244,7 +244,7 @@ export class PostgresCatalog implements QueueCatalog {
         this.#withNewBlocked.delete(number)
         await this.#numbered(number)?.jobs.findBlocked()
       }
-      if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.#reload())
+      if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.reload())
     } catch (error) {
       if (this.open.isClosed) return
       this.#store.cursors.forget()
@@ -300,7 +300,7 @@ export class PostgresCatalog implements QueueCatalog {
    * Reloads the queues from the database. Reloads run one at a time, so that an older result cannot
    * overwrite a newer one.
    */
-  #reload(): Promise<void> {
+  reload(): Promise<void> {
     if (this.#nextLook !== undefined) return this.#nextLook
     this.#nextLook = this.#reloading.then(async () => {
       this.#nextLook = undefined
@@ -314,7 +314,7 @@ export class PostgresCatalog implements QueueCatalog {
   lookFor(name: string, isElsewhere?: () => boolean): Promise<void> | undefined {
     return this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true
       ? this.#lookups.behindOthers(name)
-      : this.#lookups.waitFor(name, this.#reload())
+      : this.#lookups.waitFor(name, this.reload())
   }
 
   #apply(

@@ -86,7 +86,9 @@ export class QueueAccess {
     return this.#host.settings.clientMessageBytesMax
   }
 
-  /** Throws if the caller may not add messages. Only the callers of other clusters can be refused. */
+  /**
+   * Throws if the caller may not add messages. Only the callers of other clusters can be refused.
+   */
   checkSender(_call: Call): void {}
 
   /**

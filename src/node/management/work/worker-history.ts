@@ -1,7 +1,7 @@
 /**
- * The measurements of the workers that have only the database. No node may be running, so each worker
- * adds its own to one shared history, whose size does not depend on the number of invocations. The
- * replica that has the archive of ended replicas reads it.
+ * The measurements of the workers that have only the database. No node may be running, so each
+ * worker adds its own to one shared history, whose size does not depend on the number of
+ * invocations. The replica that has the archive of ended replicas reads it.
  */
 import type { Env, LogScope } from '../../../core/base/index.ts'
 import { readIntact, type SharedPairs } from '../../../core/storage/index.ts'

@@ -104,10 +104,17 @@ const leave = statement<{ owner: string }>(`
   UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL
   WHERE owner = @owner AND consumers = '{}'`)
 
+/** The id of the one row that shows when a worker without a node was last seen. */
+export const LAST_WORKER = 'last worker'
+
 /** A serverless worker is a new owner in each invocation, and too brief to run {@link rescue}. */
-const erase = statement<{ owner: string }>(`
-  DELETE FROM mpreg.owner
-  WHERE id = @owner OR seen < now() - interval '1 hour'`)
+const erase = statement<{ owner: string; node: string }>(`
+  WITH erased AS (
+    DELETE FROM mpreg.owner
+    WHERE id = @owner OR (seen < now() - interval '1 hour' AND id <> '${LAST_WORKER}'))
+  INSERT INTO mpreg.owner (id, node, seen)
+  VALUES ('${LAST_WORKER}', @node, now() - interval '${DEAD_SECONDS + 1} s')
+  ON CONFLICT (id) DO UPDATE SET seen = excluded.seen, node = excluded.node`)
 
 export interface HeartbeatsInit {
   /** Identifies the current run of this node. */
@@ -185,7 +192,7 @@ export class Heartbeats {
 
   /** Like {@link leave}, for a worker that is no node. It has no subscribers. */
   async erase(): Promise<void> {
-    await erase(this.#query, this.#init).catch(() => {})
+    await erase(this.#query, { owner: this.#init.owner, node: this.#init.node() }).catch(() => {})
   }
 
   async #write(): Promise<Roll> {

@@ -1,4 +1,5 @@
 /** What an operator does to a restored or copied database, without running a node on it. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { StorageError } from '../../../core/storage/errors.ts'
 import { Database } from '../../../core/storage/postgres/database.ts'
@@ -6,6 +7,7 @@ import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
+import { LAST_WORKER } from './heartbeats.ts'
 import { migrate } from './schema.ts'
 
 export interface CopiedQueue {
@@ -28,6 +30,8 @@ export interface CopyContents {
 
 /** This is more than two intervals of the heartbeats of any release. */
 const WATCH_MS = 7_000
+/** The scheduler of a serverless host calls its worker once a minute. */
+const WATCH_WORKER_MS = 70_000
 const WATCH_PAUSE_MS = 250
 /** If the latest heartbeat is older, a node could hardly return during the watch. */
 const SILENT_SECONDS = 600
@@ -35,8 +39,11 @@ const SILENT_SECONDS = 600
 const listTables = statement<object, { name: string }>(`
   SELECT relname AS name FROM pg_class WHERE relnamespace = to_regnamespace('mpreg')`)
 
-const readHeartbeat = statement<object, { node: string; seen: string; ageSeconds: number }>(`
-  SELECT node, extract(epoch FROM seen)::text AS seen,
+const readHeartbeat = statement<
+  object,
+  { id: string; node: string; seen: string; ageSeconds: number }
+>(`
+  SELECT id, node, extract(epoch FROM seen)::text AS seen,
     extract(epoch FROM now() - seen)::bigint AS "ageSeconds"
   FROM mpreg.owner ORDER BY owner.seen DESC, id LIMIT 1`)
 
@@ -129,7 +136,8 @@ export class RestoredDatabase {
     const [first] = await readHeartbeat(this.#query, {})
     this.#heartbeat = first?.seen
     const isRecent = first !== undefined && first.ageSeconds < SILENT_SECONDS
-    const endMs = performance.now() + (isRecent ? WATCH_MS : 0)
+    const watchMs = first?.id === LAST_WORKER ? WATCH_WORKER_MS : WATCH_MS
+    const endMs = performance.now() + (isRecent ? watchMs : 0)
     for (await this.#refuseIfUsed(); performance.now() < endMs; await this.#refuseIfUsed())
       await sleep(WATCH_PAUSE_MS)
 

@@ -40,7 +40,7 @@ export interface PostgresOptions {
   readonly isReplica?: boolean
   /** If omitted, the node takes its share of the connections that the server admits. */
   readonly connectionsMax?: number | undefined
-  /** Set by a worker that is no node. It is told of each statement, and leaves no heartbeat behind. */
+  /** Set by a worker that is no node. It is told of each statement. */
   readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
 }
 

@@ -30,6 +30,7 @@ export class PostgresSlots implements SlotStore {
   #listener: (() => void) | undefined
   /** Whether a run that is being cancelled may be ready. A fetch that finds none clears it. */
   hasCancelling = false
+  hasMoreSuspects = false
 
   constructor(state: QueueState, store: PostgresQueueStore, queue: SlotsQueue) {
     this.#state = state
@@ -72,6 +73,7 @@ export class PostgresSlots implements SlotStore {
   }
 
   async nextSuspects(): Promise<readonly string[] | undefined> {
+    this.hasMoreSuspects = false
     if (!this.#hasHeld) return undefined
     const { number } = this.#queue
     const { ids, nextKey } = await this.#store.suspects(
@@ -80,6 +82,7 @@ export class PostgresSlots implements SlotStore {
       SUSPECTS_AT_ONCE,
     )
     this.#suspectsBefore = nextKey
+    this.hasMoreSuspects = nextKey !== null
     return ids
   }
 

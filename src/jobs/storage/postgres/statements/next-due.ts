@@ -9,8 +9,8 @@ export interface ServedQueueNames {
 }
 
 /**
- * Finds the time until a worker next has something to do in its queues, which is negative if that is
- * overdue. A message that another worker has is due when its visibility timeout ends.
+ * Finds the time until a worker next has something to do in its queues, which is negative if that
+ * is overdue. A message that another worker has is due when its visibility timeout ends.
  */
 export const findNextDue = statement<
   Bounds & ServedQueueNames & { cluster: string },
