@@ -31,6 +31,7 @@ export {
 export { type LimitTable, LocalLimitTable } from './limit-table.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
+export { sentMsOf } from './message-id.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
@@ -51,12 +52,14 @@ export type {
   PostgresReplaced,
   PostgresSchedule,
   PostgresService,
+  ScheduleTick,
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'
 export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {
   Added,
+  MessagePosition,
   NewJob,
   NewMessage,
   QueueChange,

@@ -30,6 +30,14 @@ export interface QueueStore {
    */
   take(queue: string, max: number, nowMs: number): Taken
   /**
+   * Returns messages that were never delivered to the store, which files them under their order
+   * keys. Until it is reopened, only {@link takeParked} hands them out.
+   * @returns The ids of those that no longer exist.
+   */
+  park(queue: string, messages: readonly ParkedMessage[]): readonly number[]
+  /** Hands the first parked messages of each key to the node, or fewer if they are large. */
+  takeParked(queue: string, keys: readonly string[], perKey: number): Unparked
+  /**
    * Reads the bodies of messages that the node holds. If the bodies are large, only the first ones
    * are returned, but always at least one. An element is null if its message no longer exists.
    */
@@ -125,6 +133,8 @@ export interface Replaceable {
   readonly mustReplace?: boolean
   /** Set for a redriven message, which takes the key only if no other message has it. */
   readonly replacesNone?: boolean
+  /** The ids of the dead letters with this key, which are deleted too. */
+  readonly letters?: readonly number[]
 }
 
 export interface Added {
@@ -135,7 +145,7 @@ export interface Added {
    * {@link QueueStore.take}.
    */
   readonly isKept: boolean
-  /** The latest message with the same replace key, if it still exists. */
+  /** The latest message with the same replace key, which the same transaction has deleted. */
   readonly previous?: PreviousMessage | undefined
 }
 
@@ -143,10 +153,26 @@ export interface PreviousMessage {
   readonly id: number
   readonly name: string
   /**
-   * True if the store held the message and removed it in the same transaction. Otherwise the node
-   * decides, because only the node knows whether a consumer has the message.
+   * True if the store held the message. Otherwise it is still in the node's memory, and a consumer
+   * may have it.
    */
   readonly isRemoved: boolean
+}
+
+export interface MessagePosition {
+  readonly rank: number
+  readonly id: number
+}
+
+export interface ParkedMessage {
+  readonly id: number
+  readonly key: string
+}
+
+export interface Unparked {
+  readonly messages: readonly TakenMessage[]
+  /** The first message that is still parked for each of the keys, or null if there is none. */
+  readonly next: readonly (MessagePosition | null)[]
 }
 
 export interface Taken {
@@ -155,7 +181,7 @@ export interface Taken {
    * The position of the first remaining message that has no delay, or an earlier position. It is
    * null if no such message remains.
    */
-  readonly next: { readonly rank: number; readonly id: number } | null
+  readonly next: MessagePosition | null
   /** The time at which the first remaining delayed message is due, or null if there is none. */
   readonly dueMs: number | null
 }

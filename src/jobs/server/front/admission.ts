@@ -76,7 +76,19 @@ export class Admission {
     const wanted = slotClaimOf(config, options, id)
     const claim = wanted && this.#intake.slots?.hasSlot(wanted.id) ? undefined : wanted
     const isRelease = message.isRelease === true
-    return { topic, payload, guarantee, options, id, repeatKey, isRelease, fingerprint, claim }
+    const { tick } = message
+    return {
+      topic,
+      payload,
+      guarantee,
+      options,
+      id,
+      repeatKey,
+      isRelease,
+      fingerprint,
+      claim,
+      tick,
+    }
   }
 
   send(send: Send): Answer {
@@ -158,6 +170,7 @@ export class Admission {
       repeatKey,
       replaceKey: options.replace_key,
       isRelease: send.isRelease,
+      tick: send.tick,
       mustReplace: noRoom !== undefined,
       noRoom,
     }

@@ -1,6 +1,7 @@
 /** The sending side of a queue's engine. */
 
 import type { QueueRefusal, RawJson } from '../../../core/wire/index.ts'
+import type { ScheduleTick } from '../../storage/index.ts'
 import type {
   ConcreteQueueOptions,
   QueueMessage,
@@ -76,6 +77,8 @@ export interface OutgoingMessage {
    * message of its own copy under the same key, and this one is no repeat of that.
    */
   readonly isRelease?: boolean
+  /** Set by a schedule in PostgreSQL, which moves on in the transaction that adds the message. */
+  readonly tick?: ScheduleTick | undefined
 }
 
 /** A request to send a message, with checked options. */
@@ -90,6 +93,7 @@ export interface Send {
   readonly repeatKey: string | undefined
   /** See {@link OutgoingMessage.isRelease}. */
   readonly isRelease: boolean
+  readonly tick?: ScheduleTick | undefined
   /** Set only if the queue deduplicates. */
   readonly fingerprint: string | undefined
   /** Set only for a run that will be held. */
@@ -109,6 +113,7 @@ export interface Admitted {
   readonly fingerprint: { readonly text: string; readonly forMs: number } | undefined
   readonly repeatKey: string | undefined
   readonly replaceKey: string | undefined
+  readonly tick?: ScheduleTick | undefined
   /** See {@link OutgoingMessage.isRelease}. */
   readonly isRelease: boolean
   /**

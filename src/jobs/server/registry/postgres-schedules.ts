@@ -134,8 +134,8 @@ export class PostgresSchedules {
   }
 
   /**
-   * Sends the message of a tick. Every node sends it with the same id, unless the database shows
-   * that another node has already done so.
+   * Sends the message of a tick. The statement that adds it also moves the schedule on, so a node
+   * can be frozen at any point. Nodes of earlier releases recognise the tick by its id.
    */
   async #send(
     ...[name, schedule, options, nextMs]: Parameters<SchedulesDeps['send']>
@@ -155,8 +155,9 @@ export class PostgresSchedules {
       guarantee,
       options,
       id,
+      tick: { schedule: schedule.name, dueMs, nextMs },
     })
-    // Otherwise the tick stays due. If it was stored after all, its id makes the next try a repeat.
+    // The schedule has not moved on yet if the queue has declined the tick, or already had its id.
     if (endsTick(result) && !movesOnFirst(schedule)) await advance()
     return result
   }

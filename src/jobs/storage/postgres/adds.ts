@@ -20,6 +20,7 @@ import {
   type Inserted,
   insertChecked,
   insertPlain,
+  insertWithTicks,
 } from './statements/insert.ts'
 
 type Sent = readonly [queue: number, message: PostgresMessage]
@@ -60,10 +61,13 @@ export function createAdds(
   query: Query,
   onReplaced: (replaced: readonly PostgresReplaced[]) => void,
 ): (queue: number, message: PostgresMessage) => Promise<PostgresAdded> {
-  async function originalOf([queue, { fingerprint, id, repeatKey }]: Sent): Promise<PostgresAdded> {
+  async function originalOf([queue, message]: Sent): Promise<PostgresAdded> {
+    const { fingerprint, id, mustReplace, repeatKey, tick } = message
     const texts = { fingerprint: fingerprint?.text, repeatKey: repeatKey?.text }
     const [found] = await findOriginal(query, { queue, ...texts })
-    return found ?? { id, isNew: false, isTaken: true }
+    // Another node has sent such a tick, so it must not be tried under a new id.
+    const reason = tick !== undefined && !mustReplace ? { isRepeated: true } : { isTaken: true }
+    return found ?? { id, isNew: false, ...reason }
   }
 
   /** The messages are stored: what fails here is done by the next sweep of any node. */
@@ -177,7 +181,13 @@ async function addedPlainly(query: Query, sent: readonly Sent[]): Promise<boolea
 
 function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promise<Inserted[]> {
   const messages = sent.map(([, message]) => message)
-  return insertChecked(query, {
+  const ticks = messages.some(({ tick }) => tick !== undefined) && {
+    schedule: column(messages, ({ tick }) => tick?.schedule),
+    tickMs: column(messages, ({ tick }) => tick?.dueMs),
+    nextTickMs: column(messages, ({ tick }) => tick?.nextMs),
+  }
+  return (ticks ? insertWithTicks : insertChecked)(query, {
+    ...ticks,
     ...sentColumns(sent),
     fingerprint: column(messages, ({ fingerprint }) => fingerprint?.text),
     fingerprintSeconds: column(messages, ({ fingerprint }) => fingerprint?.seconds),

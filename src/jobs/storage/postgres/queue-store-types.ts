@@ -75,6 +75,15 @@ export interface PostgresMessage {
   readonly fingerprint: { readonly text: string; readonly seconds: number } | undefined
   /** The idempotency key under which the sender may repeat the send for this many seconds. */
   readonly repeatKey?: { readonly text: string; readonly seconds: number } | undefined
+  /** The message is added only while this tick is due, and its schedule moves on with it. */
+  readonly tick?: ScheduleTick | undefined
+}
+
+export interface ScheduleTick {
+  readonly schedule: string
+  readonly dueMs: number
+  /** It is undefined for the last tick. */
+  readonly nextMs: number | undefined
 }
 
 /** The values that the triggers copy from a message to the columns of its job. */

@@ -269,6 +269,7 @@ export class PostgresIntake implements Intake {
     message,
     mustReplace = false,
     repeatKey,
+    tick,
   }: Pick<Admitted, 'message'> & Partial<Admitted>): PostgresMessage {
     const { state } = this.#rows
     const { message_id: id, options, topic } = message
@@ -280,6 +281,7 @@ export class PostgresIntake implements Intake {
       fairKey: isFair(state.config) ? fairKeyIn(options) : undefined,
       replaceKey: options.replace_key,
       mustReplace,
+      tick,
       body: storedText(message, state.storedDefaults),
       jobFacts: isJob(message)
         ? { ...jobFactsOf(message), isRelease: isRelease || undefined }

@@ -59,16 +59,36 @@ export const insertPlain = statement<Columns>(`
   FROM ${batchOf(SENT)} s
   ORDER BY place`)
 
+/** The parts with which a batch moves the schedules of its ticks on. Other batches do without. */
+const TICKS = {
+  columns: { schedule: '@schedule text', tick: '@tickMs bigint', next_tick: '@nextTickMs bigint' },
+  condition: `
+      AND (schedule IS NULL OR EXISTS (
+        SELECT FROM mpreg.schedule t
+        WHERE t.queue = s.queue AND t.name = s.schedule AND t.due = s.tick
+        FOR UPDATE))`,
+  writes: `
+  advanced AS (
+    UPDATE mpreg.schedule t SET due = s.next_tick
+    FROM s JOIN added USING (queue, name)
+    WHERE t.queue = s.queue AND t.name = s.schedule AND s.next_tick IS NOT NULL),
+  finished AS (
+    DELETE FROM mpreg.schedule t
+    USING s JOIN added USING (queue, name)
+    WHERE t.queue = s.queue AND t.name = s.schedule AND s.next_tick IS NULL),`,
+}
+
 /**
  * Adds each message whose fingerprint and repeat key are new, and removes the messages that it
  * replaces. A message that is not added leaves no fingerprint, because otherwise a retry would be
  * told that it is already stored.
  */
-export const insertChecked = statement<Columns, Inserted>(`
+const checkedInsert = (ticks?: typeof TICKS): string => `
   WITH s AS (
     SELECT *
     FROM ${batchOf({
       ...SENT,
+      ...ticks?.columns,
       fingerprint: '@fingerprint text',
       fingerprint_seconds: '@fingerprintSeconds float8',
       repeat_key: '@repeatKey text',
@@ -87,7 +107,7 @@ export const insertChecked = statement<Columns, Inserted>(`
       AND (NOT must_replace OR EXISTS (
         SELECT FROM mpreg.message m
         WHERE m.queue + 0 = s.queue AND m.replace_key = s.replace_key AND ${REPLACEABLE}))
-      AND (SELECT set_config('lock_timeout', @lockTimeout::text, true)) IS NOT NULL),
+      AND (SELECT set_config('lock_timeout', @lockTimeout::text, true)) IS NOT NULL${ticks?.condition ?? ''}),
   fresh AS (
     INSERT INTO mpreg.fingerprint AS f (queue, text, message, ends)
     SELECT queue, text, name, now() + seconds * interval '1 s'
@@ -112,7 +132,7 @@ export const insertChecked = statement<Columns, Inserted>(`
     END
     ORDER BY place
     ON CONFLICT (queue, name) DO NOTHING
-    RETURNING queue, name, replace_key),
+    RETURNING queue, name, replace_key),${ticks?.writes ?? ''}
   -- This waits for no lock, so an open transaction that replaces a message delays no node. A locked
   -- message is being delivered, or being replaced by another sender.
   replaced AS (
@@ -133,7 +153,10 @@ export const insertChecked = statement<Columns, Inserted>(`
     RETURNING queue, name)
   SELECT queue, name, false AS "isReplaced" FROM added
   UNION ALL
-  SELECT queue, name, true FROM replaced`)
+  SELECT queue, name, true FROM replaced`
+
+export const insertChecked = statement<Columns, Inserted>(checkedInsert())
+export const insertWithTicks = statement<Columns, Inserted>(checkedInsert(TICKS))
 
 /** Finds the existing message that caused a new one to be rejected as a duplicate or a repeat. */
 export const findOriginal = statement<
