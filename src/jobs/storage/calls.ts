@@ -33,6 +33,8 @@ const METHODS = {
     'drop',
     'add',
     'take',
+    'park',
+    'takeParked',
     'bodies',
     'countDelayed',
     'change',

@@ -50,8 +50,10 @@ export class DeadLetters {
       this.#byReplaceKey.set(key, (this.#byReplaceKey.get(key) ?? new Set()).add(id))
   }
 
-  idsWithReplaceKey(key: string): string[] {
-    return [...(this.#byReplaceKey.get(key) ?? [])]
+  /** Leaves out the letters that an operator is moving to another queue. */
+  replacedBy(key: string): NumberedLetter[] {
+    const ids = [...(this.#byReplaceKey.get(key) ?? [])].filter((id) => !this.#reserved.has(id))
+    return ids.map((id) => this.#letters.get(id) as NumberedLetter)
   }
 
   /** Drops the oldest letters until at most `max` are left, and returns their numbers. */

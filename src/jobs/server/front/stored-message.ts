@@ -61,6 +61,8 @@ export class StoredMessage implements Ordered {
   message: QueueMessage
   /** Whether the payload is only in the store. See {@link PagedPayloads}. */
   isPagedOut = false
+  /** It stays in memory while it is blocked. See parked-messages.ts. */
+  isPinned = false
   readonly rank: number
   order: number
   /**

@@ -7,6 +7,7 @@ import {
   changesFor,
   type Fingerprint,
   type NewMessage,
+  type ParkedMessage,
   type PreviousMessage,
   type QueueChange,
   type QueueStore,
@@ -15,6 +16,7 @@ import {
   type StoredQueue,
   type Taken,
   type TakenMessage,
+  type Unparked,
 } from '../queue-store.ts'
 import type { MemoryJobs } from './jobs.ts'
 
@@ -25,6 +27,8 @@ interface Message {
   attempt: number
   dueMs: number | null
   isTaken: boolean
+  /** The order key of a parked message, which also counts as taken. */
+  parkedAt?: string | undefined
   /** Set only on the latest message with a given replace key. */
   replaceable: Replaceable | undefined
 }
@@ -47,7 +51,8 @@ export class MemoryQueues implements QueueStore {
     this.#data = data
     this.#keys = keys
     for (const { letters, messages } of data.values()) {
-      for (const message of messages.values()) message.isTaken = false
+      for (const message of messages.values())
+        Object.assign(message, { isTaken: false, parkedAt: undefined })
       for (const part of [messages, letters])
         for (const id of part.keys()) this.#lastId = Math.max(this.#lastId, id)
     }
@@ -112,6 +117,31 @@ export class MemoryQueues implements QueueStore {
     }
   }
 
+  park(queue: string, messages: readonly ParkedMessage[]): readonly number[] {
+    const missing: number[] = []
+    for (const { id, key } of messages) {
+      const message = this.#data.get(queue)?.messages.get(id)
+      if (message === undefined) missing.push(id)
+      else message.parkedAt = key
+    }
+    return missing
+  }
+
+  takeParked(queue: string, keys: readonly string[], perKey: number): Unparked {
+    const byKey = Map.groupBy(this.#data.get(queue)?.messages.values() ?? [], (one) => one.parkedAt)
+    const messages: TakenMessage[] = []
+    const next = keys.map((key) => {
+      for (const [at, message] of (byKey.get(key) ?? []).sort(byPosition).entries()) {
+        const { body, id, rank } = message
+        if (at === perKey) return { id, rank }
+        messages.push({ id, rank, body, attempt: 0, sentMs: sentMsOf(id) })
+        message.parkedAt = undefined
+      }
+      return null
+    })
+    return { messages, next }
+  }
+
   countDelayed(queue: string, nowMs: number, max: number): number {
     const of = this.#data.get(queue)
     const isDelayed = ({ dueMs }: Message): boolean => dueMs !== null && dueMs > nowMs
@@ -144,10 +174,10 @@ export class MemoryQueues implements QueueStore {
 
   removeSentBefore(queue: string, ms: number): number {
     const of = this.#find(queue)
-    const old = this.#untaken(of, ({ dueMs, id }) => dueMs === null && id < firstIdOf(ms)).slice(
-      0,
-      1_000,
-    )
+    const parked = of.messages.values().filter(({ parkedAt }) => parkedAt !== undefined)
+    const old = [...parked, ...this.#untaken(of, ({ dueMs }) => dueMs === null)]
+      .filter(({ id }) => id < firstIdOf(ms))
+      .slice(0, 1_000)
     for (const message of old) {
       this.#keepForJob(queue, message)
       of.messages.delete(message.id)
@@ -195,7 +225,7 @@ export class MemoryQueues implements QueueStore {
   #untaken({ messages }: QueueState, isWanted: (message: Message) => boolean): Message[] {
     return [...messages.values()]
       .filter((message) => !message.isTaken && isWanted(message))
-      .sort((a, b) => b.rank - a.rank || a.id - b.id)
+      .sort(byPosition)
   }
 
   #add(
@@ -216,6 +246,7 @@ export class MemoryQueues implements QueueStore {
     if (replaceable?.mustReplace === true && before?.attempt !== 0) throw nothingToReplace()
     const takesKey = before === undefined || replaceable?.replacesNone !== true
     const previous = takesKey && before !== undefined ? this.#replace(of, before) : undefined
+    for (const letter of replaceable?.letters ?? []) of.letters.delete(letter)
     of.messages.set(id, {
       id,
       rank,
@@ -230,12 +261,15 @@ export class MemoryQueues implements QueueStore {
   }
 
   #replace({ messages }: QueueState, before: Message): PreviousMessage {
-    const { id, isTaken } = before
+    const { id, isTaken, parkedAt } = before
     const { name } = before.replaceable as Replaceable
-    before.replaceable = undefined
-    if (!isTaken) messages.delete(id)
-    return { id, name, isRemoved: !isTaken }
+    messages.delete(id)
+    return { id, name, isRemoved: !isTaken || parkedAt !== undefined }
   }
+}
+
+function byPosition(a: Message, b: Message): number {
+  return b.rank - a.rank || a.id - b.id
 }
 
 function changeMessage(

@@ -12,6 +12,7 @@ import {
   changesFor,
   type Fingerprint,
   type NewMessage,
+  type ParkedMessage,
   type PreviousMessage,
   type QueueChange,
   type QueueStore,
@@ -20,8 +21,10 @@ import {
   type StoredQueue,
   type Taken,
   type TakenMessage,
+  type Unparked,
 } from '../queue-store.ts'
 import { SqliteJobTables } from './job-tables.ts'
+import { ParkedIndex } from './parked-index.ts'
 import { ReplaceKeys } from './replace-keys.ts'
 
 interface Served {
@@ -110,6 +113,7 @@ export class SqliteQueueTables implements QueueStore {
   readonly #sql
   readonly #leftovers
   readonly #replaceKeys: ReplaceKeys
+  readonly #parked: ParkedIndex
   readonly #served = new Map<string, Served>()
   #lastId = 0
   #hasEnded
@@ -118,8 +122,9 @@ export class SqliteQueueTables implements QueueStore {
     this.#onRollback = onRollback
     this.#sql = prepared(db, STATEMENTS)
     this.#replaceKeys = new ReplaceKeys(db)
+    this.#parked = new ParkedIndex(db)
     this.jobs = new SqliteJobTables(db, (queue) => this.#served.get(queue)?.number ?? null)
-    this.#leftovers = ['message', 'delivery', 'letter', 'replaceable'].map((table) =>
+    this.#leftovers = ['message', 'delivery', 'letter', 'replaceable', 'parked'].map((table) =>
       db.prepare(
         `DELETE FROM ${table} WHERE id IN (SELECT id FROM ${table} WHERE queue = ? LIMIT ${REMOVED_AT_ONCE})`,
       ),
@@ -231,6 +236,27 @@ export class SqliteQueueTables implements QueueStore {
     return { messages, next, dueMs: due }
   }
 
+  park(_queue: string, messages: readonly ParkedMessage[]): readonly number[] {
+    return messages.filter(({ id, key }) => !this.#parked.add(id, key)).map(({ id }) => id)
+  }
+
+  takeParked(queue: string, keys: readonly string[], perKey: number): Unparked {
+    const number = this.#served.get(queue)?.number ?? null
+    const messages: TakenMessage[] = []
+    let charactersLeft = CHARACTERS_MAX
+    const next = keys.map((key) => {
+      for (const [at, { id, rank }] of this.#parked.first(number, key, perKey + 1).entries()) {
+        if (at === perKey || charactersLeft <= 0) return { id, rank }
+        const { body } = this.#sql.body.get(id, number) as { body: string }
+        messages.push({ id, rank, body, attempt: 0, sentMs: sentMsOf(id) })
+        charactersLeft -= body.length
+        this.#parked.remove(id, id)
+      }
+      return null
+    })
+    return { messages, next }
+  }
+
   countDelayed(queue: string, nowMs: number, max: number): number {
     const number = this.#served.get(queue)?.number ?? null
     return Number(this.#sql.delayed.get(number, nowMs, max)?.messages)
@@ -270,7 +296,7 @@ export class SqliteQueueTables implements QueueStore {
 
   removeSentBefore(queue: string, ms: number): number {
     const of = this.#find(queue)
-    let removed = 0
+    let removed = this.#expire(this.#parked.before(of.number, firstIdOf(ms), REMOVED_AT_ONCE))
     for (const [rank, { afterId, lastId }] of of.unread) {
       const rows = this.#sql.old.all(
         of.number,
@@ -280,14 +306,18 @@ export class SqliteQueueTables implements QueueStore {
         firstIdOf(ms),
         REMOVED_AT_ONCE - removed,
       ) as { id: number }[]
-      for (const { id } of rows) {
-        this.jobs.keepMessage(id)
-        this.#remove(id)
-      }
-      removed += rows.length
+      removed += this.#expire(rows)
       if (removed === REMOVED_AT_ONCE) break
     }
     return removed
+  }
+
+  #expire(rows: readonly { readonly id: number }[]): number {
+    for (const { id } of rows) {
+      this.jobs.keepMessage(id)
+      this.#remove(id)
+    }
+    return rows.length
   }
 
   letters(queue: string): readonly StoredLetter[] {
@@ -399,13 +429,14 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   #replace(of: Served, newId: number, replaceable: Replaceable): PreviousMessage | undefined {
+    for (const letter of replaceable.letters ?? []) this.#sql.exhume.get(letter)
     const before = this.#replaceKeys.exchange(of.number, newId, replaceable)
     if (before === undefined) return undefined
     const { due, id, isHeld, name, rank } = before
     const unread = of.unread.get(rank)
     const isUnread = unread !== undefined && id > unread.afterId && id <= unread.lastId
-    const isRemoved = isHeld === 0 && (due !== null || isUnread)
-    if (isRemoved) this.#remove(id)
+    const isRemoved = (isHeld === 0 && (due !== null || isUnread)) || this.#parked.has(id)
+    this.#remove(id)
     return { id, name, isRemoved }
   }
 
@@ -438,6 +469,7 @@ export class SqliteQueueTables implements QueueStore {
     this.#sql.remove.run(firstId, lastId)
     this.#sql.removeDeliveries.run(firstId, lastId)
     this.#replaceKeys.remove(firstId, lastId)
+    this.#parked.remove(firstId, lastId)
   }
 
   /**

@@ -80,6 +80,8 @@ export type EngineAnswer = Outcome<unknown>
  */
 const LIGHT: ReadonlySet<string> = new Set([
   'take',
+  'park',
+  'takeParked',
   'bodies',
   'get',
   'list',

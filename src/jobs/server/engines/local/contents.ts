@@ -102,6 +102,8 @@ export class LocalContents implements Contents {
       const fetching = isMissing ? backlog?.fetching : undefined
       if (fetching === undefined) {
         const first = [...ready, ...delayed(found)].slice(0, limit)
+        // An operator may go on to choose among these by id.
+        for (const stored of first) stored.isPinned = true
         return andThen(this.whole(first), (whole) => {
           const shown = [...whole].map(([stored, message]) => this.#shown(stored, message))
           return fitting(this.#state.name, shown, bytesMax)
@@ -118,7 +120,8 @@ export class LocalContents implements Contents {
       removed += await this.#store.purge()
       // Also remove the messages that a running fetch loads from the store in the meantime.
       await this.#store.backlog.fetching
-      removed += this.#removeAll(sentUntil)
+      do removed += this.#removeAll(sentUntil)
+      while (this.#store.backlog.hasParked && (await this.fetchMore()))
       this.#state.jobs.tidy()
       await this.#state.journal?.written()
     }

@@ -24,11 +24,6 @@ import type { MessageStore } from './storage/message-store.ts'
  * other work.
  */
 const DELIVERIES_PER_ROUND = 1_000
-/**
- * The maximum number of blocked messages that a durable queue loads while it searches for one that
- * can be delivered.
- */
-const BLOCKED_MAX = 1_000
 
 export class DeliveryRounds {
   readonly #state: LocalQueueState
@@ -74,7 +69,7 @@ export class DeliveryRounds {
       left -= Math.max(1, this.#serve(receiver))
       if (receivers.first === receiver) break
     }
-    this.#store?.backlog.keepUp(this.#pending.readyOrBlocked)
+    if (this.#pending.takesBlocked) this.#store?.backlog.keepUp(this.#pending.ready)
     if (left <= 0) rounds.continueLater()
   }
 
@@ -143,10 +138,9 @@ export class DeliveryRounds {
     const first = this.#pending.first()
     // A payload can still be paged out from the time when the queue was fair.
     if (first !== undefined && this.#state.gate.isOpen && this.#isPagedOut(first)) return true
-    return (
-      (first !== undefined || this.#pending.blocked < BLOCKED_MAX) &&
-      this.#store.backlog.goesBefore(first)
-    )
+    const { backlog } = this.#store
+    if (backlog.parkedGoesBefore(this.#pending)) return true
+    return (first !== undefined || this.#pending.takesBlocked) && backlog.unreadGoesBefore(first)
   }
 
   /** In a fair queue, any ready message in the store may be the next one. */

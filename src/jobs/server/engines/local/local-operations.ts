@@ -215,7 +215,10 @@ export class LocalOperations implements MessageOperations {
         ({ message: { created_at: sentAt, message_id: id } }) =>
           sentAt <= sentUntil && id.endsWith(idEnd),
       )
-      const ready = inOrder(found).reverse()
+      // Beyond the first ones, a message may have parked predecessors.
+      const end = this.#pending.parking?.hasParked ? max : undefined
+      const ready = inOrder(found).slice(0, end).reverse()
+      for (const stored of ready) stored.isPinned = true
       if (ready.length > 0) return ready
       // Only messages selected by id suffix, which were moved here together, can be anywhere in the
       // queue. All others are at the front.

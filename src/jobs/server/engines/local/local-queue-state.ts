@@ -57,4 +57,15 @@ export class LocalQueueState extends QueueState {
       journal: this.journal,
     })
   }
+
+  /**
+   * Counts a message that the store has deleted for its successor. Returns whether it was a job.
+   */
+  noteReplacedInStore(messageId: string, row: number): boolean {
+    const job = this.jobs.queued.get(messageId)
+    const isJob = job?.row === row
+    if (isJob) this.jobs.apply('remove', job)
+    this.tally.replaced(messageId)
+    return isJob
+  }
 }

@@ -46,6 +46,8 @@ export interface FetchedMessage {
    * recording that.
    */
   readonly isSuspect: boolean
+  /** Whether it has been parked before, and is needed now. */
+  readonly isPinned: boolean
   /** Whether the start of its latest delivery was recorded, but not the end. */
   readonly wasInFlight: boolean
   /** The time since the message was sent or redriven. */
@@ -105,6 +107,7 @@ export class MessageLifecycle {
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
+    stored.isPinned = fetched.isPinned
     jobs.entered(unique, id)
     // The node may have ended between storing the message and holding its run.
     if (jobs.slots?.hold(unique, delaySeconds, true)) return journal?.record(['remove', id])

@@ -6,7 +6,7 @@
 
 import { TransientMap } from '../../../../core/base/index.ts'
 import { orderKeyIn } from '../../front/key-options.ts'
-import { comesBefore, MessageHeap } from '../../front/message-heap.ts'
+import { comesBefore, MessageHeap, type Ordered } from '../../front/message-heap.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 
 interface KeyState {
@@ -28,25 +28,27 @@ export class OrderKeys {
     return this.#keys.size > 0
   }
 
-  /**
-   * Returns whether an otherwise deliverable message must wait for another one with its key. If so,
-   * the message is kept here.
-   */
+  /** Returns whether an otherwise deliverable message must wait for another one with its key. */
   blocks(stored: StoredMessage): boolean {
     const key = this.#keyOf(stored)
     if (key === undefined || key.current === stored) return false
-    const { current } = key
-    const hasBegun = current.place === 'in_flight' || current.hasReturned
+    if (holdsBefore(key.current, stored)) return true
     // This message was only in the store when the other one became current, so it takes over the
     // key.
-    if (!hasBegun && comesBefore(stored, current)) {
-      key.current = stored
-      return false
-    }
+    key.current = stored
+    return false
+  }
+
+  /** Keeps a message that another one {@link blocks}. */
+  keep(stored: StoredMessage): void {
     stored.place = 'blocked'
-    key.blocked.add(stored)
+    this.#keyOf(stored)?.blocked.add(stored)
     this.blocked++
-    return true
+  }
+
+  isHeldBefore(key: string, position: Ordered): boolean {
+    const current = this.#keys.get(key)?.current
+    return current !== undefined && holdsBefore(current, position)
   }
 
   /** Returns whether another message with the same key is in flight or waits for its retry. */
@@ -89,4 +91,8 @@ export class OrderKeys {
     const key = orderKeyIn(message.options)
     return key === undefined ? undefined : this.#keys.get(key)
   }
+}
+
+function holdsBefore(current: StoredMessage, other: Ordered): boolean {
+  return current.place === 'in_flight' || current.hasReturned || !comesBefore(other, current)
 }

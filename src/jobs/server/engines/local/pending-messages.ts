@@ -12,8 +12,8 @@
 import { DeadlineQueue } from '../../../../core/base/index.ts'
 import type { QueueConfig } from '../../../wire/index.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
-import { isFair } from '../../front/key-options.ts'
-import { comesBefore, MessageHeap } from '../../front/message-heap.ts'
+import { isFair, orderKeyIn } from '../../front/key-options.ts'
+import { comesBefore, MessageHeap, type Ordered } from '../../front/message-heap.ts'
 import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
 import { FairShare } from './keys/fair-share.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -31,6 +31,17 @@ interface Line {
   noteGone(stored: StoredMessage): void
   takeAll(): StoredMessage[]
 }
+
+/** Takes the blocked messages for which there is no room. See parked-messages.ts. */
+export interface Parking {
+  readonly mayPark: boolean
+  readonly hasParked: boolean
+  park(key: string, stored: StoredMessage): void
+  release(key: string): void
+}
+
+/** A durable queue parks the blocked messages beyond this number. */
+const BLOCKED_MAX = 1_000
 
 const ORDERING_OPTIONS = [
   'message_ttl_seconds',
@@ -53,6 +64,8 @@ export class PendingMessages {
   /** When delayed messages become ready, and when messages expire. */
   readonly #deadlines: DeadlineQueue<StoredMessage>
   #delayed = 0
+  /** Set only if the queue is durable. */
+  parking: Parking | undefined
 
   constructor(state: LocalQueueState) {
     const { clock, timers } = state.env
@@ -108,7 +121,7 @@ export class PendingMessages {
   }
 
   get size(): number {
-    return this.readyOrBlocked + this.#unwanted.size + this.#delayed
+    return this.ready + this.#keys.blocked + this.#unwanted.size + this.#delayed
   }
 
   /** Whether a `receive` call could get a message. */
@@ -121,9 +134,9 @@ export class PendingMessages {
     return this.#expedited.size > 0 && this.firstReady()?.isExpedited === true
   }
 
-  /** The number of messages that are ready for subscribers, or are blocked by their order key. */
-  get readyOrBlocked(): number {
-    return this.#ready.size + this.#keys.blocked + this.#expedited.size
+  /** The number of messages that are ready for subscribers. */
+  get ready(): number {
+    return this.#ready.size + this.#expedited.size
   }
 
   /** The number of messages whose delay is not over. */
@@ -131,8 +144,14 @@ export class PendingMessages {
     return this.#delayed
   }
 
-  get blocked(): number {
-    return this.#keys.blocked
+  /** Whether the queue can read on, even if it finds only blocked messages. */
+  get takesBlocked(): boolean {
+    return this.#keys.blocked < BLOCKED_MAX || this.parking?.mayPark === true
+  }
+
+  /** Whether a message with this key and position would be blocked. */
+  isKeyHeldBefore(key: string, position: Ordered): boolean {
+    return this.#keys.isHeldBefore(key, position)
   }
 
   isBehindKey(stored: StoredMessage): boolean {
@@ -201,7 +220,10 @@ export class PendingMessages {
    * becomes ready.
    */
   end(stored: StoredMessage): void {
-    const next = this.#keys.isUsed ? this.#keys.end(stored) : undefined
+    const key = this.#keys.isUsed ? orderKeyIn(stored.message.options) : undefined
+    if (key === undefined) return
+    const next = this.#keys.end(stored)
+    this.parking?.release(key)
     if (next === undefined) return
     this.#addReady(next)
     this.#state.rounds.schedule()
@@ -306,7 +328,22 @@ export class PendingMessages {
       if (!isExpired && !(this.#keys.isUsed && this.#keys.blocks(stored))) return stored
       line.takeFirst()
       if (isExpired) this.#expire(stored)
+      else this.#block(stored)
     }
+  }
+
+  /**
+   * The store restores neither attempts nor suspicions, and a fair queue needs all its messages.
+   */
+  #block(stored: StoredMessage): void {
+    const { hasReturned, isPinned, isSuspect, message } = stored
+    const stays = hasReturned || isPinned || isSuspect || this.#fairShare !== undefined
+    if (stays || this.#keys.blocked < BLOCKED_MAX || this.parking?.mayPark !== true)
+      return this.#keys.keep(stored)
+    this.#clearDeadline(stored)
+    stored.place = 'gone'
+    this.#state.messages.delete(message.message_id)
+    this.parking.park(orderKeyIn(message.options) as string, stored)
   }
 
   /**

@@ -3,8 +3,8 @@
  * waiting message or a dead letter is removed immediately. A message in flight finishes its attempt
  * before the new one is delivered, and is not retried.
  *
- * The new message is always accepted first. A crash before the sender gets its reply may leave both
- * messages, but never neither.
+ * A store deletes the predecessors in the transaction that adds the new message. This class then
+ * brings the node's memory and the records of the jobs up to date.
  */
 import type { Added } from '../../../../storage/index.ts'
 import type { QueueMessage } from '../../../../wire/index.ts'
@@ -97,12 +97,7 @@ export class Replacements {
   #removePrevious({ previous }: Added): boolean {
     if (previous === undefined) return false
     if (!previous.isRemoved) return this.#remove({ messageId: previous.name, order: previous.id })
-    const { jobs, tally } = this.#state
-    const job = jobs.queued.get(previous.name)
-    const isJob = job?.row === previous.id
-    if (isJob) jobs.apply('remove', job)
-    tally.replaced(previous.name)
-    return isJob
+    return this.#state.noteReplacedInStore(previous.name, previous.id)
   }
 
   #remove(identity: Identity | undefined): boolean {
@@ -121,7 +116,7 @@ export class Replacements {
    */
   #removeLetters(key: string): boolean {
     const { deadLetters, journal, tally } = this.#state
-    const ids = deadLetters.idsWithReplaceKey(key).filter((id) => !deadLetters.isReserved(id))
+    const ids = deadLetters.replacedBy(key).map(({ letter }) => letter.message.message_id)
     for (const id of ids) {
       const number = deadLetters.remove(id) as number
       journal?.record(['forget', number])

@@ -10,8 +10,11 @@ import { errorLine } from '../../../../../core/wire/index.ts'
 import type { Added, LocalQueueStorage, Taken, TakenMessage } from '../../../../storage/index.ts'
 import { isFair } from '../../../front/key-options.ts'
 import { comesBefore, type Ordered } from '../../../front/message-heap.ts'
+import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
+import type { Parking, PendingMessages } from '../pending-messages.ts'
 import type { QueuePlace } from './journal.ts'
+import { ParkedMessages } from './parked-messages.ts'
 
 const FETCHED_AT_ONCE = 500
 const COUNTED_MAX = 200_000
@@ -26,12 +29,13 @@ const LOG_INTERVAL_MS = 60_000
 const SWEEPS = 10
 const SWEEP_MS_MIN = 1_000
 
-export class Backlog {
+export class Backlog implements Parking {
+  readonly #parked: ParkedMessages
   readonly #state: LocalQueueState
   readonly #nowMs: () => number
   readonly #store: LocalQueueStorage['queues']
   /** Called with each fetched message. */
-  readonly #onFetched: (message: TakenMessage) => void
+  readonly #onFetched: (message: TakenMessage, wasParked: boolean) => void
   readonly #warnings: ReturnType<typeof logOncePer>
   #size: number
   /**
@@ -59,12 +63,13 @@ export class Backlog {
   constructor(
     state: LocalQueueState,
     place: QueuePlace,
-    onFetched: (message: TakenMessage) => void,
+    onFetched: (message: TakenMessage, wasParked: boolean) => void,
   ) {
     const { clock } = state.env
     this.#state = state
     this.#nowMs = place.nowMs
     this.#store = place.storage.queues
+    this.#parked = new ParkedMessages(state, this.#store, this)
     this.#onFetched = onFetched
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
     this.#size = place.messages
@@ -90,7 +95,7 @@ export class Backlog {
 
   /** Whether the store has ready messages that have not been fetched yet. */
   get hasReady(): boolean {
-    return this.#next !== null || this.#isDue
+    return this.#next !== null || this.#isDue || this.hasParked
   }
 
   /** Counts the messages in the store whose delay is not over. Rejects with `StorageError`. */
@@ -127,6 +132,7 @@ export class Backlog {
     const { journal } = this.#state
     this.#size--
     this.#removed.add(id)
+    this.#parked.noteRemoved(id)
     journal?.record(['remove', id])
     // If the write fails, the id stays in `#removed` until a fetch returns the message.
     void journal
@@ -140,6 +146,16 @@ export class Backlog {
 
   /** Whether a stored message comes before the first one in memory. If so, this starts a fetch. */
   goesBefore(first: Ordered | undefined): boolean {
+    return this.unreadGoesBefore(first) || this.#unpark(this.#parked.keysBefore(first))
+  }
+
+  /** Like {@link goesBefore}, for the parked messages whose keys have become free. */
+  parkedGoesBefore(pending: PendingMessages): boolean {
+    return this.hasParked && this.#unpark(this.#parked.keysDue(pending))
+  }
+
+  /** Like {@link goesBefore}, for the messages that are not parked. */
+  unreadGoesBefore(first: Ordered | undefined): boolean {
     const isAhead = this.#isDue || this.#nextGoesBefore(first)
     if (isAhead) this.#fetch(this.#nowMs())
     return isAhead
@@ -148,12 +164,40 @@ export class Backlog {
   /** Fetches more when few messages are left in memory. */
   keepUp(ready: number): void {
     if (this.#next !== null && ready < READY_MIN) this.#fetch(this.#nowMs())
+    else if (this.#parked.hasLeaving) this.fetchWith(() => this.#parked.store())
+  }
+
+  get hasParked(): boolean {
+    return !this.#parked.isEmpty
+  }
+
+  get mayPark(): boolean {
+    return this.#parked.takesMore
+  }
+
+  park(key: string, stored: StoredMessage): void {
+    this.#size++
+    this.#parked.add(key, stored)
+    this.#state.rounds.schedule()
+  }
+
+  release(key: string): void {
+    this.#parked.release(key)
+  }
+
+  unparked(messages: readonly TakenMessage[]): void {
+    this.#load(messages, true)
+  }
+
+  #unpark(keys: readonly string[]): boolean {
+    if (keys.length > 0) this.fetchWith(() => this.#parked.take(keys))
+    return keys.length > 0
   }
 
   /** Fetches the next messages, including delayed ones. */
   async fetchAny(): Promise<void> {
     await this.fetching
-    this.#fetch(Number.MAX_SAFE_INTEGER)
+    if (!this.#unpark(this.#parked.keysBefore(undefined))) this.#fetch(Number.MAX_SAFE_INTEGER)
     await this.fetching
   }
 
@@ -210,16 +254,20 @@ export class Backlog {
 
   async #take(dueBeforeMs: number): Promise<void> {
     const { config, name } = this.#state
+    if (this.#parked.hasLeaving) await this.#parked.store()
     const untilMs = this.#fetchesDelayed ? Number.MAX_SAFE_INTEGER : dueBeforeMs
     const taken = await this.#store.take(name, FETCHED_AT_ONCE, untilMs)
     this.#fetchesDelayed &&= taken.dueMs !== null && isFair(config)
-    const messages = taken.messages.filter(({ id }) => !this.#removed.delete(id))
-    this.#size -= messages.length
     this.#next = taken.next
     this.#dueMs = taken.dueMs
-    if (this.#state.isClosed) return
-    for (const message of messages) this.#onFetched(message)
+    this.#load(taken.messages, false)
     this.#setDueTimer()
+  }
+
+  #load(taken: readonly TakenMessage[], wasParked: boolean): void {
+    const messages = taken.filter(({ id }) => !this.#removed.delete(id))
+    this.#size -= messages.length
+    if (!this.#state.isClosed) for (const message of messages) this.#onFetched(message, wasParked)
   }
 
   async #attempt(read: () => Promise<void>): Promise<void> {

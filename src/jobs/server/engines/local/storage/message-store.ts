@@ -95,7 +95,8 @@ export class MessageStore {
     this.#suspectsLeft = pending.fairShare
       ? place.messages
       : Math.min(place.messages, IN_MEMORY_MAX)
-    this.backlog = new Backlog(state, place, (message) => this.#enqueue(message))
+    this.backlog = new Backlog(state, place, (...fetched) => this.#enqueue(...fetched))
+    pending.parking = this.backlog
     this.payloads = new PagedPayloads(state, place.storage.queues, pending, this.backlog)
     const { log, name } = state
     const text = place.storage.now.keys.get(FIRST_CONFIG, name, 0)
@@ -273,9 +274,9 @@ export class MessageStore {
   }
 
   /** Loads a message from the backlog into memory. */
-  #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage): void {
+  #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage, isPinned: boolean): void {
     const { log, name } = this.#state
-    const isSuspect = this.#suspectsLeft > 0
+    const isSuspect = this.#suspectsLeft > 0 && !isPinned
     if (isSuspect) this.#suspectsLeft--
     // A corrupt message stays in the storage, and does not block the messages after it.
     const message = readIntact(log, `message ${id} of queue ${name}`, () =>
@@ -290,6 +291,7 @@ export class MessageStore {
       rank,
       attempt,
       isSuspect,
+      isPinned,
       wasInFlight,
       ageSeconds,
       delaySeconds,
@@ -346,7 +348,12 @@ export class MessageStore {
       replaceable:
         replaceKey === undefined
           ? undefined
-          : { key: replaceKey, name: message.message_id, mustReplace },
+          : {
+              key: replaceKey,
+              name: message.message_id,
+              mustReplace,
+              letters: this.#state.deadLetters.replacedBy(replaceKey).map(({ number }) => number),
+            },
     }
   }
 

@@ -118,6 +118,9 @@ export class PagedPayloads {
     if (stored.isPagedOut && !stored.isGone) {
       this.#pending.remove(stored)
       messages.delete(stored.message.message_id)
+      // This answer can overtake that of the send which has replaced the message.
+      if (body === null && stored.message.options.replace_key !== undefined)
+        this.#state.noteReplacedInStore(stored.message.message_id, stored.order)
     }
     return undefined
   }
