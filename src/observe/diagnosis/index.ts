@@ -31,7 +31,7 @@ export type { InvestigationSources, QueuedJob } from './investigation/sources.ts
 export { type ComparedFindings, comparedFindings } from './problems/known-findings.ts'
 export { PROBLEMS_KEPT_SECONDS, ProblemBook } from './problems/problem-book.ts'
 export { findingId } from './problems/problem-id.ts'
-export { type SilencedThing, silenceOf } from './problems/silenced.ts'
+export { mayCover, type SilencedThing, silenceOf } from './problems/silenced.ts'
 export { isStartOf, latestStart, type RolloutHistory, type TimedRow } from './releases/rollout.ts'
 export { judgeRelease } from './releases/verdict.ts'
 export { canBeMissed, lossOf } from './rules/lost-nodes.ts'

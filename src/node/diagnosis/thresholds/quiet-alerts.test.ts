@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
+import type { Silence } from '../../../core/wire/index.ts'
 import { Alerts } from '../../../observe/diagnosis/alerts/alerts.ts'
+import { mayCover } from '../../../observe/diagnosis/index.ts'
 import { QuietAlerts } from './quiet-alerts.ts'
 
 function createNode() {
@@ -12,14 +14,18 @@ function createNode() {
     clock: env.clock,
     alerts,
     notifier: { handle: ({ alert, type }) => void sent.push(`${type} ${alert.node_id}`) },
+    mayBeSilenced: (alert) =>
+      [...silenced].some((id) =>
+        mayCover({ subject: 'node', id } as Silence, alert, { nodeId: 'own', clusterId: 'oak' }),
+      ),
     isAnySilenced: () => silenced.size > 0,
     isSilenced: ({ node_id: id }) => silenced.has(id ?? ''),
   })
   alerts.subscribe('notifier', (event) => quiet.handle(event))
   env.timers.every(5_000, () => quiet.review())
-  function raise(id: string): string {
+  function raise(id: string, metric = 'peer_vanished'): string {
     alerts.show(id, {
-      ...{ alert_id: id, severity: 'critical', metric: 'peer', cluster_id: 'oak', node_id: id },
+      ...{ alert_id: id, severity: 'critical', metric, cluster_id: 'oak', node_id: id },
       ...{ current_value: 1, threshold_value: 1, message: `${id} is gone`, since: 0 },
     })
     return id
@@ -44,10 +50,18 @@ it('an alert about planned work sends no notification, unless it outlasts the si
   expect(sent).toEqual(['resolved a', 'fired a', 'resolved a'])
 })
 
-it('an unrelated alert is delayed by a few seconds during a silence', async () => {
+it('an alert that no silence could cover is sent at once', async () => {
   const { env, raise, sent, silenced } = createNode()
   silenced.add('a')
   raise('b')
+  await env.advance(1)
+  expect(sent).toEqual(['fired b'])
+})
+
+it('an alert whose cause may be the planned work is delayed by a few seconds', async () => {
+  const { env, raise, sent, silenced } = createNode()
+  silenced.add('a')
+  raise('b', 'error_rate_percent')
   await env.advance(4_000)
   expect(sent).toEqual([])
   await env.advance(11_000)

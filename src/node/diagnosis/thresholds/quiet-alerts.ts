@@ -2,7 +2,7 @@
  * Suppresses notifications for alerts that planned work causes. If an alert is still firing when
  * its silence ends, the notification is sent then.
  *
- * While any silence is active, new alerts are held for a few seconds, because their cause is known
+ * A new alert that a silence could cover is held for a few seconds, because its cause is known
  * only after the next checks of the fabric. The alert of a problem is always held that long,
  * because the problem may turn out to be the consequence of another one.
  */
@@ -20,6 +20,8 @@ export interface QuietAlertsDeps {
   readonly notifier: Pick<Notifier, 'handle'>
   /** Whether any silence is active. */
   isAnySilenced(): boolean
+  /** Whether an active silence could cover a threshold alert whose cause is not known yet. */
+  mayBeSilenced(alert: AlertHistoryRecord): boolean
   isSilenced(alert: AlertHistoryRecord): boolean
 }
 
@@ -39,9 +41,12 @@ export class QuietAlerts {
   }
 
   handle(event: AlertEvent): void {
-    const { clock, isAnySilenced, notifier } = this.#deps
+    const { clock, mayBeSilenced, notifier } = this.#deps
     const { alert, type } = event
-    if (type === 'fired' && (isAnySilenced() || problemOfAlert(alert.alert_id) !== undefined)) {
+    if (
+      type === 'fired' &&
+      (problemOfAlert(alert.alert_id) !== undefined || mayBeSilenced(alert))
+    ) {
       this.#held.set(alert.alert_id, clock.monotonic())
       return
     }

@@ -11,6 +11,7 @@ import type { Silence } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
 import {
+  mayCover,
   type SilencedThing,
   silenceOf,
   withoutPlannedWaits,
@@ -117,6 +118,10 @@ export class NodeMonitoring {
       clock: env.clock,
       alerts: telemetry.alerts,
       notifier: this.#groupedAlerts ?? telemetry.notifier,
+      mayBeSilenced: (alert) =>
+        this.#silences
+          .running()
+          .some((one) => mayCover(one, alert, { nodeId, clusterId: settings.clusterId })),
       isAnySilenced: () => this.#silences.running().length > 0,
       isSilenced: (alert) => this.#isLeftToOthers(alert) || this.#isSilenced(alert),
     })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Silence, Subject } from '../../../core/wire/index.ts'
-import { silenceOf } from './silenced.ts'
+import { mayCover, silenceOf } from './silenced.ts'
 
 const silence = (subject: Silence['subject'], id: string, until = 10): Silence => ({
   ...{ subject, id, by: 'eve', reason: 'new disks', at: 0, until },
@@ -34,4 +34,20 @@ describe('a problem is silenced', () => {
     expect(found({ subjects: queue }, silence('node', 'us-1'))).toBe('us-1')
     expect(found({ subjects: [named('function', 'eu')] }, silence('cluster', 'eu'))).toBeUndefined()
   })
+})
+
+it.each([
+  ['error_rate_percent', null, 'own peer third eu us asia alert_active clock_skewed'],
+  ['cpu_usage_percent', null, 'own eu alert_active'],
+  ['memory_usage_percent', null, 'own eu alert_active clock_skewed'],
+  ['peer_vanished', 'peer', 'own peer eu us alert_active clock_skewed'],
+])('an alert about %s waits only for the silences that could cover it', (metric, node, ids) => {
+  const running = [
+    ...['own', 'peer', 'third'].map((id) => silence('node', id)),
+    ...['eu', 'us', 'asia'].map((id) => silence('cluster', id)),
+    ...['alert_active', 'clock_skewed'].map((id) => silence('kind', id)),
+  ]
+  const alert = { metric_name: metric, node_id: node, cluster_id: node === null ? 'eu' : 'us' }
+  const covering = running.filter((one) => mayCover(one, alert, { nodeId: 'own', clusterId: 'eu' }))
+  expect(covering.map(({ id }) => id).join(' ')).toBe(ids)
 })

@@ -1,4 +1,5 @@
 /** Decides whether an active silence for planned work covers a problem. */
+import type { AlertHistoryRecord } from '../../../core/telemetry/index.ts'
 import type { Problem, Silence, Subject } from '../../../core/wire/index.ts'
 
 /** A problem, or what is known of an alert. */
@@ -29,6 +30,31 @@ export function silenceOf(
   }
   const each = byEnd(nodes.map(ofNode))
   return each.length === nodes.length ? each[0] : undefined
+}
+
+/** These measure calls and messages, which a fault of any node in any cluster can affect. */
+const OF_WORK: readonly string[] = ['avg_latency_ms', 'error_rate_percent', 'health_score']
+/** No other problem explains these. See `effectsOf` in crossed-thresholds.ts. */
+const WITHOUT_CAUSE: readonly string[] = ['cpu_usage_percent', 'throughput_rps']
+
+/**
+ * Returns whether a silence could cover a threshold alert, once the alert's cause is known.
+ * @param own The node that has raised the alert.
+ */
+export function mayCover(
+  { id, subject }: Silence,
+  alert: Pick<AlertHistoryRecord, 'cluster_id' | 'metric_name' | 'node_id'>,
+  own: { readonly nodeId: string; readonly clusterId: string },
+): boolean {
+  if (OF_WORK.includes(alert.metric_name)) return true
+  switch (subject) {
+    case 'kind':
+      return id === 'alert_active' || !WITHOUT_CAUSE.includes(alert.metric_name)
+    case 'cluster':
+      return id === alert.cluster_id || id === own.clusterId
+    case 'node':
+      return id === alert.node_id || id === own.nodeId
+  }
 }
 
 /** The id of a queue is `CLUSTER/NAME`. */
