@@ -97,6 +97,18 @@ export const DEFAULT_FLAGS = {
     on: 'The first is sent, and then only a more severe one.',
     off: 'Each is sent.',
   },
+  waitsForDatabase: {
+    since: '0.7',
+    subject: 'A node that starts while PostgreSQL is down',
+    on: '`start` logs a warning, and tries again every two seconds until it succeeds or the node is stopped. A wrong password, database, host name or certificate still fails at once.',
+    off: '`start` rejects with `StorageError`.',
+  },
+  checksOutputOffsets: {
+    since: '0.7',
+    subject: 'The [offsets](jobs.md#output) that a node gives to a new reader of output',
+    on: 'They have a checksum of 29 bits. A node of 0.6.0 answers them with a rewind to 0.',
+    off: 'They have one of 11 bits, so about one stale offset in 2,000 is not recognised.',
+  },
   readsFurtherWaitForms: {
     since: '0.7',
     subject:

@@ -12,7 +12,7 @@ import {
 } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../serving/queue-access.ts'
-import { type ChunkBatch, rangeOf, type Selection } from './output-marks.ts'
+import { type ChunkBatch, isChecked, rangeOf, type Selection } from './output-marks.ts'
 import { StoredOutput } from './stored-output.ts'
 
 /** Replicas may have no link, so a feed that hears nothing for this long asks the database. */
@@ -26,7 +26,7 @@ export class OutputFeed {
   readonly id: string
   readonly stored: StoredOutput
   readonly #clock: Clock
-  readonly #access: Pick<QueueAccess, 'isMerging'>
+  readonly #access: Pick<QueueAccess, 'flags' | 'isMerging'>
   readonly #recent = new RecentChunks()
   /** It was read before the marks. It is undefined while the job may be moving between nodes. */
   #job: Pick<JobReport, 'attempts' | 'error' | 'state'> | undefined
@@ -47,7 +47,12 @@ export class OutputFeed {
   #heardMs: number
   #isClosed = false
 
-  constructor(clock: Clock, access: Pick<QueueAccess, 'isMerging'>, queue: Queue, id: string) {
+  constructor(
+    clock: Clock,
+    access: Pick<QueueAccess, 'flags' | 'isMerging'>,
+    queue: Queue,
+    id: string,
+  ) {
     this.#clock = clock
     this.#access = access
     this.queue = queue
@@ -75,7 +80,8 @@ export class OutputFeed {
     const { after, revision, waitMs } = request
     const deadlineMs = this.#clock.monotonic() + waitMs
     // An ended job may have been retried just now, and the reader may come from another replica.
-    const isAhead = revision > this.stored.marks.length || !this.stored.marks.fits(after)
+    const { marks } = this.stored
+    const isAhead = revision > marks.length || !marks.fits(marks.unchecked(after))
     if (isAhead || waitMs === 0 || !this.isRunning || !this.hasReaders) this.#doubt()
     if (waitMs > 0) this.#unwatch ??= this.queue.jobs.watch([this.id], () => this.#jobChanged())
     this.#users++
@@ -146,7 +152,8 @@ export class OutputFeed {
     if (job?.state === 'unknown') return unknownOutput(job.error)
     const { marks } = this.stored
     const revision = marks.length
-    const valid = marks.validUntil(request.after, request.revision)
+    const asked = marks.unchecked(request.after)
+    const valid = marks.validUntil(asked, request.revision)
     const from = marks.skipEnds(valid)
     let found = marks.select(this.#recent.from(from), from, request.charactersMax)
     const isStored = from < marks.lastStart || (marks.isOpen && from < this.#storedEnd)
@@ -159,9 +166,15 @@ export class OutputFeed {
     if (hasEnded && after === from && after < marks.lastStart)
       return unknownOutput('a part of its output is no longer stored')
     const end = hasEnded && after >= marks.lastStart ? { state: job.state, error: job.error } : null
-    const rewind = valid < request.after ? valid : null
+    const rewind = valid < asked ? valid : null
     const isNews = after > from || rewind !== null || end !== null
-    return isNews ? { rewind, chunks, after, revision, end } : undefined
+    if (!isNews) return undefined
+    // A reader compares the offsets that it has, so all of them must be of one kind.
+    const checks = valid === 0 ? this.#access.flags.checksOutputOffsets : isChecked(request.after)
+    if (!checks) return { rewind, chunks, after, revision, end }
+    for (const chunk of chunks) chunk[0] = marks.checked(chunk[0])
+    const offsets = { rewind: rewind && marks.checked(rewind), after: marks.checked(after) }
+    return { ...offsets, chunks, revision, end }
   }
 
   async #readStored(from: number, charactersMax: number): Promise<Selection> {

@@ -12,6 +12,10 @@
  *
  * A range uses one of many *bands* of its offsets, chosen by a hash of all marks so far. An offset
  * in another band comes from an earlier job with the same id, or from before a restore.
+ *
+ * Writers, the storage and earlier releases all depend on these offsets, which have room for only
+ * 2,000 bands. Readers can get *checked* offsets instead. Those number the chunks and marks of a
+ * job without gaps, which leaves 29 bits of a safe integer for the hash.
  */
 import { hash64 } from '../../../core/base/index.ts'
 import type { JobAttempt } from '../../wire/index.ts'
@@ -20,6 +24,11 @@ import type { JobAttempt } from '../../wire/index.ts'
 const BAND_SIZE = 5_000_000
 const BANDS = 2_000
 export const RANGE_SIZE = BANDS * BAND_SIZE
+/** A job's size limit keeps other offsets below this one, and checked ones below twice as much. */
+const CHECKED_MIN = 2 ** 52
+const CHECKSUMS = 2 ** 29
+/** This offset is in no band, because range 0 always has the first. */
+const STALE = RANGE_SIZE - 1
 
 /**
  * Identifies an entry in the job's log of attempts. Only the token tells two in one millisecond
@@ -62,10 +71,15 @@ export function rangeOf(offset: number): number {
   return Math.floor(offset / RANGE_SIZE)
 }
 
+export function isChecked(offset: number): boolean {
+  return offset >= CHECKED_MIN
+}
+
 export class OutputMarks {
   readonly #marks: OutputMark[] = []
   /** The offset before the first chunk of each range. */
   readonly #starts = [0]
+  readonly #checkedStarts = [CHECKED_MIN]
   #hash = 0
   /** The number of stored marks, including ignored ones, and the text of the last. */
   places = 0
@@ -108,9 +122,11 @@ export class OutputMarks {
     this.places++
     this.lastText = text
     if (rangeOf(mark.end) !== this.length || !this.fits(mark.end)) return
+    const position = Math.floor((this.checked(mark.end) || CHECKED_MIN) / CHECKSUMS) + 1
     this.#marks.push(mark)
     this.#hash = hash64(this.#hash + text)[0] >>> 0
     this.#starts.push(this.length * RANGE_SIZE + (this.#hash % BANDS) * BAND_SIZE)
+    this.#checkedStarts.push(position * CHECKSUMS + (this.#hash % CHECKSUMS))
     if (begin !== undefined) this.undecided.set(this.length, mark)
     for (const attempt of discarded) this.#discarded.add(attempt)
     for (const attempt of [...kept, ...discarded]) this.undecided.delete(attempt)
@@ -133,6 +149,20 @@ export class OutputMarks {
   /** Returns whether an offset is in the band of a known range. */
   fits(offset: number): boolean {
     return offset - (offset % BAND_SIZE) === this.#starts[rangeOf(offset)]
+  }
+
+  /** Converts an offset that {@link fits}. The order stays, except beyond the end of a range. */
+  checked(offset: number): number {
+    const start = this.#checkedStarts[rangeOf(offset)] as number
+    return offset === 0 ? 0 : start + (offset % BAND_SIZE) * CHECKSUMS
+  }
+
+  /** Converts a reader's offset of either kind. The result {@link fits} unless that is stale. */
+  unchecked(given: number): number {
+    if (!isChecked(given)) return given
+    const starts = this.#checkedStarts
+    const range = starts.findLastIndex((one) => one <= given && (given - one) % CHECKSUMS === 0)
+    return range < 1 ? STALE : this.#startOf(range) + (given - Number(starts[range])) / CHECKSUMS
   }
 
   #startOf(range: number): number {

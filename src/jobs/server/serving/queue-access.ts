@@ -4,6 +4,7 @@
  */
 
 import type { SystemHost } from '../../../cluster/contract/index.ts'
+import { type DefaultFlags, defaultFlagsOf } from '../../../core/base/index.ts'
 import type { Call, Caller } from '../../../core/rpc/index.ts'
 import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
 import {
@@ -69,7 +70,8 @@ export class QueueFunctionMissingError extends QueueUnreachableError {
 export interface JobFunctionsDeps {
   readonly host: Pick<SystemHost, 'env' | 'nodeId'> &
     Partial<Pick<SystemHost, 'events' | 'foreign' | 'replacedNode' | 'visibility'>> & {
-      readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'>
+      readonly settings: Pick<SystemHost['settings'], 'clientMessageBytesMax' | 'clusterId'> &
+        Partial<Pick<SystemHost['settings'], 'defaults'>>
     }
   readonly queues: QueueRegistry
   readonly anywhere: FabricQueues
@@ -111,6 +113,10 @@ export class QueueAccess {
 
   get clusterId(): string {
     return this.#deps.host.settings.clusterId
+  }
+
+  get flags(): DefaultFlags {
+    return defaultFlagsOf(this.#deps.host.settings.defaults)
   }
 
   /** Identifies this node, for results that name the node that has the queue. */

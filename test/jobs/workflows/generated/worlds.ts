@@ -29,7 +29,11 @@ export interface World {
 }
 
 export interface OpenWorld {
-  (seed: number, beginsApart: boolean, options?: { readonly canStall: boolean }): Promise<World>
+  (
+    seed: number,
+    beginsApart: boolean,
+    options?: { readonly canStall?: boolean; readonly defaults?: '0.7' },
+  ): Promise<World>
   /** The world that this one varies. */
   readonly base?: OpenWorld
 }
@@ -42,7 +46,7 @@ export function stragglingMs({ random }: Env): number {
   return 100 + random.int(random.pick([500, 1_500, 1_500, 5_000]) as number)
 }
 
-export const simulated: OpenWorld = async (seed, isApart) => {
+export const simulated: OpenWorld = async (seed, isApart, options) => {
   const fabric = await createTestFabric({
     // The third host lends its clock to the test.
     nodes: 3,
@@ -51,6 +55,7 @@ export const simulated: OpenWorld = async (seed, isApart) => {
     // Only a monitored fabric has simulated disks.
     monitored: true,
     settings: (index) => ({
+      defaults: options?.defaults,
       monitoringEnabled: false,
       ...(index === 2 ? { peers: [] } : { persistenceConfig: { mode: 'memory' } }),
     }),
