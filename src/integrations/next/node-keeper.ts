@@ -230,6 +230,8 @@ export class NodeKeeper {
 
 async function createDurableNode(given: SettingsInput, contract?: Contract): Promise<Node> {
   const node = await createNode(given, { contract })
+  // The keeper tries again itself, so that requests, reloads and the stop need not wait.
+  lifecycleOf(node).skipDatabaseWait()
   const { databaseUrl, development, persistenceConfig } = node.settings
   if (development || databaseUrl !== null || persistenceConfig !== null) return node
   throw new InvalidOptionError(

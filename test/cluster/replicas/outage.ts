@@ -21,7 +21,9 @@ export interface Outcome {
   readonly lateMs: Readonly<Record<string, number>>
 }
 
-/** No delivery may time out, and a message that is delivered in vain stays away for that long. */
+/** The timeout of the handlers that run during the outage, which the longer outages outlast. */
+const LEASED = { defaultVisibilityTimeoutSeconds: 15, maxRetries: 0 }
+/** No other may time out, and a message that is delivered in vain stays away for that long. */
 const PATIENT = { defaultVisibilityTimeoutSeconds: 600, maxRetries: 0 }
 /** A replica declares another dead only after it has written heartbeats for six seconds. */
 const WARM_UP_MS = 7_000
@@ -68,7 +70,7 @@ class Work {
     const worker = this.#worker
     const options = { onError() {}, concurrency: 5 }
     for (const queue of ['held', 'delayed', 'tick', 'steady'])
-      await worker.declareQueue(queue, PATIENT)
+      await worker.declareQueue(queue, queue === 'held' ? LEASED : PATIENT)
     const hold = async (name: string): Promise<string> => {
       this.#ran(name)
       await this.handlersMayEnd.promise
@@ -85,7 +87,7 @@ class Work {
         await run.step('first', () => hold('held step'))
         return run.step('second', () => this.#ran('step'))
       },
-      settings,
+      { ...settings, queue: LEASED },
     )
     worker.workflow(
       'nap',

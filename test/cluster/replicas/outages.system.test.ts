@@ -6,11 +6,12 @@ import {
 } from '../../node/storage/postgres-server.ts'
 import { type Outage, suffer } from './outage.ts'
 
-/** Each lasts long enough for a silent replica to be declared dead. */
+/** Each lasts long enough for a silent replica to be declared dead, and for a timeout. */
 const OUTAGES: Outage[] = [
-  { kind: 'cut', affects: 'one', seconds: 14 },
-  { kind: 'stall', affects: 'one', seconds: 14 },
-  { kind: 'stall', affects: 'all', seconds: 14 },
+  { kind: 'cut', affects: 'one', seconds: 17 },
+  { kind: 'stall', affects: 'one', seconds: 17 },
+  { kind: 'stall', affects: 'all', seconds: 17 },
+  { kind: 'cut', affects: 'all', seconds: 17 },
 ]
 
 describe.runIf(isPostgresNeeded)('replicas that lose their database', () => {

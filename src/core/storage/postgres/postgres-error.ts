@@ -161,6 +161,20 @@ export function isFull(error: unknown): boolean {
   return (error as { readonly code?: unknown }).code === '53300' || isPoolerFull
 }
 
+/** The server is starting or stopping, or cannot be reached. */
+const OUTAGE_CODES = /^(?:57P0[1-3]|0800[0136]|ECONN|EPIPE|ETIMEDOUT|E\w+UNREACH|EAI_AGAIN)/
+/** The driver has no codes for these errors, and PgBouncer has the same code for all. */
+const OUTAGE_TEXTS = /timeout|terminated|no server that accepts|login has been failing/
+
+/** Whether a connection has failed for a reason that may pass without a change of the settings. */
+export function isOutage(error: unknown): boolean {
+  const cause = error instanceof StorageError ? (error.cause ?? error) : error
+  const { code, message, syscall } = Object(cause) as NodeJS.ErrnoException
+  if ([undefined, '08P01', 'storage_unavailable'].includes(code)) return OUTAGE_TEXTS.test(message)
+  // A server that is down has removed its Unix socket.
+  return OUTAGE_CODES.test(String(code)) || (code === 'ENOENT' && syscall === 'connect')
+}
+
 /** Whether a statement has certainly had no effect. If its connection failed, it may have. */
 export function wasRolledBack(error: unknown): boolean {
   if (!(error instanceof StorageError)) return true

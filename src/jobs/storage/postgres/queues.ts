@@ -12,6 +12,7 @@ import { createAdds } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
 import { type CursorLimits, Cursors } from './cursors.ts'
+import { DeliveryLeases } from './delivery-leases.ts'
 import { Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
@@ -79,6 +80,7 @@ export class PostgresQueueTables {
   readonly wakes: Wakes
   readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursors: Cursors
+  readonly leases = new DeliveryLeases()
   readonly #deps: QueueTablesDeps
   readonly #query: Query
   readonly #fetches: Fetches
@@ -278,6 +280,7 @@ export class PostgresQueueTables {
    */
   mayOffer(queue: number, message: PostgresMessage): boolean {
     const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
+    if (message.tick !== undefined) return false
     const ties =
       key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals ?? jobFacts?.isRelease
     return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
@@ -368,7 +371,8 @@ export class PostgresQueueTables {
     const returned = await this.#fetches.lost.recover((tokens) =>
       deliveries.returnLost(this.#query, { ...this.#scope, owner, tokens }),
     )
-    const failed = await deliveries.reclaimOverdue(this.#query, this.#scope)
+    const own = { owner, judgedUntilMs: this.leases.judgedUntilMs() }
+    const failed = await deliveries.reclaimOverdue(this.#query, { ...this.#scope, ...own })
     const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
     const resumed = await this.jobs.steps.wakeDue()
     await this.#removeReplaced([...returned, ...failed])

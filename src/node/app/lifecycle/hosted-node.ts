@@ -51,6 +51,8 @@ export interface HostedLifecycle {
   stopConsumers(): void
   /** Ends the long polls and streams of route handlers, and lets their calls finish. */
   endPolls(): void
+  /** Lets `start` fail if the database is down, instead of waiting for it. */
+  skipDatabaseWait(): void
   /** A node that stops awaits these after its consumers. They must not reject. */
   readonly cleanUps: Set<() => Promise<void>>
   /** The log for failures of the application's hooks. */

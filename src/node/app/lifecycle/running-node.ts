@@ -736,6 +736,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#client.stopConsumers().catch(() => {})
   }
 
+  skipDatabaseWait(): void {
+    this.#host.storage.wait.giveUp()
+  }
+
   #finishHandlers(): Promise<void> {
     const secondsMax = this.#init.supervised?.handlerSecondsLeft()
     return finishHandlers(this.#env, this.#client, this.settings.drainSeconds, secondsMax)
@@ -771,6 +775,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   async #shutDown(): Promise<void> {
+    this.skipDatabaseWait()
     // Wait for a start that is in progress. A start that failed has already cleaned up.
     await this.#starting?.catch(() => {})
     const { executor, systems } = this.#host

@@ -149,6 +149,7 @@ export class NodeHost {
     this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(
+      env,
       settings,
       deps.machine,
       () => machineViews.get(settings)?.takeStorage(),

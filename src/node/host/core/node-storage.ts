@@ -1,9 +1,11 @@
 /** The storage in which a node keeps its state, as configured by its settings. */
 
 import type { StorageSettings } from '../../../cluster/persistence/index.ts'
+import { defaultFlagsOf, type Env } from '../../../core/base/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { QueueStorage } from '../../../jobs/storage/index.ts'
 import type { Machine } from '../runtime/machine.ts'
+import { DatabaseWait } from './database-wait.ts'
 
 export type StoragePlace = ReturnType<typeof createNodeStorage>
 
@@ -22,20 +24,23 @@ export async function loadStorage({ persistenceConfig }: StorageSettings): Promi
  * @param measured Wraps the storage so that its operations are measured.
  */
 export function createNodeStorage(
+  env: Env,
   settings: Settings,
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
   measured: (storage: QueueStorage) => QueueStorage = (storage) => storage,
 ) {
   let storage: QueueStorage | undefined
+  const wait = new DatabaseWait(env, defaultFlagsOf(settings.defaults).waitsForDatabase)
 
   function opened(): QueueStorage | undefined {
     beforeOpen()
-    if (machine === undefined) return loaded?.openStorage(settings)
+    if (machine === undefined) return loaded?.openStorage(settings, wait)
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)
   }
 
   return {
+    wait,
     /** Opens the storage on first use. Returns undefined if none is configured. */
     open() {
       if (storage !== undefined) return storage

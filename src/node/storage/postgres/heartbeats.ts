@@ -137,6 +137,8 @@ export class Heartbeats {
   #isRescuing = false
   /** The reason why the latest heartbeats failed, or undefined while the database accepts them. */
   outage: string | undefined
+  /** Receives the server's time of each heartbeat. */
+  onBeat: ((nowMs: number) => void) | undefined
 
   constructor(query: Query, init: HeartbeatsInit) {
     this.#query = query
@@ -161,6 +163,7 @@ export class Heartbeats {
     const roll = await this.#write()
     const gapMs = Math.abs(roll.nowMs - this.#latestMs)
     this.#latestMs = roll.nowMs
+    this.onBeat?.(roll.nowMs)
     if (gapMs >= GAP_MS_MAX) this.#steadySinceMs = roll.nowMs
     this.#failedInARow = 0
     this.outage = undefined

@@ -12,7 +12,7 @@ import { IntervalClaims } from '../../../core/storage/postgres/interval-claims.t
 import { LeaseTable } from '../../../core/storage/postgres/leases.ts'
 import { createLogTables } from '../../../core/storage/postgres/logs.ts'
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
-import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts'
+import { asStorageError, isOutage } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome, ReplicaTable, replicaHome } from '../../../core/storage/postgres/replicas.ts'
 import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
@@ -38,6 +38,8 @@ export interface PostgresOptions {
   readonly isReplica?: boolean
   /** If omitted, the node takes its share of the connections that the server admits. */
   readonly connectionsMax?: number | undefined
+  /** Decides whether to try again if the database is down at the start. */
+  readonly wait?: { pause(failure: unknown): Promise<boolean> }
 }
 
 export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
@@ -63,8 +65,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
 
   async function open(): Promise<void> {
     try {
-      await database.open()
-      remarks.push(...(await database.withConnection((one) => prepareDatabase(one, place))))
+      remarks.push(...(await connect(database, options)))
       for (const text of database.warnings) remarks.push({ level: 'warn', text })
       await epochs.start()
       await heartbeats.beat()
@@ -87,6 +88,9 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   const epochs = new Epochs({ query: ask, cluster, migrations, migrate: migrateAgain })
   const tables = { query, cluster, owner, wakes, node: () => nodeId }
   const shared = new PostgresQueueTables(tables)
+  heartbeats.onBeat = (nowMs) => {
+    shared.leases.heartbeatMs = nowMs
+  }
   epochs.onRestored(() => shared.cursors.forget())
   const opened = open()
   opened.catch(() => {})
@@ -125,6 +129,17 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
       isClosed = true
       await database.close()
     },
+  }
+}
+
+async function connect(database: Database, { wait }: PostgresOptions): Promise<StorageRemark[]> {
+  for (const { place } = database; ; await database.close()) {
+    try {
+      await database.open()
+      return await database.withConnection((one) => prepareDatabase(one, place))
+    } catch (error) {
+      if (!isOutage(error) || !(await wait?.pause(asStorageError(error, place)))) throw error
+    }
   }
 }
 

@@ -1,11 +1,18 @@
 /** SQL that the functions and the statements of jobs share. */
 
 /**
+ * Whether the consumer of the message `m` still has time. `coalesce` keeps the planner from
+ * searching by deadline.
+ */
+export const HAS_TIME =
+  'coalesce(m.due > now() OR mpreg.is_leased(m.owner, m.consumers, m.due, m.pulled_for), false)'
+
+/**
  * Whether the message `m` is in flight for the claim in these expressions. A worker of an earlier
- * release sends no token. `coalesce` keeps the planner from searching by deadline.
+ * release sends no token.
  */
 export function isClaimed(consumer: string, attempt: string, token: string): string {
-  return `coalesce(m.due > now(), false) AND ${consumer} = ANY (m.consumers) AND m.attempt = ${attempt}
+  return `${HAS_TIME} AND ${consumer} = ANY (m.consumers) AND m.attempt = ${attempt}
     AND (${token} IS NULL OR m.token = ${token}) AND m.deliveries_max > 0`
 }
 

@@ -2,6 +2,19 @@
 import { deliveriesMax } from './fragments.ts'
 
 export const MESSAGE_FUNCTIONS = `
+-- Whether an overdue delivery stays with a consumer in the process of a replica. A timeout under 15
+-- seconds asks for a quicker verdict than heartbeats give. The lease ends after ten minutes, because
+-- a replica may have lost the database for good, or no node may be left to declare it dead.
+CREATE OR REPLACE FUNCTION mpreg.is_leased(
+  of_owner text, consumers text[], due timestamptz, timeout_seconds float8
+) RETURNS boolean LANGUAGE plpgsql STABLE COST 1 AS $$
+BEGIN
+  RETURN timeout_seconds >= 15 AND due > now() - interval '10 min' AND EXISTS (
+    SELECT FROM mpreg.replica r
+    WHERE r.id = substr(consumers[1], length('consumer_') + 1, 16)
+      AND r.owner = of_owner AND r.ended IS NULL);
+END $$;
+
 -- An application calls this function to add a message inside its own transaction. It runs with the
 -- rights of its owner, so the application's user needs no rights on the tables. Replacing it keeps
 -- the rights that were granted.

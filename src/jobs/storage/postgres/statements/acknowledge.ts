@@ -5,7 +5,7 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
-import { DELIVERED_AT } from '../functions/fragments.ts'
+import { DELIVERED_AT, HAS_TIME } from '../functions/fragments.ts'
 import { batchOf } from './batches.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
@@ -59,7 +59,7 @@ export const SETTLING = {
     DELETE FROM mpreg.message m
     USING ${batchOf(CLAIMS)} c
     WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name
-      AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
+      AND m.consumers IS NOT NULL AND ${HAS_TIME}
       AND (c.attempt IS NULL OR m.attempt = c.attempt) AND (c.token IS NULL OR m.token = c.token)
       AND CASE
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
@@ -73,7 +73,7 @@ export const SETTLING = {
   removed AS (
     DELETE FROM mpreg.message m
     USING ${batchOf({ ...CLAIMS, result: '@results json text' })} c
-    WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND coalesce(m.due > now(), false)
+    WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND ${HAS_TIME}
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
     RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.key,

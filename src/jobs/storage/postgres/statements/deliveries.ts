@@ -4,7 +4,7 @@ import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
-import { DELIVERED_AT } from '../functions/fragments.ts'
+import { DELIVERED_AT, HAS_TIME } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import type {
   PostgresClaim,
@@ -33,10 +33,9 @@ export interface LeftFlight {
 
 /**
  * Matches a message whose consumer still has time, even if no poll has ended a late delivery yet.
- * `coalesce` keeps the planner from searching by deadline instead of by name.
  */
 const CLAIMED = `m.queue = @queue AND m.name = @id
-    AND m.consumers IS NOT NULL AND coalesce(m.due > now(), false)
+    AND m.consumers IS NOT NULL AND ${HAS_TIME}
     AND (@attempt::integer IS NULL OR m.attempt = @attempt)
     AND (@token::text IS NULL OR m.token = @token)
     AND CASE
@@ -211,11 +210,19 @@ const lockOverdue = (condition: string, columns: string): string => `LATERAL (
         ${locked('overdue.tid', `due <= now() AND ${condition}`, columns)}
       LIMIT ${OVERDUE_AT_ONCE}) m`
 
+/** See delivery-leases.ts. */
+const MAY_TIME_OUT = `consumers IS NOT NULL AND (
+            NOT mpreg.is_leased(owner, consumers, due, pulled_for)
+            OR owner = @owner::text AND due <= to_timestamp(@judgedUntilMs::float8 / 1000))`
+
 /**
  * Fails the deliveries that no consumer acknowledged in time. Deliveries of a dead replica have no
  * owner, and are retried without back-off because they have already waited.
  */
-export const reclaimOverdue = statement<Sweep, PostgresOutcome & LeftFlight>(`
+export const reclaimOverdue = statement<
+  Sweep & { owner: string; judgedUntilMs: number },
+  PostgresOutcome & LeftFlight
+>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, m.deliveries_max,
       m.attempt >= m.deliveries_max AS dies,
@@ -224,7 +231,7 @@ export const reclaimOverdue = statement<Sweep, PostgresOutcome & LeftFlight>(`
       m.consumers,
       CASE WHEN m.owner IS NULL THEN 0 ELSE ${BACKOFF_SECONDS} END AS wait
     FROM mpreg.queue q
-    CROSS JOIN ${lockOverdue('consumers IS NOT NULL', 'id, attempt, deliveries_max, consumers, owner')}
+    CROSS JOIN ${lockOverdue(MAY_TIME_OUT, 'id, attempt, deliveries_max, consumers, owner')}
     WHERE q.cluster = @cluster),
   ${APPLY_FAILURES}`)
 

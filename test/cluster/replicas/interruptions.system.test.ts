@@ -1,0 +1,215 @@
+/** What the database decides for a replica that is interrupted at the worst moment. */
+import { Pool } from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { createVirtualEnv } from '../../../src/core/base/index.ts'
+import { createNode } from '../../../src/index.ts'
+import { PostgresQueue } from '../../../src/jobs/server/engines/postgres/postgres-queue.ts'
+import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/config.ts'
+import { PostgresSchedules } from '../../../src/jobs/server/registry/postgres-schedules.ts'
+import type { PostgresQueueState } from '../../../src/jobs/storage/index.ts'
+import { openPostgresStorage } from '../../../src/node/storage/index.ts'
+import {
+  createPostgresServer,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../../node/storage/postgres-server.ts'
+import { TcpProxy } from '../../support/tcp-proxy.ts'
+
+async function all<T>(events: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = []
+  for await (const event of events) list.push(event)
+  return list
+}
+
+describe.runIf(isPostgresNeeded)('a replica', () => {
+  let server: PostgresServer
+  let pool: Pool
+  beforeAll(async () => {
+    server = await createPostgresServer()
+    await server.start()
+    pool = new Pool({ connectionString: server.url })
+  })
+  afterAll(async () => {
+    await pool.end()
+    await server.dispose()
+  })
+
+  /** Opens the queue `q` without a node, so that only the test polls. */
+  async function open(cluster: string) {
+    const env = createVirtualEnv({ seed: 1 })
+    const storage = openPostgresStorage({ url: server.url, cluster, node: 'node' })
+    const store = storage.shared
+    const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
+    await store.define('q', JSON.stringify(config))
+    const state = async () => (await store.list())[0] as PostgresQueueState
+    const { id, number } = await state()
+    const queue = new PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
+    const queues = new Map([['q', queue]])
+    const schedules = new PostgresSchedules({ env, queues, store: () => store })
+    onTestFinished(() => {
+      queue.close()
+      return storage.close()
+    })
+    return { env, queue, schedules, state, storage, store }
+  }
+
+  describe('that is frozen for an hour', () => {
+    /** Sends the due tick, and stops before the write that would follow its message. */
+    async function tick(replica: Awaited<ReturnType<typeof open>>, afterCheck = async () => {}) {
+      const { env, schedules, state, store } = replica
+      const stopped = Promise.withResolvers<void>()
+      const isDue = store.isDue.bind(store)
+      store.isDue = (...given) => isDue(...given).finally(afterCheck)
+      store.advance = () => new Promise(() => stopped.resolve())
+      schedules.polled(await state())
+      await env.advance(1)
+      await stopped.promise
+    }
+
+    async function scheduled(cluster: string) {
+      const replica = await open(cluster)
+      const times = { name: 'yearly', cron: '0 0 1 6 *', time_zone: 'UTC' }
+      const message = { topic: 'q', payload: '1', delivery_guarantee: 'at_least_once', options: {} }
+      const body = JSON.stringify({ ...times, ...message })
+      await replica.store.schedule(replica.queue.number, { name: 'yearly', dueMs: 1_000, body })
+      return replica
+    }
+
+    it('after it has sent a tick does not leave that tick due', async () => {
+      const replica = await scheduled('after')
+      await tick(replica)
+      const { nowMs, schedules, waiting } = await replica.state()
+      expect(waiting).toBe(1)
+      expect(JSON.parse(schedules)[0].dueMs).toBeGreaterThan(nowMs)
+    })
+
+    it('before it sends a tick does not repeat what another has sent', async () => {
+      const [frozen, other] = [await scheduled('before'), await open('before')]
+      await tick(frozen, async () => {
+        await tick(other)
+        await pool.query('DELETE FROM mpreg.message; DELETE FROM mpreg.fingerprint')
+      })
+      expect((await frozen.state()).waiting).toBe(0)
+    })
+  })
+
+  describe('whose delivery is overdue', () => {
+    async function overdue(name: string, { by = '1 min', isRemote = false, seconds = 60 } = {}) {
+      const id = name.padEnd(16, '0')
+      const [own, other] = [await open(id), await open(id)]
+      await own.storage.replicas.register({ id, name, urls: [], publicKey: '', isMeasured: false })
+      const subscriberId = `consumer_${isRemote ? 'R'.repeat(16) : id}0000000001`
+      const options = { visibility_timeout_seconds: seconds }
+      await own.queue.enqueue({ id: 'm', topic: 'q', payload: 1, options })
+      expect(await own.queue.receive({ subscriberId })).toHaveLength(1)
+      await pool.query('UPDATE mpreg.message SET due = now() - $1::interval', [by])
+      const isAcknowledged = async () =>
+        (await own.queue.engine.settlements.acknowledgeMany([['m', 1]], subscriberId)).length === 0
+      return { isAcknowledged, other, own }
+    }
+
+    it('keeps it while its lease lasts', async () => {
+      const { isAcknowledged, other } = await overdue('kept')
+      expect((await other.store.sweep()).failed).toEqual([])
+      expect(await isAcknowledged()).toBe(true)
+    })
+
+    it('ends it itself if its consumer could have extended it', async () => {
+      const { isAcknowledged, own } = await overdue('dropped')
+      expect((await own.store.sweep()).failed).toHaveLength(1)
+      expect(await isAcknowledged()).toBe(false)
+    })
+
+    it.each([
+      ['remote', { isRemote: true }],
+      ['short', { seconds: 14 }],
+      ['ancient', { by: '11 min' }],
+    ])('loses a %s one', async (name, options) => {
+      const { isAcknowledged, other } = await overdue(name, options)
+      expect(await isAcknowledged()).toBe(false)
+      expect((await other.store.sweep()).failed).toHaveLength(1)
+    })
+  })
+
+  it('lets a reader of output resume with the offsets of one that has other defaults', async () => {
+    const settings = {
+      databaseUrl: server.url,
+      host: '127.0.0.1',
+      port: 0,
+      monitoringEnabled: false,
+    }
+    const plain = await createNode({
+      ...settings,
+      clusterId: 'output',
+      logLevel: 'ERROR',
+      defaults: '0.6',
+    })
+    const checked = await createNode({
+      ...settings,
+      clusterId: 'output',
+      logLevel: 'ERROR',
+      defaults: '0.7',
+    })
+    for (const node of [plain, checked]) {
+      onTestFinished(() => node.stop())
+      await node.start()
+      await node.declareQueue('chat')
+    }
+    plain.consume('chat', ({ output }) => output.write('a').then(() => output.write('b')))
+    const { id } = await plain.submit('chat', null)
+    for (const [first, second] of [
+      [plain, checked],
+      [checked, plain],
+    ] as const) {
+      const [head, ...rest] = await all(first.job('chat', id).output())
+      const after = Number(head?.offset)
+      expect(after > 2 ** 52).toBe(first === checked)
+      expect(await all(second.job('chat', id).output({ after }))).toEqual(rest)
+    }
+  })
+
+  describe('that starts', () => {
+    async function create(databaseUrl: string, defaults: '0.6' | '0.7' = '0.7') {
+      const waiting = Promise.withResolvers<void>()
+      const logSink = (line: unknown) =>
+        void (JSON.stringify(line).includes('waits for its database') && waiting.resolve())
+      const settings = { host: '127.0.0.1', port: 0, monitoringEnabled: false }
+      const node = await createNode({ ...settings, databaseUrl, defaults }, { logSink })
+      onTestFinished(() => node.stop())
+      return { node, waiting: waiting.promise }
+    }
+
+    it.each(['cut', 'stall'] as const)('during a %s waits for the database', async (kind) => {
+      await using proxy = await TcpProxy.start(server.url)
+      proxy[kind]()
+      const { node, waiting } = await create(proxy.url)
+      const started = node.start()
+      await Promise.race([waiting, started])
+      proxy.restore()
+      await started
+      await node.declareQueue(kind)
+      await node.stop()
+    })
+
+    it('can be stopped while it waits, and does not wait with earlier defaults', async () => {
+      await using proxy = await TcpProxy.start(server.url)
+      proxy.cut()
+      const unavailable = { code: 'storage_unavailable' }
+      const earlier = await create(proxy.url, '0.6')
+      await expect(earlier.node.start()).rejects.toMatchObject(unavailable)
+      const { node, waiting } = await create(proxy.url)
+      const failure = node.start().catch((error: unknown) => error)
+      await waiting
+      await node.stop()
+      expect(await failure).toMatchObject(unavailable)
+    })
+
+    it.each([{ username: 'unknown' }, { pathname: '/unknown' }, { search: 'sslmode=verify-full' }])(
+      'with %o in its URL fails at once',
+      async (mistake: object) => {
+        const { node, waiting } = await create(Object.assign(new URL(server.url), mistake).href)
+        await expect(Promise.race([waiting, node.start()])).rejects.toThrow('PostgreSQL at')
+      },
+    )
+  })
+})
