@@ -3,6 +3,7 @@ import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createVirtualEnv } from '../../../src/core/base/index.ts'
 import { createNode } from '../../../src/index.ts'
+import { NodeKeeper } from '../../../src/integrations/next/node-keeper.ts'
 import { PostgresQueue } from '../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/config.ts'
 import { PostgresSchedules } from '../../../src/jobs/server/registry/postgres-schedules.ts'
@@ -202,6 +203,16 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       await waiting
       await node.stop()
       expect(await failure).toMatchObject(unavailable)
+    })
+
+    it('inside Next.js lets no request wait for the database', async () => {
+      await using proxy = await TcpProxy.start(server.url)
+      proxy.cut()
+      const settings = { defaults: '0.7', host: '127.0.0.1', port: 0 } as const
+      const keeper = new NodeKeeper({ databaseUrl: proxy.url, settings })
+      await expect(keeper.node()).rejects.toMatchObject({ cause: { code: 'storage_unavailable' } })
+      keeper.beginStop()
+      await keeper.stop()
     })
 
     it.each([{ username: 'unknown' }, { pathname: '/unknown' }, { search: 'sslmode=verify-full' }])(
