@@ -53,6 +53,7 @@ export class PostgresClient extends SendingClient {
   /** Whether work has gone into a transaction since the application last waited for a job. */
   #hasUncommitted = false
   readonly #env: Env
+  readonly #defaults: ProgramOptions['defaults']
   readonly #timers: DormantTimers
   readonly #database: ClientDatabase
   readonly #queues: ClientQueues
@@ -70,7 +71,12 @@ export class PostgresClient extends SendingClient {
     this.#env = env
     this.#timers = new DormantTimers(env.clock)
     this.#database = database
-    this.#queues = new ClientQueues({ ...env, timers: this.#timers }, database.store)
+    this.#queues = new ClientQueues(
+      { ...env, timers: this.#timers },
+      database.store,
+      options.defaults,
+    )
+    this.#defaults = options.defaults
     this.#activeMs = env.clock.monotonic()
   }
 
@@ -220,6 +226,7 @@ export class PostgresClient extends SendingClient {
       new ClientQueues(
         { ...this.#env, timers: this.#timers },
         this.#database.storeIn((parts, values) => pinned.ask(parts, values)),
+        this.#defaults,
       )
     this.#ofTransactions.set(pinned.given, queues)
     return queues

@@ -3,7 +3,7 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
-import type { Env } from '../../core/base/index.ts'
+import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { ClientStore } from '../storage/index.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
@@ -48,10 +48,10 @@ export class ClientQueues {
   readonly #releases = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
-  constructor(env: Env, store: ClientStore) {
+  constructor(env: Env, store: ClientStore, defaults: DefaultsRelease | null | undefined) {
     const catalog = new ClientCatalog({ env, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
     const queues = new QueueRegistry(catalog)
-    const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX }
+    const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX, defaults }
     const host = { env, settings, nodeId: () => 'client' }
     this.service = new JobService({ host, queues }, new QueueAccess(host, queues), {
       onDemand: catalog,

@@ -3,7 +3,7 @@
  * the background work of a node, but no fabric.
  */
 
-import type { Env } from '../../core/base/index.ts'
+import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
@@ -27,6 +27,7 @@ export interface WorkerQueuesInit {
   readonly storage: PostgresQueueStorage
   readonly work: WorkTable
   readonly clusterId: string
+  readonly defaults?: DefaultsRelease | undefined
   /** It stands in place of a node's id. */
   readonly name: string
   readonly jobOutcomeSeconds?: number | undefined
@@ -53,7 +54,7 @@ export class WorkerQueues {
     const storage = () => init.storage
     const host = {
       env,
-      settings: { clusterId, clientMessageBytesMax: FRAME_BYTES_MAX },
+      settings: { clusterId, clientMessageBytesMax: FRAME_BYTES_MAX, defaults: init.defaults },
       nodeId: () => name,
     }
     const observer = createQueueMeter({

@@ -3,7 +3,12 @@
  * that a process without a fabric needs. A node uses the subclass in serving/fabric-access.ts.
  */
 
-import type { Env } from '../../../core/base/index.ts'
+import {
+  type DefaultFlags,
+  type DefaultsRelease,
+  defaultFlagsOf,
+  type Env,
+} from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import type { EventLog } from '../../../core/telemetry/index.ts'
 import { MpregError, type RawJson, workflowOfQueue } from '../../../core/wire/index.ts'
@@ -22,7 +27,11 @@ import type { QueueRegistry } from './queue-registry.ts'
 /** The node, worker or client that runs the job service. */
 export interface ServiceHost {
   readonly env: Env
-  readonly settings: { readonly clusterId: string; readonly clientMessageBytesMax: number }
+  readonly settings: {
+    readonly clusterId: string
+    readonly clientMessageBytesMax: number
+    readonly defaults: DefaultsRelease | null | undefined
+  }
   readonly events?: Pick<EventLog, 'report'> | undefined
   nodeId(): string
 }
@@ -48,10 +57,12 @@ export interface OutputRelay {
 }
 
 export class QueueAccess {
+  readonly flags: DefaultFlags
   readonly #host: ServiceHost
   readonly #queues: QueueRegistry
 
   constructor(host: ServiceHost, queues: QueueRegistry) {
+    this.flags = defaultFlagsOf(host.settings.defaults)
     this.#host = host
     this.#queues = queues
   }
