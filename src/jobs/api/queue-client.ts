@@ -16,7 +16,7 @@ import {
 import { checkJobOptions } from '../client/check-job-options.ts'
 import { QueueConsumer } from '../client/consumer.ts'
 import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
-import { HandlerScopes, type HandlerScopesDeps } from '../client/handler-scopes.ts'
+import { HandlerScopes, type HandlerScopesDeps } from '../client/handler-reports.ts'
 import { JobMessage } from '../client/job-message.ts'
 import { declareQueue } from '../client/management.ts'
 import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'

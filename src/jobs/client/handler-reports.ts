@@ -1,4 +1,5 @@
 /** Runs each handler of a queue in a scope, and reports to the node what it has done. */
+import type { Tracer } from '../../core/base/index.ts'
 import {
   type Cancel,
   type ClaimRecorder,
@@ -14,7 +15,9 @@ import {
   WorkSite,
 } from '../../core/base/index.ts'
 import { CommandNotFoundError } from '../../core/client/errors.ts'
+import { processTraced } from '../../core/client/traced-call.ts'
 import { attributesOfScope, type CaseAttribute, workflowOfQueue } from '../../core/wire/browser.ts'
+import type { BatchHandler } from './batch-consumer.ts'
 import type { CallFunction } from './queue-sender.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
@@ -30,7 +33,7 @@ const REPORTED_MS_MIN = 5
 const DESCRIBING_RATE = { ratePerSecond: 20, burst: 100 }
 const UNKNOWN_ATTRIBUTES = "unexpected keyword argument 'attributes'"
 
-export class HandlerReports {
+class HandlerReports {
   readonly #call: CallFunction
   readonly #now: () => number
   readonly #queue: string
@@ -135,4 +138,45 @@ function attributesOf(scope: HandlerScope, error: unknown): CaseAttribute[] {
   const attributes = attributesOfScope(scope, error)
   if (scope.describeRun === undefined) return attributes
   return [...scope.describeRun(), ...attributes.filter(({ source }) => source === 'code')]
+}
+
+export interface HandlerScopesDeps {
+  readonly env: Pick<Env, 'clock'>
+  readonly tracer: Tracer | undefined
+  readonly callGraph: boolean
+  readonly call: CallFunction
+}
+
+/**
+ * Runs the handlers of a queue so that their calls, sends and publications are linked to the queue
+ * and, where there is a tracer, continue the trace of the message's sender.
+ */
+export class HandlerScopes {
+  readonly #deps: HandlerScopesDeps
+  readonly #queue: string
+  #reports: HandlerReports | undefined
+
+  constructor(deps: HandlerScopesDeps, queue: string) {
+    this.#deps = deps
+    this.#queue = queue
+  }
+
+  single<T>(handle: (message: QueuedMessage<T>) => unknown): typeof handle {
+    return (message) => this.#run([message], () => handle(message))
+  }
+
+  batch<T>(handle: BatchHandler<T>): BatchHandler<T> {
+    return (messages, batch) => this.#run([...messages], () => handle(messages, batch))
+  }
+
+  #run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
+    const { callGraph, tracer } = this.#deps
+    const work = callGraph ? () => this.#runInScope(messages, handle) : handle
+    return tracer === undefined ? work() : processTraced(tracer, this.#queue, messages, work)
+  }
+
+  #runInScope(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
+    this.#reports ??= new HandlerReports(this.#deps, this.#queue)
+    return this.#reports.run(messages, handle)
+  }
 }

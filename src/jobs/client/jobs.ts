@@ -1,10 +1,13 @@
 /** Submits jobs. */
 
+import type { Random } from '../../core/base/index.ts'
 import { backoffMs, type Env } from '../../core/base/index.ts'
+import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
-import { InvalidOptionError } from '../../core/wire/browser.ts'
+import { InvalidOptionError, ownerOfJob, userJobId } from '../../core/wire/browser.ts'
+import type { JobDetails, JobPage } from '../wire/browser.ts'
 import { JOB_HEADER } from '../wire/browser.ts'
-import type { SubmitOptions } from './job-api.ts'
+import type { JobListing, SubmitOptions } from './job-api.ts'
 import { type CallForJobs, lacksJobs } from './job-followers.ts'
 import { checkJob, type HandleProgram, JobHandles, onceMoved } from './job-handle.ts'
 import { JobSubmitter, type ReceivedSubmitAnswer } from './job-submitter.ts'
@@ -112,5 +115,31 @@ export class Jobs extends JobHandles {
       throw new InvalidOptionError(problemText('submit takes either after or transaction'))
     const headers = { ...options.headers, [JOB_HEADER]: '[]' }
     return this.#send(queue, payload, { ...options, headers })
+  }
+}
+
+/**
+ * Applies the option `user` of `submit`, by putting the user into the job's id.
+ * @throws {InvalidOptionError} If the id is too long, or names a user without the option.
+ */
+export function withOwner(given: SubmitOptions, random: Pick<Random, 'ulid'>): SubmitOptions {
+  if (given.user !== undefined) {
+    const { user, ...options } = given
+    return { ...options, messageId: userJobId(user, options.messageId ?? random.ulid()) }
+  }
+  // An id that the application took from a request must not make the job somebody's.
+  if (ownerOfJob(given.messageId ?? '') === undefined) return given
+  throw new InvalidOptionError("a messageId that begins with mpreg-user/ needs the option 'user'")
+}
+
+export function createJobListing(call: CallForJobs): JobListing {
+  function ask(fun: string, queue: string, kwargs: object): Promise<unknown> {
+    checkName('the name of a queue', queue)
+    return call({ kwargs: { queue_name: queue, ...kwargs }, idempotent: true }, fun)
+  }
+  return {
+    list: async (queue, query = {}) => (await ask('queue_job_list', queue, { query })) as JobPage,
+    details: async (queue, id) =>
+      ((await ask('queue_job_details', queue, { job_id: id })) ?? undefined) as JobDetails<unknown>,
   }
 }

@@ -19,7 +19,7 @@ import {
 import { mayPass } from '../client/delivery-requests.ts'
 import type { SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
-import { withOwner } from '../client/job-owner.ts'
+import { withOwner } from '../client/jobs.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { refusedSend } from '../client/refused-send.ts'
 import {

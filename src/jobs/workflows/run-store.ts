@@ -3,7 +3,7 @@
  * background, and the execution looks at their results whenever `onChange` is called.
  */
 
-import { defined, describeThrown, type Env } from '../../core/base/index.ts'
+import { describeThrown, type Env } from '../../core/base/index.ts'
 import { encodeJson } from '../../core/wire/browser.ts'
 import { isPassingOrLost } from '../client/delivery-requests.ts'
 import type { JobMessage } from '../client/job-message.ts'
@@ -327,7 +327,11 @@ export class RunStore {
   #textOf(record: Omit<StepRecord, 'at'>): string {
     const { retryKey, start } = this.history
     const generation = start?.generation
-    return encodeJson(defined({ generation, ...record, at: this.now(), retry: retryKey }))
+    const all: Record<string, unknown> = { generation, ...record, at: this.now(), retry: retryKey }
+    // `defined` takes several times as long, because it must cope with any key.
+    const kept: typeof all = {}
+    for (const key in all) if (all[key] !== undefined) kept[key] = all[key]
+    return encodeJson(kept)
   }
 }
 

@@ -48,12 +48,12 @@ function measuredStore<T extends object>(name: string, store: T, clock: Clock, w
   const methods = new Map<string | symbol, unknown>()
   return new Proxy(store, {
     get(_store, key) {
+      const known = methods.get(key)
+      if (known !== undefined) return known
       const member: unknown = Reflect.get(store, key)
       if (typeof member !== 'function') return member
-      if (!methods.has(key)) {
-        const meter = work.meter('storage', `${name}.${String(key)}`)
-        methods.set(key, measuredMethod(member.bind(store), meter, clock, key === 'addAll'))
-      }
+      const meter = work.meter('storage', `${name}.${String(key)}`)
+      methods.set(key, measuredMethod(member.bind(store), meter, clock, key === 'addAll'))
       return methods.get(key)
     },
   })

@@ -45,7 +45,7 @@ export function createCorrelationCounts() {
       if (target) {
         const pair = `${event.source_system}_to_${target}`
         const known = pairEvents.get(pair)
-        if (known !== undefined) pairEvents.set(pair, known + 1)
+        if (known !== undefined) pairEvents.set(pair, known + Number(event.metadata?.messages ?? 1))
       }
       const metadata = event.metadata
       if (metadata === undefined) return

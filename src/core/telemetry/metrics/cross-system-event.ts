@@ -62,6 +62,8 @@ export type CrossSystemEvent =
       readonly id: string
       readonly queue: string
       readonly messageId: string
+      /** The size of a batch, whose first message is the one that is named. */
+      readonly count?: number
       readonly from: EventSystem
     } & Outcome)
   | ({ readonly kind: 'dial'; readonly id: string; readonly url: string } & Outcome)
@@ -167,7 +169,12 @@ export function eventInput(event: CrossSystemEvent): EventInput {
       return {
         ...chained(event, 'cross_system_correlation', event.from, 'queue'),
         ...outcome(event),
-        metadata: { kind: 'enqueue', queue: event.queue, message_id: event.messageId },
+        metadata: {
+          kind: 'enqueue',
+          queue: event.queue,
+          message_id: event.messageId,
+          ...(event.count && { messages: event.count }),
+        },
       }
     case 'dial':
       return {

@@ -42,9 +42,9 @@ export class WorkMeter {
   }
 
   /** Records several operations that succeeded, and that each took this long. */
-  allDone(times: number, totalMs: number): void {
+  allDone(times: number, totalMs: number, bytes = 0): void {
     const tally = this.#current(totalMs >= NOTABLE_MS)
-    tally.count(times, 0)
+    tally.count(times, bytes)
     tally.took(totalMs, 0, times)
   }
 

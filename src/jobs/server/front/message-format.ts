@@ -3,8 +3,9 @@
  * payload unchanged. A store that was taken over from a Python node also contains messages in the
  * Python format.
  */
+
 import { copiedText } from '../../../core/base/index.ts'
-import { memberStarts, quoted, RawJson, valueText } from '../../../core/wire/index.ts'
+import { encodeJson, memberStarts, quoted, RawJson, valueText } from '../../../core/wire/index.ts'
 import { JOB_BODY_START } from '../../storage/index.ts'
 import type { ConcreteQueueOptions, QueueMessage, QueueMessageGuarantee } from '../../wire/index.ts'
 import { isJob } from './jobs/job-store.ts'
@@ -96,4 +97,12 @@ function pythonMessage(text: string): QueueMessage {
     options: options as unknown as ConcreteQueueOptions,
     created_at: fields.created_at,
   }
+}
+
+/**
+ * Returns a payload as JSON text, which is how queues keep it.
+ * @throws {EncodingError} If the payload cannot be encoded.
+ */
+export function rawOf(payload: unknown): RawJson {
+  return payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
 }

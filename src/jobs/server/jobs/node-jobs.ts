@@ -22,11 +22,11 @@ import {
 } from '../../wire/index.ts'
 import { FailingHooks } from '../diagnosis/failing-hooks.ts'
 import {
+  checkJobId,
   JobMovingError,
   JobNotRetryableError,
   JobNotYetRetryableError,
 } from '../front/jobs/job-errors.ts'
-import { checkJobId } from '../front/jobs/job-id.ts'
 import { announcedHolds, holdPart, parentPart } from '../front/jobs/job-parts.ts'
 import { type JobHold, jobOptions } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'

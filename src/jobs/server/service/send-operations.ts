@@ -6,7 +6,7 @@ import type { QueueInput, QueueSendResult } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
-import { rawOf } from '../front/raw-payload.ts'
+import { rawOf } from '../front/message-format.ts'
 import { isRepeat } from '../front/send-result.ts'
 import type { IgnoredPriorities } from '../jobs/ignored-priority.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
@@ -60,11 +60,41 @@ class Sender {
     const startedMs = env.clock.monotonic()
     const texts = payloads.map(rawOf)
     return andThen(queue.durably.sendAll(texts), (results) => {
-      if (this.#meters === undefined) return results
-      const latencyMs = this.#since(startedMs)
-      for (let index = 0; index < results.length; index++)
-        this.#report(call, queueName, latencyMs, results[index] as QueueSendResult, texts[index])
+      if (this.#meters !== undefined)
+        this.#reportAll(call, queueName, this.#since(startedMs), results, texts)
       return results
+    })
+  }
+
+  /** The accepted messages of a batch share one measurement, and one event that names the first. */
+  #reportAll(
+    call: Call,
+    queue: string,
+    latencyMs: number,
+    results: readonly QueueSendResult[],
+    payloads: readonly RawJson[],
+  ): void {
+    let [messageId, count, bytes] = ['', 0, 0]
+    for (const [at, result] of results.entries()) {
+      const payload = payloads[at] as RawJson
+      if (result.success && !isRepeat(result)) {
+        messageId ||= result.message_id
+        count++
+        bytes += payload.text.length
+      } else this.#report(call, queue, latencyMs, result, payload)
+    }
+    if (count === 0) return
+    this.#meters?.allSent(queue, originOf(call), count, latencyMs, bytes)
+    const id = call.requestId
+    this.#host.events?.report({
+      kind: 'enqueue',
+      id,
+      queue,
+      messageId,
+      count,
+      from: 'rpc',
+      latencyMs,
+      ok: true,
     })
   }
 

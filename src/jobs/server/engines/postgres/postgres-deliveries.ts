@@ -243,7 +243,7 @@ export class PostgresDeliveries {
       attempt,
       token,
     }))
-    for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
+    this.#settlements.taken?.delivered(taken, consumer)
     const at = messages.at(-1)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
       const fresh = taken.filter((_, place) => messages[place]?.insertedAt !== undefined)

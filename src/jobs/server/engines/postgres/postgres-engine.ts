@@ -39,10 +39,9 @@ import type { PostgresJobs } from './postgres-jobs.ts'
 import { PostgresLetters } from './postgres-letters.ts'
 import { PostgresOpenRows } from './postgres-open-rows.ts'
 import { PostgresOperations } from './postgres-operations.ts'
-import { type PostgresRows, RowCounts, WakeUps } from './postgres-rows.ts'
+import { type PostgresRows, RecentJobs, RowCounts, WakeUps } from './postgres-rows.ts'
 import { PostgresSettlements } from './postgres-settlements.ts'
 import { PostgresSlots } from './postgres-slots.ts'
-import { RecentJobs } from './recent-jobs.ts'
 
 export interface PostgresEngineInit {
   /** The queue's number in the database. */

@@ -46,9 +46,9 @@ import { JobWatchers } from '../../front/jobs/job-watchers.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
-import type { RecentJobs } from './recent-jobs.ts'
 
 /** What {@link PostgresJobs} needs from its queue. */
 export interface PostgresJobsQueue extends PostgresStepsQueue {

@@ -30,12 +30,15 @@ export class TakenMessages {
     this.#queue = queue
   }
 
-  delivered(message: ReceivedQueueMessage, consumer: string | undefined): void {
-    const { message_id: id, options } = message
-    if (this.#taken.size >= TAKEN_MAX) this.#taken.delete(this.#taken.keys().next().value as string)
+  delivered(messages: readonly ReceivedQueueMessage[], consumer: string | undefined): void {
     const takenMs = this.#clock.monotonic()
-    this.#taken.set(id, { id, consumer, key: options.fair_key, takenMs })
-    this.#meters.delivered(this.#queue, message, message.attempt, consumer, takenMs)
+    for (const message of messages) {
+      const { message_id: id, options } = message
+      if (this.#taken.size >= TAKEN_MAX)
+        this.#taken.delete(this.#taken.keys().next().value as string)
+      this.#taken.set(id, { id, consumer, key: options.fair_key, takenMs })
+      this.#meters.delivered(this.#queue, message, message.attempt, consumer, takenMs)
+    }
   }
 
   handled(id: string, consumer: string | undefined, ms: number): void {

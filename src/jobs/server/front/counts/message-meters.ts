@@ -122,6 +122,17 @@ export class MessageMeters {
     else meter.done(ms, 0, bytes)
   }
 
+  /** Records the accepted messages of one batch, which have this many bytes together. */
+  allSent(
+    queue: string,
+    origin: WorkLabels | undefined,
+    count: number,
+    ms: number,
+    bytes: number,
+  ): void {
+    this.#send.meter(queue, origin ?? NO_LABELS).allDone(count, ms, bytes)
+  }
+
   sendFailed(queue: string, origin: WorkLabels | undefined, error: unknown): void {
     this.#send.meter(queue, origin ?? NO_LABELS).failed(errorLine(error))
   }

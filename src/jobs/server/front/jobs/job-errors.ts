@@ -2,7 +2,9 @@
  * The errors that job operations throw. The way a job ended is reported in the result, not as an
  * error.
  */
+
 import { MpregError } from '../../../../core/wire/index.ts'
+import { isMessageId } from '../config.ts'
 
 /** The job is being moved to another queue or node. */
 export class JobMovingError extends MpregError {
@@ -73,4 +75,10 @@ export class RunNotForkableError extends MpregError {
   constructor(queue: string, id: string, why: string) {
     super(`run ${id} of queue ${queue} cannot be forked: ${why}`)
   }
+}
+
+/** @throws {JobArgumentError} If no job can have this id. */
+export function checkJobId(queue: string, id: string): void {
+  const wanted = 'the id of a job, which has 1 to 128 visible ASCII characters'
+  if (!isMessageId(id)) throw new JobArgumentError(queue, 'job_id', wanted)
 }
