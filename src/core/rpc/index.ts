@@ -23,7 +23,6 @@ export {
   type ExecutorOptions,
   type ExecutorSnapshot,
 } from './execution/executor.ts'
-export { failureObject } from './execution/failure-object.ts'
 export * from './execution/following.ts'
 export * from './execution/local-response.ts'
 export type { CallMiddleware } from './execution/middleware.ts'
@@ -74,10 +73,7 @@ export * from './functions/mismatches.ts'
 export type { Absence, Candidate, NotFoundExplanation } from './functions/not-found.ts'
 export * from './functions/object-parameter.ts'
 export {
-  bindArguments,
-  declaredParameters,
   type ParameterInit,
-  signatureOf,
 } from './functions/parameters.ts'
 export {
   type RegisteredFunction,

@@ -135,9 +135,9 @@ function relay(node: Node, worker: PostgresWorker, fun: (typeof RELAYED)[number]
       const isOutage = [ConnectionLostError, NotConnectedError, RequestTimeoutError].some(
         (kind) => error instanceof kind,
       )
-      if (!isOutage || !LONG_POLLS.includes(fun)) throw error
-      // A page then keeps following its run.
-      throw new RpcError({ code: RPC_CODES.overloaded, message: 'the database is unavailable' })
+      // A page then keeps following its run. It must not get the cause, which names the database.
+      const passing = { code: RPC_CODES.overloaded, message: 'the database is unavailable' }
+      throw isOutage && LONG_POLLS.includes(fun) ? new RpcError(passing) : error
     }
   }
   node.register(fun, run, { params, raw: true, withCall: true })
