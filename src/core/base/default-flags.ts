@@ -91,6 +91,12 @@ export const DEFAULT_FLAGS = {
     on: 'The login could not be checked (503).',
     off: 'The login is refused (401).',
   },
+  mergesQueuesOnRequest: {
+    since: '0.7',
+    subject: 'A [second queue of one name](queues.md#two-queues-of-the-same-name)',
+    on: 'It is set aside until an operator merges or discards it.',
+    off: 'The two are merged at once.',
+  },
   notifiesOncePerProblem: {
     since: '0.7',
     subject: 'Several alerts about [one problem](alerts.md#one-notification-for-one-problem)',

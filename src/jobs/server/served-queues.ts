@@ -4,7 +4,7 @@
  */
 
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
-import type { Cancel } from '../../core/base/index.ts'
+import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
 import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
@@ -78,7 +78,8 @@ export class ServedQueues implements QueueApi {
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
     const isShared = settings.persistenceConfig?.mode === 'postgres'
-    const claims = isShared ? undefined : new MergeClaims(env, () => this.storage())
+    const flags = defaultFlagsOf(settings.defaults)
+    const claims = isShared ? undefined : new MergeClaims(env, () => this.storage(), flags)
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
@@ -235,6 +236,7 @@ export class ServedQueues implements QueueApi {
       queues: queueFacts(queues, this.#watch),
       divided_queues: this.merging?.divided() ?? [],
       held_queues: this.merging?.held() ?? [],
+      ...(this.claims?.mergesOnRequest && { set_aside_queues: this.merging?.aside.list() ?? [] }),
       returned_queues: returnedQueues(queues, this.claims),
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),

@@ -164,6 +164,13 @@ export const QUEUE_OPERATIONS = {
     permission: 'operate',
     done: 'merged with those of its name at other nodes',
   },
+  queue_discard: {
+    summary: 'Delete the copies of a queue that nodes have set aside. The queue itself is kept.',
+    input: wholeQueue,
+    output: output<{ readonly discarded: readonly string[] }>(),
+    permission: 'administer',
+    done: 'cleared of the copies that were set aside',
+  },
   queue_pause: {
     summary: 'Stop deliveries. The queue still accepts messages.',
     input: wholeQueue,

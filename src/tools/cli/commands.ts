@@ -162,6 +162,7 @@ export const topCommands: readonly TopCommand[] = [
       pause: 'mpreg queue pause work',
       resume: 'mpreg queue resume work',
       merge: 'mpreg queue merge work',
+      discard: 'mpreg queue discard work',
       receive: 'mpreg queue receive work --max 10',
       'dead-letters': 'mpreg queue dead-letters work',
       redrive: 'mpreg queue redrive work',

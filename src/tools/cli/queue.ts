@@ -284,7 +284,13 @@ function declareMessageList(
 
 /** Declares the commands that change a whole queue. They can take a long time. */
 function declareChanges(queue: Command): void {
-  const plain = ['queue_pause', 'queue_resume', 'queue_merge', 'queue_delete'] as const
+  const plain = [
+    'queue_pause',
+    'queue_resume',
+    'queue_merge',
+    'queue_discard',
+    'queue_delete',
+  ] as const
   const change = (name: string, fun: (typeof plain)[number] | 'queue_purge', flags: ClusterFlags) =>
     request(
       flags,

@@ -70,6 +70,7 @@ const LOST_NODE = {
   ...FAILED_CALLS,
   ...FAILED_QUEUE,
   queue_held: 'queues',
+  queue_set_aside: 'queues',
   queue_away: 'queues',
   queue_messages_lost: 'queues',
   service_away: 'nodes',

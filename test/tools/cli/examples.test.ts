@@ -55,6 +55,7 @@ beforeAll(async () => {
     persistenceConfig: { mode: 'sqlite', dataDir: path.join(folder, 'state') },
     logLevel: 'CRITICAL',
     release: 'shop-1',
+    defaults: '0.7',
     enableDefaultQueue: true,
     enableDefaultCache: true,
     enableProposals: true,

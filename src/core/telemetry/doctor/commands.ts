@@ -44,6 +44,7 @@ export const commands = {
   explainFunctionAt: askedOf('mpreg explain function'),
   queueInfo: askedOf('mpreg queue info'),
   queueMerge: askedOf('mpreg queue merge'),
+  queueDiscard: askedOf('mpreg queue discard'),
   queueForce: askedOf('mpreg queue create --force'),
   queueRedrive: about('mpreg queue redrive'),
   queueDeadLetters: askedOf('mpreg queue dead-letters'),

@@ -29,6 +29,10 @@ const CASES: Readonly<
     facts: { returned_queues: [{ name: 'orders', waiting: 3, deleted_at: 1 }] },
     finds: ['warning queue_returned a orders'],
   },
+  'a queue that is set aside': {
+    facts: { set_aside_queues: [{ name: 'orders', owner: 'b', waiting: 3, has_open_jobs: true }] },
+    finds: ['warning queue_set_aside a orders'],
+  },
 }
 
 const examination = (facts: DivisionFacts, ids = ['a']) =>

@@ -22,7 +22,7 @@ const DIVIDED_SECONDS = 30
  */
 const HELD_SECONDS = 5
 
-const { listOf, number, optional, record, text, time } = factsOf
+const { flag, listOf, number, optional, record, text, time } = factsOf
 
 /** Several queues with one name, at least one of which is meant for the whole cluster. */
 const dividedQueue = record({
@@ -44,17 +44,22 @@ const returnedQueue = record({ name: text, waiting: number, deleted_at: time })
  * answer.
  */
 const heldQueue = record({ name: text, owner: text, waiting: number, seconds: number })
+/** A queue that has lost its name to the queue of the node `owner`, and waits for an operator. */
+const setAsideQueue = record({ name: text, owner: text, waiting: number, has_open_jobs: flag })
 
 export const divisionFacts = {
+  set_aside_queues: optional(listOf(setAsideQueue)),
   held_queues: optional(listOf(heldQueue)),
   divided_queues: optional(listOf(dividedQueue)),
   returned_queues: optional(listOf(returnedQueue)),
 }
 export type DividedQueue = FactsOf<typeof dividedQueue>
 export type ReturnedQueue = FactsOf<typeof returnedQueue>
+export type SetAsideQueue = FactsOf<typeof setAsideQueue>
 export type HeldQueue = FactsOf<typeof heldQueue>
 
 export interface DivisionFacts {
+  readonly set_aside_queues?: readonly SetAsideQueue[]
   readonly held_queues?: readonly HeldQueue[]
   readonly divided_queues?: readonly DividedQueue[]
   readonly returned_queues?: readonly ReturnedQueue[]
@@ -144,5 +149,20 @@ export const divisionRules = [
     ],
     remedy: 'Delete it at that node, too, or keep its messages with mpreg queue merge.',
     command: ({ name, node }) => commands.queueInfo(name, node),
+  }),
+  rule({
+    ...about,
+    code: 'queue_set_aside',
+    find: (exam: Examination<DivisionFacts>) =>
+      reported(exam, ({ set_aside_queues: queues }) => queues),
+    subjects: ({ cluster, name, node }) => [subjects.queue(cluster, name), subjects.node(node)],
+    summary: ({ name, node, owner }) =>
+      `Node ${node} has set aside its copy of queue '${name}', because ${owner} owns that name. The copy takes and delivers nothing.`,
+    evidence: ({ has_open_jobs, node, waiting }) => [
+      `${node}: ${waiting} messages wait in the copy, and it has ${has_open_jobs ? '' : 'no '}unfinished jobs`,
+    ],
+    remedy: ({ name, node }) =>
+      `Merge the copy into the queue. If you have already sent its work again, delete it with ${commands.queueDiscard(name, node)}.`,
+    command: ({ name, node }) => commands.queueMerge(name, node),
   }),
 ]

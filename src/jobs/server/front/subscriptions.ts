@@ -48,7 +48,7 @@ export interface QueueSubscription extends QueueSubscriptionInit {
   /** The number of deliveries that await an acknowledgement. */
   inFlight: number
   /** Ends the subscription at the node to which the queue has moved. */
-  endElsewhere?: () => void
+  endElsewhere?: (() => void) | undefined
 }
 
 /**
@@ -131,8 +131,9 @@ export class QueueSubscriptions {
   /** Continues each subscription on the node to which the queue has moved. */
   follow(subscribe: FollowQueue): void {
     for (const subscription of this.#all.values()) {
-      const end = subscribe(subscription)
-      if (end !== undefined) subscription.endElsewhere = end
+      // A queue that was set aside has passed its subscriptions on before.
+      subscription.endElsewhere?.()
+      subscription.endElsewhere = subscribe(subscription)
     }
   }
 

@@ -5,10 +5,15 @@
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
-import { type CreationRefusal, errorLine, type QueueEntry } from '../../../core/wire/index.ts'
+import {
+  type CreationRefusal,
+  errorLine,
+  type QueueEntry,
+  RawJson,
+} from '../../../core/wire/index.ts'
 import type { QueueConfig, QueueCreated } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
-import { ownerAmong, targetOf } from '../remote/merging/ownership.ts'
+import { mergeOnRequest, ownerAmong, targetOf } from '../remote/merging/ownership.ts'
 import type { QueueAccess, QueueArguments, QueueFunctionsDeps } from '../serving/queue-access.ts'
 import { NoQueueNodeError } from './declarations/queue-nodes.ts'
 import { operation, operationAtQueue } from './queue-operation.ts'
@@ -75,12 +80,13 @@ export class QueueCreation {
     const access = this.#access
     const { clusterId } = access
     const others = isLocal ? [] : this.#announcedHere(queue)
-    if (!isLocal && others.length === 0 && this.#deps.queues.get(queue) === undefined)
-      throw access.missing(queue, clusterId, call)
+    const nodes = isLocal
+      ? []
+      : [...others.map(({ node_id }) => node_id), ...this.#nodesThatSetAside()]
     const merging = access.joined?.merging
     await merging?.claim(queue)
     const notMerged: { readonly node_id: string; readonly problem: string }[] = []
-    for (const { node_id } of others) {
+    for (const node_id of new Set(nodes)) {
       const kwargs = { queue_name: queue, target_cluster: clusterId, local_only: true }
       await access
         .askNode(node_id, call, kwargs)
@@ -88,9 +94,33 @@ export class QueueCreation {
     }
     const here = access.here()
     await access.onceKnown(undefined)
-    const move = merging?.review(queue)
-    const owner = move?.target ?? (this.#deps.queues.get(queue) ? here.node_id : others[0]?.node_id)
+    const move = merging?.merge(queue)
+    const [other] = isLocal ? [] : [...others, ...this.#announcedHere(queue)]
+    const owner = move?.target ?? (this.#deps.queues.get(queue) ? here.node_id : other?.node_id)
+    if (!isLocal && owner === undefined) throw access.missing(queue, clusterId, call)
     return { ...here, node_id: owner ?? null, not_merged: notMerged }
+  }
+
+  /** Deletes the queues of this name that are set aside, and returns their nodes. */
+  async discard(call: Call, queue: string, isLocal: boolean): Promise<{ discarded: string[] }> {
+    const access = this.#access
+    const wasHere = await access.joined?.merging?.aside.discard(queue)
+    const discarded = wasHere ? [access.here().node_id] : []
+    const kwargs = { queue_name: queue, target_cluster: access.clusterId, local_only: true }
+    for (const node of isLocal ? [] : this.#nodesThatSetAside()) {
+      const answer = await access.askNode(node, call, kwargs)
+      const there = (answer instanceof RawJson ? answer.parse() : answer) as { discarded: string[] }
+      discarded.push(...there.discarded)
+    }
+    return { discarded }
+  }
+
+  /** A queue that is set aside is not announced, so each node that may have one must be asked. */
+  #nodesThatSetAside(): string[] {
+    const { cluster_id: cluster, node_id: self } = this.#access.here()
+    return (this.#access.joined?.fabric.catalog.functionsNamed('queue_discard') ?? [])
+      .flatMap(({ cluster_id, node_id }) => (cluster_id === cluster ? node_id : []))
+      .filter((node) => node !== self && this.#isReached(node))
   }
 
   /** Forwards the call to a node of another cluster. */
@@ -129,9 +159,11 @@ export class QueueCreation {
     const away = isForced ? undefined : this.#access.joined?.absent.of(queue)[0]
     if (away === undefined) return undefined
     const { node_id: node } = away.entry
+    const isKept = mergeOnRequest(this.#access.ownClaim(queue), away.entry)
+    const fate = isKept ? 'the old one is set aside' : 'the two are merged'
     return this.#madeBy(
       node,
-      `${node} has a queue of that name and is unreachable: ${away.problem}. Start that node again, or create a second queue with force (mpreg queue create --force); the two are merged when the node returns`,
+      `${node} has a queue of that name and is unreachable: ${away.problem}. Start that node again, or create a second queue with force (mpreg queue create --force); ${fate} when the node returns`,
       'queue_node_away',
     )
   }
@@ -141,6 +173,8 @@ export class QueueCreation {
     config: Partial<QueueConfig> | null,
     isApart: boolean,
   ): Promise<QueueCreated> {
+    const obstacle = this.#access.joined?.merging?.makeWayFor(queue)
+    if (obstacle !== undefined) return this.#madeBy(this.#access.here().node_id, obstacle)
     const isNew = this.#deps.queues.get(queue) === undefined
     // Claim the name before the queue is announced.
     const claiming = isApart || !isNew ? undefined : this.#deps.claims?.claim(queue)
@@ -202,10 +236,17 @@ export class QueueCreation {
 
 export function creationFunctions(
   access: QueueAccess,
-  { queues }: QueueFunctionsDeps,
+  { claims, queues }: QueueFunctionsDeps,
   creation: QueueCreation,
 ): SystemFunction[] {
+  const discard = operation('queue_discard', ({ local_only, queue_name, target_cluster }, call) => {
+    const cluster = access.clusterFor(call, target_cluster)
+    return cluster === access.clusterId
+      ? creation.discard(call, queue_name, local_only)
+      : creation.askCluster(call, { queue_name, target_cluster: cluster })
+  })
   return [
+    ...(claims?.mergesOnRequest ? [discard] : []),
     operation('queue_merge', ({ local_only, queue_name, target_cluster }, call) => {
       const cluster = access.clusterFor(call, target_cluster)
       return cluster === access.clusterId

@@ -117,13 +117,15 @@ export class JoinedQueues {
   /**
    * Learns which queues the cluster has, including those whose nodes are unreachable. A node that
    * has just started calls this before it creates a queue, so that it rarely creates a duplicate.
+   * It also keeps the application from sending to a queue that is about to be set aside.
    */
   async catchUp(): Promise<void> {
     const { env, settings } = this.#host
     if (this.#served()?.claims === undefined) return
     const hasSeeds = settings.peers.length > 0 || settings.connect != null
     const isEarly = () => env.clock.monotonic() - this.#joinedMs < FIRST_LINK_MS
-    while (hasSeeds && this.fabric.siblings().length === 0 && isEarly())
+    const awaitsLink = () => hasSeeds && this.fabric.siblings().length === 0 && isEarly()
+    while (awaitsLink() || this.merging?.mayBeReplaced)
       await new Promise<void>((resolve) => env.timers.after(FIRST_LINK_POLL_MS, resolve))
     await this.fabric.synced()
     const siblings = this.fabric.siblings()

@@ -77,6 +77,7 @@ export class LocalTransfer implements MessageTransfer {
 
   cancel(): void {
     this.#state.gate.lift('transferring')
+    this.#state.subscriptions.follow(() => undefined)
     this.#found = []
     this.#state.rounds.schedule()
   }

@@ -58,7 +58,8 @@ export class ClusterDeclaration {
     const { host, queues } = this.#deps
     const { clock, timers } = host.env
     const { isPassedOn, name } = declaration
-    if (queues.get(name) === undefined && this.#reachable(name).length === 0)
+    const isUnknown = queues.get(name) === undefined && this.#reachable(name).length === 0
+    if (isUnknown || this.#access.joined?.merging?.mayBeReplaced)
       await this.#access.joined?.catchUp()
     let answer = await this.#applyOnce(declaration)
     if (isPassedOn) return answer
@@ -103,6 +104,8 @@ export class ClusterDeclaration {
 
   async #create(declaration: Declaration): Promise<QueueDeclared> {
     const { given, name } = declaration
+    const obstacle = this.#access.joined?.merging?.makeWayFor(name)
+    if (obstacle !== undefined) return this.#deferred(obstacle)
     const made = await this.#creation.createHere(name, withDeclaredDefaults(given))
     const queue = this.#deps.queues.get(name)
     if (made.created && queue !== undefined) return this.#answer(queue, 'created', {})
@@ -122,7 +125,7 @@ export class ClusterDeclaration {
     const merging = this.#access.joined?.merging
     // A queue that was deleted while this node was unreachable waits for an operator's decision.
     if (claims?.of(name)?.deletedMs === undefined) await merging?.claim(name)
-    const target = merging?.review(name)?.target
+    const target = merging?.review(name)?.target ?? claims?.ownerOf(name)
     if (target !== undefined) return this.#passOn(declaration, target)
     const changes = await queues.update(name, (now) => withDeclaredDefaults(given, now))
     if (changes === undefined) return this.#deferred('the queue was deleted at the same moment')

@@ -22,6 +22,8 @@ interface OwnClaim {
   readonly replaces?: string
   /** When the queue was deleted while its node was unreachable, in Unix milliseconds. */
   readonly deletedMs?: number
+  /** Set while the queue is set aside or being imported: the node that took its name. */
+  readonly owner?: string | undefined
 }
 
 /** The storage namespace for claims, keyed by queue name. */
@@ -30,8 +32,14 @@ const CLAIMS = 'queue.claims'
 const STORAGE_ID = ['queue.storage', 'id'] as const
 /** This key exists if the node has been linked to other nodes of its cluster. */
 const HAD_SIBLINGS = ['queue.storage', 'had_siblings'] as const
+/** Nodes that start together find each other within this time. */
+const NEW_MS = 60_000
 
 export class MergeClaims {
+  /** The flag `mergesQueuesOnRequest` of this node. */
+  readonly mergesOnRequest: boolean
+  /** When this process has made each claim, in monotonic milliseconds. */
+  readonly #claimedMs = new Map<string, number>()
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
   /** Returns undefined if queues are kept only in memory. */
   readonly #storage: () => NodeStorage | undefined
@@ -39,7 +47,12 @@ export class MergeClaims {
   #storageId: string | undefined
   #hadSiblings = false
 
-  constructor(env: Pick<Env, 'clock' | 'log' | 'random'>, storage: () => NodeStorage | undefined) {
+  constructor(
+    env: Pick<Env, 'clock' | 'log' | 'random'>,
+    storage: () => NodeStorage | undefined,
+    { mergesQueuesOnRequest = false } = {},
+  ) {
+    this.mergesOnRequest = mergesQueuesOnRequest
     this.#env = env
     this.#storage = storage
   }
@@ -114,7 +127,27 @@ export class MergeClaims {
    * older.
    */
   async claim(queue: string): Promise<void> {
+    if (this.ownerOf(queue) !== undefined) return
+    this.#claimedMs.set(queue, this.#env.clock.monotonic())
     await this.#set(queue, { id: this.#env.random.ulid() })
+  }
+
+  /** Whether the claim is so recent that another node may have made its own at the same time. */
+  isNew(queue: string): boolean {
+    const claimedMs = this.#claimedMs.get(queue)
+    return claimedMs !== undefined && this.#env.clock.monotonic() - claimedMs < NEW_MS
+  }
+
+  /** Returns the node for whose queue this one was set aside. */
+  ownerOf(queue: string): string | undefined {
+    return this.mergesOnRequest ? this.#claims.get(queue)?.owner : undefined
+  }
+
+  setOwner(queue: string, owner: string | undefined): void {
+    const claim = this.#claims.get(queue)
+    // If this write fails, the node decides again after its next start.
+    if (claim !== undefined && claim.owner !== owner)
+      this.#set(queue, { ...claim, owner }).catch(() => {})
   }
 
   /** Marks a new queue that has no claim as intentionally separate from those of other nodes. */
@@ -156,14 +189,17 @@ export class MergeClaims {
 
   /** Removes the claim of a queue that no longer exists. */
   async drop(queue: string): Promise<void> {
+    this.#claimedMs.delete(queue)
     if (this.#claims.delete(queue)) await this.#storage()?.keys.remove(CLAIMS, queue)
   }
 
   announced(queue: string): OwnershipMetadata {
     const claim = this.#claims.get(queue)
+    const target = claim?.to ?? this.ownerOf(queue)
     return {
       ...(claim && { claim: claim.id }),
-      ...(claim?.to !== undefined && { moves_to: claim.to }),
+      ...(this.mergesOnRequest && { merges: 'on_request' as const }),
+      ...(target !== undefined && { moves_to: target }),
       ...(claim?.replaces !== undefined && { replaces: claim.replaces }),
       ...(this.#storage() && { stored: 'yes' as const }),
       ...(this.#storageId !== undefined && { storage_id: this.#storageId }),

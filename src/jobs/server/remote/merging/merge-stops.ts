@@ -4,7 +4,7 @@
  * one.
  *
  * Every hold ends by itself, so a node that fails during a merge cannot stop this queue for long.
- * Queues without open jobs are never held.
+ * Queues without open jobs are held only after a restart, if they may have to be set aside.
  */
 
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
@@ -35,6 +35,8 @@ export class MergeStops {
   /** When each other queue was first seen, in monotonic milliseconds, by its claim. */
   readonly #seenMs = new Map<string, number>()
   #isClosed = false
+  /** Whether {@link restarted} is still waiting to learn the queues of other nodes. */
+  awaitsCluster = false
 
   constructor(deps: MergeStopsDeps) {
     this.#deps = deps
@@ -48,8 +50,11 @@ export class MergeStops {
    */
   async restarted(stored: readonly Queue[], review: () => void): Promise<void> {
     const { claims, env, fabric } = this.#deps
-    const held = stored.filter(({ moves }) => claims.hadSiblings && moves?.hasOpenJob() === true)
-    if (held.length === 0) return
+    const held = stored.filter(
+      ({ moves }) => moves?.hasOpenJob() || (claims.mergesOnRequest && !moves?.isEmpty),
+    )
+    if (!claims.hadSiblings || (claims.mergesOnRequest ? stored : held).length === 0) return
+    this.awaitsCluster = true
     for (const queue of held) this.#hold(queue, UNKNOWN_SOURCE)
     const deadlineMs = env.clock.monotonic() + FIRST_LINK_MS
     while (fabric.siblings().length === 0 && env.clock.monotonic() < deadlineMs) {
@@ -60,6 +65,7 @@ export class MergeStops {
     await fabric.synced()
     if (this.#isClosed) return
     review()
+    this.awaitsCluster = false
     for (const queue of held) this.release(queue, UNKNOWN_SOURCE)
   }
 
@@ -101,6 +107,7 @@ export class MergeStops {
 
   close(): void {
     this.#isClosed = true
+    this.awaitsCluster = false
     for (const holds of this.#holds.values()) for (const cancel of holds.values()) cancel()
   }
 

@@ -1,7 +1,8 @@
 /**
  * Merges queues that were created separately under one name because their nodes did not know about
  * each other. All nodes agree on which queue stays (see ownership.ts). The node of any other queue
- * moves everything there (see queue-transfer.ts).
+ * moves everything there (see queue-transfer.ts), or first waits for an operator to ask for that
+ * (see set-aside-queues.ts).
  *
  * The receiving node stores the number of each message in the same transaction as the message.
  * After a crash of either node, messages are therefore sent again but accepted only once.
@@ -19,12 +20,15 @@ import type { UnavailableQueues } from '../unavailable-queues.ts'
 import { MergeStops } from './merge-stops.ts'
 import { EXCHANGE_FUNCTION } from './node-questions.ts'
 import {
+  type Announced,
   AWAY_MS_MAX,
   claimOf,
   compareClaims,
   identityOf,
   isOfUnknownOrigin,
+  isReplacedBy,
   isStored,
+  mergeOnRequest,
   ownerAmong,
   targetOf,
 } from './ownership.ts'
@@ -35,6 +39,7 @@ import {
   QueueTransfer,
   type QueueTransferDeps,
 } from './queue-transfer.ts'
+import { SetAsideQueues } from './set-aside-queues.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
 type MergingDeps = QueueTransferDeps & {
@@ -50,6 +55,7 @@ const REVIEW_MS = 10_000
 const FORWARDED_MS = 30_000
 
 export class QueueMerging {
+  readonly aside: SetAsideQueues
   readonly #deps: MergingDeps
   readonly #clusterId: string
   readonly #taken: TransferredMessages
@@ -91,6 +97,7 @@ export class QueueMerging {
     this.#taken = taken
     this.#absent = absent
     this.#log = deps.env.log.scope('queue.manager')
+    this.aside = new SetAsideQueues(deps)
     this.#stops = new MergeStops(deps)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
     // Also review periodically. A returning node may have stayed in the catalog with its queues,
@@ -99,6 +106,7 @@ export class QueueMerging {
     for (const queue of deps.queues.open.list()) {
       const target = deps.claims.of(queue.name)?.to
       if (target !== undefined) this.#start(queue, target, true, true)
+      else this.#keepAside(queue)
       this.#restoreParts(queue.name)
     }
     const claimed = deps.queues.open
@@ -136,34 +144,87 @@ export class QueueMerging {
    *   completion.
    */
   review(name: string): QueueTransfer | undefined {
-    const { claims, fabric, queues } = this.#deps
+    const { claims, queues } = this.#deps
     const running = this.#moves.get(name)
     const queue = queues.get(name)
     running?.followTarget(this.#reached(name))
     if (running !== undefined || queue === undefined || claims.idOf(name) === undefined)
       return running
-    const away = claims.of(name)?.isForced
-      ? []
-      : this.#absent.of(name).flatMap(({ entry }) => (isStored(entry) ? entry : []))
-    const own = {
-      metadata: { ...claims.announced(name) },
-      node_id: fabric.nodeId,
-      cluster_id: this.#clusterId,
-    }
-    // An entry with this queue's own claim is from an earlier address of this node.
-    const owner = ownerAmong(
-      [...this.#reached(name), ...away].filter(
-        (entry) =>
-          targetOf(entry) === undefined &&
-          !this.#absent.isDeleted(entry) &&
-          claimOf(entry) !== claimOf(own),
-      ),
+    const own = this.#ownEntry(name)
+    const others = this.#candidates(name, { withAbsent: !claims.of(name)?.isForced })
+    const successor = others.find(
+      (one) => mergeOnRequest(own, one) && isReplacedBy(own, one) && compareClaims(one, own) < 0,
     )
+    if (successor !== undefined) return void this.aside.add(queue, successor.node_id)
+    const owner = ownerAmong(others)
     if (owner === undefined || compareClaims(own, owner) < 0) {
-      for (const source of this.#reached(name).map(claimOf))
-        if (source !== undefined && source !== claimOf(own)) this.#stops.expect(queue, source)
+      for (const entry of this.#reached(name)) {
+        const source = claimOf(entry)
+        if (source !== undefined && source !== claimOf(own) && !mergeOnRequest(own, entry))
+          this.#stops.expect(queue, source)
+      }
       return undefined
     }
+    // Nodes that declare a queue as they start must end up with one queue, without an operator.
+    if (!mergeOnRequest(own, owner) || claims.isNew(name) || isUnused(queue))
+      return this.#moveTo(queue, owner)
+    // While the owner is unreachable, this queue is the only one that can serve its side.
+    if (this.#reached(name).some(({ node_id }) => node_id === owner.node_id))
+      this.aside.add(queue, owner.node_id)
+    return undefined
+  }
+
+  /**
+   * Like {@link review}, at the request of an operator. A queue that is set aside moves to the
+   * owner, or serves its name again if the cluster has no other.
+   */
+  merge(name: string): QueueTransfer | undefined {
+    const running = this.review(name)
+    if (!this.aside.has(name)) return running
+    const owner =
+      ownerAmong(this.#candidates(name, { withAbsent: false })) ??
+      ownerAmong(this.#candidates(name, { withAbsent: true }))
+    if (owner === undefined) return void this.aside.reinstate(name)
+    return this.#moveTo(this.aside.takeOut(name) as Queue, owner)
+  }
+
+  /**
+   * Call it before this node creates a queue, because it cannot have two of one name. Queues in
+   * memory are declared again whenever their node has gone, which must need no operator. One that
+   * is set aside therefore takes the name back.
+   * @returns Why the queue cannot be created, if a stored one is set aside.
+   */
+  makeWayFor(name: string): string | undefined {
+    if (!this.aside.has(name)) return undefined
+    if (!isStored(this.#ownEntry(name))) return void this.aside.reinstate(name)
+    return `this node has set aside a queue of that name. ${this.aside.adviceFor(name)}`
+  }
+
+  /** Whether the node has restarted, and has yet to learn if its queues were replaced. */
+  get mayBeReplaced(): boolean {
+    const { claims } = this.#deps
+    return claims.mergesOnRequest && this.#stops.awaitsCluster
+  }
+
+  #ownEntry(name: string): Announced {
+    const { claims, fabric } = this.#deps
+    const metadata = { ...claims.announced(name) }
+    return { metadata, node_id: fabric.nodeId, cluster_id: this.#clusterId }
+  }
+
+  /** Returns the queues of other nodes that could be the cluster's queue. */
+  #candidates(name: string, { withAbsent }: { readonly withAbsent: boolean }): QueueEntry[] {
+    const absent = withAbsent ? this.#absent.of(name).map(({ entry }) => entry) : []
+    // An entry with this queue's own claim is from an earlier address of this node.
+    return [...this.#reached(name), ...absent.filter(isStored)].filter(
+      (entry) =>
+        targetOf(entry) === undefined &&
+        !this.#absent.isDeleted(entry) &&
+        claimOf(entry) !== this.#deps.claims.idOf(name),
+    )
+  }
+
+  #moveTo(queue: Queue, owner: QueueEntry): QueueTransfer {
     const move = this.#start(queue, owner.node_id, isStored(owner), false)
     move.followTarget([owner])
     return move
@@ -176,6 +237,7 @@ export class QueueMerging {
   async force(name: string): Promise<void> {
     const { announce, claims, queues } = this.#deps
     const replaced = this.#absent.of(name).map(({ entry }) => identityOf(entry))
+    if (this.aside.has(name)) return
     await claims.force(name, replaced)
     const queue = queues.get(name)
     if (queue !== undefined) announce(queue)
@@ -184,6 +246,7 @@ export class QueueMerging {
     const isAway =
       move.held !== undefined || this.#deps.fabric.nodeProblem(move.target) !== undefined
     if (!isAway) return
+    claims.setOwner(name, undefined)
     move.force()
     await move.done
   }
@@ -367,7 +430,8 @@ export class QueueMerging {
    * moved.
    */
   removed(queue: Queue): void {
-    const target = this.#deps.queues.has(queue) ? this.targetOf(queue.name) : undefined
+    const successor = this.targetOf(queue.name) ?? this.#deps.claims.ownerOf(queue.name)
+    const target = this.#deps.queues.has(queue) ? successor : undefined
     if (target === undefined) this.#moved.delete(queue.name)
     else this.#moved.set(queue.name, { target, atMs: this.#deps.env.clock.monotonic() })
     this.#parts.delete(queue.name)
@@ -490,7 +554,21 @@ export class QueueMerging {
     this.#moves.set(name, move)
     void move.done.then(() => {
       if (this.#moves.get(name) === move) this.#moves.delete(name)
+      if (this.#deps.queues.get(name) === queue) this.#keepAside(queue)
     })
     return move
   }
+
+  /** Sets a queue aside again after a restart, or after an import that was given up. */
+  #keepAside(queue: Queue): void {
+    const { claims } = this.#deps
+    const owner = claims.ownerOf(queue.name)
+    // A node that has lost its flag forgets the owner, because its queue now serves or merges.
+    if (owner === undefined) claims.setOwner(queue.name, undefined)
+    else this.aside.add(queue, owner)
+  }
+}
+
+function isUnused({ jobs, moves }: Queue): boolean {
+  return moves?.isEmpty === true && !moves.hasOpenJob() && jobs.summary().outcomes_kept === 0
 }

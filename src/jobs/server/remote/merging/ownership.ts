@@ -4,6 +4,9 @@
  * A queue that is created for the whole cluster has a claim on its name: an id that sorts by
  * creation time. Its node announces the claim, so all nodes reach the same decision. A durable
  * queue wins over an in-memory one. Otherwise the older queue wins.
+ *
+ * Between two nodes that merge only on request, a queue that an operator has replaced or is
+ * importing loses, whatever its age.
  */
 import type { QueueEntry } from '../../../../core/wire/index.ts'
 
@@ -38,6 +41,8 @@ export interface OwnershipMetadata {
    * spaces.
    */
   readonly replaces?: string
+  /** Present if its node has the flag `mergesQueuesOnRequest`. */
+  readonly merges?: 'on_request'
 }
 
 export type Announced = Pick<QueueEntry, 'metadata' | 'node_id' | 'cluster_id'>
@@ -92,11 +97,22 @@ export function identityOf(entry: Pick<QueueEntry, 'metadata'>): string {
   return claimOf(entry) ?? String(entry.metadata.storage_id ?? APART)
 }
 
+/** Both nodes must have the flag. A node without it would begin to merge by itself. */
+export function mergeOnRequest(a: Announced, b: Announced): boolean {
+  return a.metadata.merges === 'on_request' && b.metadata.merges === 'on_request'
+}
+
 /**
  * Compares two queues that have claims. The result is negative if `a` wins over `b` as the
  * cluster's queue.
  */
 export function compareClaims(a: Announced, b: Announced): number {
+  if (mergeOnRequest(a, b)) {
+    const order =
+      Number(targetOf(a) !== undefined) - Number(targetOf(b) !== undefined) ||
+      Number(isReplacedBy(a, b)) - Number(isReplacedBy(b, a))
+    if (order !== 0) return order
+  }
   const stored = Number(isStored(b)) - Number(isStored(a))
   if (stored !== 0) return stored
   const [ofA = '', ofB = ''] = [claimOf(a), claimOf(b)]

@@ -1,0 +1,198 @@
+/** With `defaults: '0.7'`, a second queue of one name waits for an operator. In virtual time. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { createTestFabric } from '../../../src/testing.ts'
+
+const NAME = 'bills'
+
+async function setUp({ isStored = true, older = -1 } = {}) {
+  const fabric = await createTestFabric({
+    nodes: 3,
+    seed: 1,
+    // Only monitored nodes have a simulated disk.
+    monitored: isStored,
+    settings: (index) => ({
+      defaults: index === older ? '0.6' : '0.7',
+      enableDefaultQueue: true,
+      monitoringEnabled: false,
+      ...(isStored && { persistenceConfig: { mode: 'memory' } }),
+    }),
+  })
+  onTestFinished(() => fabric.close())
+  expect(await fabric.until(() => fabric.converged(), 60_000)).toBe(true)
+  const call = (index: number, fun: string, ...args: unknown[]) =>
+    fabric.settle(fabric.call(index, `queue_${fun}`, NAME, ...args))
+  return {
+    call,
+    fabric,
+    force: (index: number) => call(index, 'create', null, null, false, true),
+    holders: () => fabric.live.filter((index) => fabric.node(index).queues?.get(NAME)),
+    waiting: async (index: number) =>
+      ((await call(index, 'peek', 100)) as { payload: unknown }[]).map(({ payload }) => payload),
+    submit: (index: number, id: string) =>
+      fabric.settle(fabric.node(index).submit(NAME, id, { messageId: id.replaceAll(' ', '-') })),
+    async restart(index: number) {
+      fabric.crash(index)
+      await fabric.start(index)
+      await fabric.advance(30_000)
+    },
+  }
+}
+
+/** Node 0 has the job `old` and is down. Node 1 has a forced queue with the job `new`. */
+async function replaced(options?: Parameters<typeof setUp>[0]) {
+  const world = await setUp(options)
+  const { call, fabric, force, submit } = world
+  await call(0, 'create')
+  await submit(0, 'old')
+  await fabric.settle(fabric.call(0, 'queue_route_topic', 'bill.#', NAME))
+  fabric.crash(0)
+  await fabric.advance(30_000)
+  await force(1)
+  await submit(2, 'new')
+  return world
+}
+
+async function returned(options?: Parameters<typeof setUp>[0]) {
+  const world = await replaced(options)
+  await world.fabric.start(0)
+  await world.fabric.advance(30_000)
+  return world
+}
+
+describe('a queue that returns after it was replaced', () => {
+  it('delivers nothing, and the consumers of its node get the messages of the owner', async () => {
+    const { fabric, holders, submit } = await replaced()
+    await fabric.start(0)
+    const seen: unknown[] = []
+    fabric.node(0).consume(NAME, ({ payload }) => void seen.push(payload))
+    await fabric.settle(fabric.node(0).declareQueue(NAME))
+    await submit(0, 'first after the start')
+    await fabric.advance(30_000)
+    expect(seen).toEqual(['new', 'first after the start'])
+    expect(holders()).toEqual([1])
+  })
+
+  it('takes nothing, and keeps its jobs and routes over restarts until it is merged', async () => {
+    const { call, fabric, holders, restart, submit, waiting } = await returned()
+    for (const index of [0, 1]) await restart(index)
+    await submit(0, 'later')
+    fabric.node(0).publish('bill.sent', 'unrouted')
+    for (const index of [0, 1, 2]) expect(await waiting(index)).toEqual(['new', 'later'])
+    expect(await call(2, 'merge')).toMatchObject({ node_id: fabric.url(1), not_merged: [] })
+    await fabric.advance(5_000)
+    await restart(0)
+    fabric.node(0).publish('bill.sent', 'routed')
+    await fabric.advance(1_000)
+    expect(holders()).toEqual([1])
+    expect(await waiting(0)).toEqual(['new', 'later', 'old', 'routed'])
+    expect(await call(2, 'discard')).toEqual({ discarded: [] })
+  })
+
+  it('is discarded on request, without touching the owner', async () => {
+    const { call, fabric, restart, waiting } = await returned()
+    expect(await call(1, 'discard')).toEqual({ discarded: [fabric.url(0)] })
+    await restart(0)
+    await call(0, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(0)).toEqual(['new'])
+  })
+
+  it('stays aside when the owner is deleted, and serves again only on request', async () => {
+    const { call, fabric, force, holders, restart, waiting } = await returned()
+    await call(0, 'delete')
+    expect(await force(0)).toMatchObject({
+      created: false,
+      error_message: expect.stringContaining('mpreg queue discard bills'),
+    })
+    await restart(0)
+    expect(holders()).toEqual([])
+    await call(2, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(2)).toEqual(['old'])
+    expect(await call(2, 'receive')).toHaveLength(1)
+  })
+
+  it('is imported into a queue that was created later still', async () => {
+    const { call, fabric, holders, submit, waiting } = await returned()
+    await call(0, 'delete')
+    await call(2, 'create')
+    await submit(0, 'third')
+    await call(0, 'merge')
+    await fabric.advance(30_000)
+    expect(holders()).toEqual([2])
+    expect(await waiting(0)).toEqual(['third', 'old'])
+  })
+
+  it('goes aside again if the owner is lost during the import', async () => {
+    const { call, fabric, holders, waiting } = await returned()
+    fabric.crash(1)
+    await fabric.advance(30_000)
+    await call(0, 'merge')
+    await fabric.advance(150_000)
+    expect(holders()).toEqual([])
+    await fabric.start(1)
+    await fabric.advance(30_000)
+    expect(await waiting(0)).toEqual(['new'])
+    await call(0, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(0)).toEqual(['new', 'old'])
+  })
+
+  it.for([0, 1])('is merged at once if node %i has older defaults', async (older) => {
+    const { holders, waiting } = await returned({ older })
+    expect(holders()).toEqual([0])
+    expect(await waiting(2)).toEqual(['old', 'new'])
+  })
+
+  it('is also hidden from a third node with older defaults, which can merge it', async () => {
+    const { call, fabric, waiting } = await returned({ older: 2 })
+    expect(await waiting(2)).toEqual(['new'])
+    await call(2, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(2)).toEqual(['new', 'old'])
+  })
+})
+
+describe('queues that two nodes declare before they are linked', () => {
+  async function linkedAfter(apartMs: number, { isUsed = true, isStored = true } = {}) {
+    const world = await setUp({ isStored })
+    const { fabric, submit } = world
+    fabric.partition([0], [1], [2])
+    await fabric.advance(30_000)
+    for (const index of [0, 1]) {
+      await fabric.settle(fabric.node(index).declareQueue(NAME))
+      if (isUsed || index === 0) await submit(index, `at ${index}`)
+      await fabric.advance(100)
+    }
+    await fabric.advance(apartMs)
+    fabric.heal()
+    await fabric.advance(60_000)
+    expect(world.holders()).toEqual([0])
+    return world
+  }
+
+  it('become one queue if they meet within a minute', async () => {
+    expect(await (await linkedAfter(0)).waiting(1)).toEqual(['at 0', 'at 1'])
+  })
+
+  it('become one queue if the newer one is empty', async () => {
+    const { call } = await linkedAfter(70_000, { isUsed: false })
+    expect(await call(1, 'discard')).toEqual({ discarded: [] })
+  })
+
+  it('otherwise leave the newer one aside until it is merged', async () => {
+    const { call, fabric, waiting } = await linkedAfter(70_000)
+    expect(await waiting(1)).toEqual(['at 0'])
+    await call(0, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(1)).toEqual(['at 0', 'at 1'])
+  })
+
+  it('in memory still have an owner when the node of the older one has gone', async () => {
+    const { fabric, submit, waiting } = await linkedAfter(70_000, { isStored: false })
+    fabric.crash(0)
+    await fabric.advance(60_000)
+    await submit(2, 'later')
+    expect(await waiting(2)).toEqual(['at 1', 'later'])
+  })
+})
