@@ -50,12 +50,12 @@ export function connectForEachTest(nodes: () => readonly [Node, Node]): void {
 }
 
 /** Replaces both clients with ones that have these `defaults`. */
-export async function useDefaults(defaults: '0.6' | null = '0.6'): Promise<void> {
+export async function useDefaults(defaults: '0.6' | '0.7' | null = '0.6'): Promise<void> {
   await disconnect()
   await connectWith(defaults)
 }
 
-async function connectWith(defaults: '0.6' | null): Promise<void> {
+async function connectWith(defaults: '0.6' | '0.7' | null): Promise<void> {
   const open = (url: string) => connect({ url, defaults, env: createRealEnv({ log: silentLog }) })
   sender = await open(urls[0])
   worker = await open(urls[1])

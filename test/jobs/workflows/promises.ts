@@ -11,6 +11,7 @@ import {
   type WorkflowRun,
 } from '../../../src/index.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
+import { completionPromises } from './completion-promises.ts'
 import { deadlinePromises } from './deadline-promises.ts'
 import { defaultsPromises } from './defaults-promises.ts'
 import { endingPromises } from './ending-promises.ts'
@@ -55,6 +56,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('the setting defaults', defaultsPromises)
   describe('requests', requestPromises)
   describe('deadlines', deadlinePromises)
+  describe('the completing write', completionPromises)
   describe('checkpoints', () => checkpointPromises(nodes))
   describe('forks', forkPromises)
   limitPromises()

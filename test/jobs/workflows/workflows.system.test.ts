@@ -109,6 +109,58 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     await start('talk')
   })
 
+  it('get a committed signal before a later one without a transaction', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('turns', (run) => run.waitFor('vote'))
+    for (let round = 0; round < 3; round++) {
+      const run = await ada.workflows.start('turns', null)
+      await suspended(run)
+      await transaction.query('BEGIN')
+      await run.signal('vote', 'first', { transaction })
+      // The node looks for the commit less and less often.
+      await transaction.query('SELECT pg_sleep(0.3); COMMIT')
+      await run.signal('vote', 'second')
+      expect(await run.result()).toBe('first')
+    }
+  })
+
+  it('get a committed signal before a later timeout', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('poll', async (run) => {
+      await run.step('vote', async () => {
+        await transaction.query('BEGIN')
+        await ada.workflows.get('poll', run.id).signal('vote', 'yes', { transaction })
+        await transaction.query('SELECT pg_sleep(0.3); COMMIT')
+      })
+      const vote = await run.waitFor('vote', { step: 'look', timeoutMs: 1 })
+      return run.step('count', () => vote ?? 'none')
+    })
+    for (let round = 0; round < 3; round++)
+      expect(await (await ada.workflows.start('poll', null)).result()).toBe('yes')
+  })
+
+  it('wake from long sleeps one by one, and not together at a poll', async () => {
+    const [ada] = nodes
+    const database = await openDatabase()
+    const worker = ada.workflow('nap', (run, ms) => run.sleep('nap', ms as number))
+    const runs = await Promise.all(
+      Array.from({ length: 40 }, (_, n) => ada.workflows.start('nap', 3_000 + 50 * n)),
+    )
+    await Promise.all(runs.map(suspended))
+    await worker.stop()
+    // Each statement that wakes runs is a transaction. Two nodes poll at most ten times meanwhile.
+    const woken = async () => {
+      const { rows } = await database.query(`
+        SELECT m.xmin::text FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue
+        WHERE q.name = 'workflow.nap'`)
+      expect(rows).toHaveLength(runs.length)
+      return new Set(rows.map(({ xmin }) => xmin)).size
+    }
+    expect(await vi.waitFor(woken, { timeout: 60_000, interval: 500 })).toBeGreaterThan(12)
+  })
+
   it("get the signals of the application's transaction in order, and only if it commits", async () => {
     const [ada, bob] = nodes
     const transaction = await openDatabase()

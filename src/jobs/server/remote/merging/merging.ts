@@ -43,7 +43,7 @@ import { SetAsideQueues } from './set-aside-queues.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
 type MergingDeps = QueueTransferDeps & {
-  readonly fabric: Pick<FabricHost, 'catalog' | 'siblings' | 'synced'>
+  readonly fabric: Pick<FabricHost, 'announcer' | 'catalog' | 'siblings' | 'synced'>
 }
 
 /**

@@ -14,7 +14,7 @@ import type { Queue } from '../../front/queue.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
 import type { QueueTransferDeps } from './queue-transfer.ts'
 
-type Deps = QueueTransferDeps & { readonly fabric: Pick<FabricHost, 'synced'> }
+type Deps = QueueTransferDeps & { readonly fabric: Pick<FabricHost, 'announcer'> }
 
 export class SetAsideQueues {
   readonly #deps: Deps
@@ -52,7 +52,7 @@ export class SetAsideQueues {
     // Other nodes must hear of the owner first. One that cannot reach the owner would otherwise
     // take the withdrawal of this queue for the deletion of the name.
     announce(queue)
-    void fabric.synced()
+    fabric.announcer.flush()
     this.#queues.set(name, { queue, sources: queues.takeSources(name) })
     queues.release(name)
     moves?.followWith(follow(name))
