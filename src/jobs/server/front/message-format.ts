@@ -50,10 +50,16 @@ function headIn(line: string): Head {
 }
 
 export function storedText(message: QueueMessage, defaults: ConcreteQueueOptions): string {
-  const { created_at, delivery_guarantee, message_id, options, payload, topic } = message
+  const { created_at, options, payload } = message
   const end = options === defaults ? DEFAULT_OPTIONS.end : headEnd(options)
+  return `${headStart(message)}${created_at}${end}\n${payload.text}`
+}
+
+/** Returns the part of the stored text that comes before the time of creation. */
+export function headStart(message: QueueMessage): string {
+  const { delivery_guarantee, message_id, topic } = message
   const start = isJob(message) ? JOB_BODY_START : '['
-  return `${start}${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",${created_at}${end}\n${payload.text}`
+  return `${start}${quoted(message_id)},${quoted(topic)},"${delivery_guarantee}",`
 }
 
 export function messageIn(text: string, defaults: ConcreteQueueOptions): QueueMessage {

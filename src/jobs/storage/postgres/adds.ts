@@ -16,6 +16,7 @@ import type { PostgresAdded, PostgresMessage, PostgresReplaced } from './queue-s
 import { column } from './statements/batches.ts'
 import {
   columnsOf,
+  contentsOf,
   findOriginal,
   type Inserted,
   insertChecked,
@@ -165,9 +166,10 @@ function sentColumns(sent: readonly Sent[]): Record<string, unknown> {
 
 /** Resolves with false if the messages need the checks, or if one of their ids is taken. */
 async function addedPlainly(query: Query, sent: readonly Sent[]): Promise<boolean> {
-  if (!sent.every(([, message]) => isPlain(message))) return false
+  const messages = sent.map(([, message]) => message)
+  if (!messages.every(isPlain)) return false
   try {
-    await insertPlain(query, sentColumns(sent))
+    await insertPlain[contentsOf(messages)](query, sentColumns(sent))
     return true
   } catch (error) {
     if (sqlStateOf(error) === UNIQUE_VIOLATION) return false
@@ -177,7 +179,7 @@ async function addedPlainly(query: Query, sent: readonly Sent[]): Promise<boolea
 
 function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promise<Inserted[]> {
   const messages = sent.map(([, message]) => message)
-  return insertChecked(query, {
+  return insertChecked[contentsOf(messages)](query, {
     ...sentColumns(sent),
     fingerprint: column(messages, ({ fingerprint }) => fingerprint?.text),
     fingerprintSeconds: column(messages, ({ fingerprint }) => fingerprint?.seconds),

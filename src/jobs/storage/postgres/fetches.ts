@@ -35,7 +35,7 @@ import {
   settleAndFetch,
 } from './statements/fetch.ts'
 import { fetchAndInsert, fetchAndInsertWithIds } from './statements/fetch-and-insert.ts'
-import { columnsOf } from './statements/insert.ts'
+import { columnsOf, contentsOf } from './statements/insert.ts'
 import type { Wakes } from './wakes.ts'
 
 /** The most messages that one statement fetches. */
@@ -209,7 +209,7 @@ export class Fetches {
       repeatSeconds: column(messages, ({ repeatKey }) => repeatKey?.seconds),
     }
     const all = { ...parameters, ...columnsOf(messages), ...ids, turns: turnsOf(taken, inTurn) }
-    const statements = ids ? fetchAndInsertWithIds : fetchAndInsert
+    const statements = (ids ? fetchAndInsertWithIds : fetchAndInsert)[contentsOf(messages)]
     const [room, ...found] = (await this.#withAcknowledgements(
       (settling, claims) => statements[settling](query, { ...all, ...claims }),
       () => statements.alone(query, all),

@@ -3,9 +3,9 @@
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
-import { JOB_WAIT_PATTERN } from '../../../core/wire/index.ts'
 import type { Lender } from '../../wire/index.ts'
 import { HAS_TICKET } from './functions/fragments.ts'
+import { IS_WAIT_FOR_JOB } from './older-rows.ts'
 
 /**
  * A subquery for the open jobs of a queue in these stages, through `job_slot_line`. It probes the
@@ -93,8 +93,7 @@ const readBlockers = statement<{ queue: number; id: string }, { ids: string | nu
       SELECT FROM mpreg.slot_change change WHERE change.queue = @queue
         AND (change.key IS NULL OR change.key = j.slot_key OR change.rivals = j.slot_rivals))`)
 
-const WAITS_FOR_JOB = `state = 'suspended' AND wake IS NULL
-      AND envelope->'wait'->>'reason' ~ @pattern`
+const WAITS_FOR_JOB = `state = 'suspended' AND wake IS NULL AND ${IS_WAIT_FOR_JOB}`
 
 const inStage = (stage: string, key: string) =>
   `mpreg.job WHERE queue * 1 = @queue AND slot_stage = '${stage}' AND ${key} AND ${HAS_TICKET}`
@@ -107,7 +106,7 @@ const lastWaitingKey = (key: string) => `(
  * a pass from ending. A deadlock has all holders of a key, so one of them is enough.
  */
 const readSuspects = statement<
-  { queue: number; before: string | null; max: number; pattern: string },
+  { queue: number; before: string | null; max: number },
   { ids: string; nextKey: string | null }
 >(`
   WITH RECURSIVE line (fair_key, place) AS (
@@ -211,7 +210,7 @@ export class PostgresJobSlots {
     before: string | null,
     max: number,
   ): Promise<{ ids: string[]; nextKey: string | null }> {
-    const [row] = await readSuspects(this.#query, { queue, before, max, pattern: JOB_WAIT_PATTERN })
+    const [row] = await readSuspects(this.#query, { queue, before, max })
     return { ids: JSON.parse(row?.ids ?? '[]'), nextKey: row?.nextKey ?? null }
   }
 

@@ -1,8 +1,10 @@
-/** The statements that read and change jobs. Their triggers are in `functions/jobs.ts`. */
+/** The statements that read and change jobs. Changes of state come from `life-cycle.ts`. */
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
-import { isClaimed } from './functions/fragments.ts'
+import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
+import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
+import { isJob } from './older-rows.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 
 export interface PostgresJob {
@@ -173,7 +175,7 @@ export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value'
 
 export const runningJobs = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.message
-  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND starts_with(body, '[ ')`)
+  WHERE queue = @queue AND due IS NOT NULL AND consumers IS NOT NULL AND ${isJob('message')}`)
 
 export const failedParents = statement<
   { queue: number; afterId: string; max: number },
@@ -256,8 +258,7 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
   RETURNING j.name`)
 
 /**
- * Cancels a queued job. The statement locks the message before the job, as the triggers do. A
- * running message with a key is kept but not delivered again, so that it holds the key until its
+ * Cancels a queued job. A running message with a key is kept but not delivered again, so that it holds the key until its
  * handler has finished. With a consumer, it cancels the job only while that delivery is in flight.
  */
 export const cancelQueued = statement<
@@ -265,23 +266,18 @@ export const cancelQueued = statement<
 >(`
   WITH m AS MATERIALIZED (
     SELECT *, mpreg.is_delivered(consumers)
-      AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key
+      AND (key IS NOT NULL OR coalesce(fair_key, '') <> '') AS holds_key,
+      ${DELIVERED_AT} AS delivered, @reason::text AS error, @isReported::boolean AS is_reported
     FROM mpreg.message m
     WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
       AND (@consumer::text IS NULL OR ${isClaimed('@consumer', '@attempt::integer', '@token::text')})
       AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
     FOR UPDATE),
-  deleted AS (DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key)),
+  deleted AS (
+    DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key) AND ${APPLIES_EVENTS}),
   held AS (UPDATE mpreg.message SET deliveries_max = 0 WHERE id = (SELECT id FROM m WHERE holds_key))
-  UPDATE mpreg.job j
-  SET state = 'cancelled', ended = now(), attempts = m.attempt, result = NULL, error = @reason,
-      message = m.body, started = NULL, failure_due = CASE WHEN @isReported::boolean THEN now() END,
-      attempt_log = CASE WHEN mpreg.is_delivered(m.consumers)
-        THEN mpreg.with_attempt(j.attempt_log, m.attempt, m.consumers, ${STARTED}, @reason)
-        ELSE j.attempt_log END
-  FROM m
-  WHERE j.queue = @queue AND j.name = @id
-  RETURNING j.name`)
+  ${EVENTS.cancel('m')}
+  RETURNING job.name`)
 
 // --- blocked jobs ---
 
@@ -292,12 +288,14 @@ export interface PostgresBlockedJob {
   readonly message: string
 }
 
+const ONE_JOB = '@queue::integer AS queue, @id::text AS name'
+const BLOCKED_JOB = `${ONE_JOB}, @message::text AS message, @after::text AS after`
+const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace`
+
 export const insertBlocked = statement<
   OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
 >(`
-  INSERT INTO mpreg.job (queue, name, state, message, after, key, trace)
-  VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId)
-  ON CONFLICT DO NOTHING
+  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order)`)}
   RETURNING name`)
 
 /** Like `begin_job`, it draws the run's place in the line for a slot. */
@@ -307,10 +305,8 @@ export const insertFork = statement<
     Pick<ScannedJob, 'key' | 'traceId'> & { signalCount: number; names: string[]; values: string[] }
 >(`
   WITH job AS (
-    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order)
-    VALUES (@queue, @id, 'blocked', @message, @after, @key, @traceId, @signalCount,
-      nextval('mpreg.message_id_seq'))
-    ON CONFLICT DO NOTHING
+    ${EVENTS.block(`(
+      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order)`)}
     RETURNING queue, name
   ), parts AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)
@@ -325,40 +321,40 @@ export const readBlocked = statement<OneJob, PostgresBlockedJob>(`
 export const blockedIds = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.job WHERE queue = @queue AND state = 'blocked' ORDER BY submitted`)
 
-/** A suspended job can be cancelled, but it no longer depends on other jobs. */
-export const endBlocked = statement<OneJob & JobEnding>(`
-  UPDATE mpreg.job
-  SET state = @state, error = @error, cause = @cause, ended = now(),
-      children = coalesce(after, children), after = NULL,
-      failure_due = CASE WHEN @isReported::boolean THEN now() END
-  WHERE queue = @queue AND name = @id
-    AND (state = 'blocked' OR state = 'suspended' AND @state = 'cancelled')
-  RETURNING name`)
+export const failBlocked = statement<OneJob & JobEnding>(`
+  ${EVENTS.failDependency(`(SELECT ${ONE_JOB}, @error::text AS error, @cause::text AS cause)`)}
+  RETURNING job.name`)
+
+const NO_MESSAGE = `NULL::integer AS attempt, NULL::text[] AS consumers, NULL::text AS body,
+      NULL::timestamptz AS delivered`
+
+export const cancelBlocked = statement<OneJob & JobEnding>(`
+  WITH chosen AS (
+    SELECT ${ONE_JOB}, ${NO_MESSAGE}, @error::text AS error, @isReported::boolean AS is_reported)
+  ${EVENTS.cancel('chosen', WITHOUT_MESSAGE)}
+  RETURNING job.name`)
 
 export const removeBlocked = statement<{ queue: number }>(`
-  UPDATE mpreg.job
-  SET state = 'removed', ended = now(), children = coalesce(after, children), after = NULL,
-      message = NULL, results = '{}'
-  WHERE queue + 0 = @queue AND state IN ('blocked', 'suspended')
-  RETURNING name`)
+  WITH chosen AS MATERIALIZED (
+    SELECT queue, name, ${NO_MESSAGE} FROM mpreg.job
+    WHERE queue + 0 = @queue AND state IN (${WITHOUT_MESSAGE}))
+  ${EVENTS.remove('chosen', WITHOUT_MESSAGE)}
+  RETURNING job.name`)
 
 /** Deletes the dead letter first, because a redrive locks it before it locks the job. */
 export const reopenJob = statement<OneJob & PostgresBlockedJob & { endedMs: number }>(`
   WITH letter AS (
     DELETE FROM mpreg.message
-    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND EXISTS (
+    WHERE queue = @queue AND name = @id AND died IS NOT NULL AND ${APPLIES_EVENTS} AND EXISTS (
       SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')})
-    RETURNING id)
-  UPDATE mpreg.job
-  SET state = 'blocked', message = @message, after = @after, ended = NULL, attempts = 0,
-      error = NULL, reason = NULL, cause = NULL, failure_due = NULL, progress = '{}',
-      progress_count = 0, slot_stage = NULL
-  WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
-    AND state IN ('failed', 'cancelled', 'expired')
-    AND NOT EXISTS (
+    RETURNING id),
+  chosen AS (
+    SELECT ${BLOCKED_JOB}, ${timeAt('@endedMs')} AS ended
+    WHERE NOT EXISTS (
       SELECT FROM mpreg.message
-      WHERE queue = @queue AND name = @id AND id IS DISTINCT FROM (SELECT id FROM letter))
-  RETURNING name`)
+      WHERE queue = @queue AND name = @id AND id IS DISTINCT FROM (SELECT id FROM letter)))
+  ${EVENTS.retry('chosen')}
+  RETURNING job.name`)
 
 // --- failure handlers ---
 

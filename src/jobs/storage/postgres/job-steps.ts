@@ -42,7 +42,7 @@ type Appending = Claimed & {
 type Suspending = Claimed & {
   readonly signalsSeen: number
   readonly wakeAt: number | null
-  readonly wait: StoredWait | undefined
+  readonly wait: (StoredWait & { readonly isForJob?: boolean }) | undefined
 }
 type Restarting = Claimed & { readonly records: string; readonly dropped: readonly number[] }
 

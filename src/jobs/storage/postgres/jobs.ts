@@ -1,6 +1,6 @@
 /**
  * Reads and updates jobs in PostgreSQL. Changes that follow from a job's message are made by
- * triggers, in the transaction that changes the message.
+ * the statement that changes the message.
  */
 
 import { gathered } from '../../../core/storage/postgres/gather.ts'
@@ -193,7 +193,8 @@ export class PostgresJobTables {
   /** Returns false if the job is neither blocked nor suspended. */
   async endBlocked(queue: number, id: string, ending: sql.JobEnding): Promise<boolean> {
     const error = storableText(ending.error)
-    return isOne(await sql.endBlocked(this.#query, { ...ending, queue, id, error }))
+    const end = ending.state === 'failed' ? sql.failBlocked : sql.cancelBlocked
+    return isOne(await end(this.#query, { ...ending, queue, id, error }))
   }
 
   async removeBlocked(queue: number): Promise<number> {

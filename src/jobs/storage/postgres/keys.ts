@@ -5,6 +5,7 @@
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { IN_LANE, REPLACED_GRACE, TAKEN_FROM_LANE } from './key-schema.ts'
+import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from './life-cycle.ts'
 import type { PostgresHeldKey, PostgresKeyLimits, PostgresReplaced } from './queue-store-types.ts'
 
 const AT_ONCE = 1_000
@@ -26,9 +27,13 @@ const superseding = (ids: string): string => `
     WHERE id = ANY (ARRAY(${ids})) FOR UPDATE SKIP LOCKED),
   marked AS (
     UPDATE mpreg.message SET is_replaced = true
-    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE is_in_flight)) AND NOT is_replaced)
-  DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight))
-  RETURNING queue, name AS id, died IS NOT NULL AS "wasDead"`
+    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE is_in_flight)) AND NOT is_replaced),
+  deleted AS (
+    DELETE FROM mpreg.message m
+    WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT is_in_flight)) AND ${APPLIES_EVENTS}
+    RETURNING ${EVENT_COLUMNS}, died),
+  removed AS (${EVENTS.remove(jobsIn('deleted', 'died IS NULL'))})
+  SELECT queue, name AS id, died IS NOT NULL AS "wasDead" FROM deleted`
 
 /** Skips the marked messages that a consumer still has, or that another node is about to delete. */
 const supersedeAll = statement<object, PostgresReplaced>(

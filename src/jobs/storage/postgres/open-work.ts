@@ -7,6 +7,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_RELAY_PREFIX } from '../../wire/index.ts'
 import type { Cursors } from './cursors.ts'
 import { DELIVERED_AT } from './functions/fragments.ts'
+import { DELAY_SECONDS } from './older-rows.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './statements/spans.ts'
 
 /** The rows of one queue that wait for the same thing. */
@@ -42,10 +43,7 @@ const MESSAGES_MAX = 2_000
 const JOBS_MAX = 2_500
 const QUEUES_AT_ONCE = 50
 
-/** A row does not say when its delay ended, but the head of its body has the delay. */
-const DUE_SINCE = `sent + interval '1 s' * coalesce(substring(
-        split_part(left(body, 2000), chr(10), 1)
-        FROM '"delay_seconds":([0-9]{1,10}(?:[.][0-9]+)?)')::float8, 0)`
+const DUE_SINCE = `sent + interval '1 s' * ${DELAY_SECONDS}`
 
 /** BETWEEN keeps the key in the sort order, which only the intended index provides. */
 const IS_BEHIND_KEY = `ready.key IS NOT NULL AND (
@@ -74,7 +72,7 @@ const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows
           WHEN ${IS_BEHIND_KEY} THEN 'behind_key'
           WHEN q.paced > now() - interval '50 ms' THEN 'rate_limited'
           ELSE 'ready' END AS state
-      FROM ${readyIn('q.number', spansOf('q.number'), 'id, attempt, name, key, sent, body')}
+      FROM ${readyIn('q.number', spansOf('q.number'), 'id, attempt, name, key, sent, delay_seconds, body')}
       LIMIT ${MESSAGES_MAX})
       UNION ALL
       (SELECT 'timed', ${MESSAGES_MAX}, id, attempt, name, NULL, NULL,

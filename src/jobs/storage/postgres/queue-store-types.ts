@@ -63,6 +63,9 @@ export interface PostgresMessage {
   readonly body: string
   /** Set if the message is a job. */
   readonly jobFacts?: PostgresJobFacts | undefined
+  /** These two options set `rank` and `deliveriesMax` again after a redrive. */
+  readonly priority?: number
+  readonly maxRetries?: number
   readonly delaySeconds: number
   readonly deliveriesMax: number
   /**
@@ -77,7 +80,7 @@ export interface PostgresMessage {
   readonly repeatKey?: { readonly text: string; readonly seconds: number } | undefined
 }
 
-/** The values that the triggers copy from a message to the columns of its job. */
+/** What the statements of the life cycle need to know about the message of a job. */
 export interface PostgresJobFacts {
   readonly trace?: string | undefined
   /** The reference to the job that will wait for this one. */
@@ -90,6 +93,8 @@ export interface PostgresJobFacts {
   readonly isRelease?: true | undefined
   /** The run is cancelled this long after it has entered its queue. */
   readonly timeoutMs?: number | undefined
+  /** The number of code points before the time of creation in the body, which `wake` renews. */
+  readonly timeOffset?: number
 }
 
 export interface PostgresAdded {

@@ -16,6 +16,7 @@ import { Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
 import { PostgresLimitTable } from './limits.ts'
+import { REASON_CODES } from './older-rows.ts'
 import { PostgresOpenWork } from './open-work.ts'
 import type {
   PostgresAdded,
@@ -351,6 +352,7 @@ export class PostgresQueueTables {
     const failed = await deliveries.failDelivery(this.#query, {
       ...this.#claimed(queue, claim),
       ...failure,
+      reasonCode: REASON_CODES[failure.reason],
       detail: storableText(failure.detail),
     })
     await this.#removeReplaced(failed)
@@ -522,7 +524,14 @@ export class PostgresQueueTables {
     letter: Omit<PostgresLetter, 'body'>,
   ): Promise<void> {
     const detail = storableText(letter.detail)
-    await deadLetters.insertLetter(this.#query, { ...letter, ...message, queue, detail })
+    const reasonCode = REASON_CODES[letter.reason]
+    await deadLetters.insertLetter(this.#query, {
+      ...letter,
+      ...message,
+      queue,
+      detail,
+      reasonCode,
+    })
   }
 
   /** Drops all but the newest dead letters, and returns how many it dropped. */

@@ -12,6 +12,18 @@ import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
+import { DELIVERED_AT } from '../../../jobs/storage/postgres/functions/fragments.ts'
+import {
+  APPLIES_EVENTS,
+  EVENT_COLUMNS,
+  EVENTS,
+  jobsIn,
+  keepStart,
+} from '../../../jobs/storage/postgres/life-cycle.ts'
+import {
+  MOVED_COLUMNS,
+  movedDeadline,
+} from '../../../jobs/storage/postgres/statements/deliveries.ts'
 
 const BEAT_MS = 3_000
 /** A node asks for help if its heartbeat has not been written after this time. */
@@ -84,25 +96,35 @@ const rescue = statement<{ owners: readonly string[] }>(`
     WHERE NOT EXISTS (SELECT FROM mpreg.owner WHERE id = given.id AND ${IS_RECENT})),
   pruned AS (DELETE FROM mpreg.owner WHERE seen < now() - interval '1 hour'),
   pushed AS (
-    UPDATE mpreg.message SET due = now()
-    WHERE consumers = '{}' AND died IS NULL AND owner IN (SELECT id FROM dead)),
+    UPDATE mpreg.message m SET ${movedDeadline('now()')}
+    WHERE consumers = '{}' AND died IS NULL AND owner IN (SELECT id FROM dead) AND ${APPLIES_EVENTS}
+    RETURNING ${MOVED_COLUMNS}),
   ended AS (
     UPDATE mpreg.replica SET ended = now()
     WHERE ended IS NULL AND owner IN (SELECT id FROM dead)
-    RETURNING id, cluster)
-  UPDATE mpreg.message m SET due = now(), owner = NULL
-  FROM ended JOIN mpreg.queue q USING (cluster)
-  WHERE EXISTS (SELECT FROM ended)
-    AND ${lookedUp('m.queue', 'q.number')} AND m.due IS NOT NULL AND m.died IS NULL
-    AND starts_with(m.consumers[1], 'consumer_' || ended.id)`)
+    RETURNING id, cluster),
+  pulled AS (
+    UPDATE mpreg.message m SET ${movedDeadline('now()')}, owner = NULL
+    FROM ended JOIN mpreg.queue q USING (cluster)
+    WHERE EXISTS (SELECT FROM ended) AND ${APPLIES_EVENTS}
+      AND ${lookedUp('m.queue', 'q.number')} AND m.due IS NOT NULL AND m.died IS NULL
+      AND starts_with(m.consumers[1], 'consumer_' || ended.id)
+    RETURNING ${MOVED_COLUMNS})
+  ${keepStart(jobsIn('(TABLE pushed UNION ALL TABLE pulled) moved'))}`)
 
 /** Marks this node as dead, and requeues the messages that its subscribers were processing. */
 const leave = statement<{ owner: string }>(`
   WITH gone AS (
     UPDATE mpreg.owner SET seen = now() - interval '${DEAD_SECONDS + 1} s'
-    WHERE id = @owner)
+    WHERE id = @owner),
+  pushed AS MATERIALIZED (
+    SELECT id, ${EVENT_COLUMNS}, consumers, detail, ${DELIVERED_AT} AS delivered
+    FROM mpreg.message m
+    WHERE owner = @owner AND consumers = '{}'
+    FOR NO KEY UPDATE),
+  requeued AS (${EVENTS.requeue(jobsIn('pushed'))})
   UPDATE mpreg.message SET owner = NULL, consumers = NULL, due = NULL
-  WHERE owner = @owner AND consumers = '{}'`)
+  WHERE id = ANY (ARRAY(SELECT id FROM pushed)) AND ${APPLIES_EVENTS}`)
 
 export interface HeartbeatsInit {
   /** Identifies the current run of this node. */

@@ -6,6 +6,7 @@ import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
+import { giveBack } from '../../../jobs/storage/postgres/statements/deliveries.ts'
 import { migrate } from './schema.ts'
 
 export interface CopiedQueue {
@@ -59,8 +60,7 @@ const FORGET_NODES = `
 
 /** No handler of the copy has the messages that were in flight, so they wait again. */
 const PAUSE = `
-  UPDATE mpreg.message SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = NULL
-  WHERE mpreg.is_delivered(consumers) AND died IS NULL AND deliveries_max > 0 AND NOT is_replaced;
+  ${giveBack('mpreg.is_delivered(consumers) AND died IS NULL AND NOT is_replaced')};
   WITH ${FORGET_NODES},
   marked AS (INSERT INTO mpreg.copied_queue SELECT id FROM mpreg.queue ON CONFLICT DO NOTHING)
   UPDATE mpreg.queue SET paused = true`

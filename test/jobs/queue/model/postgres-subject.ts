@@ -7,6 +7,8 @@ import { Pool } from 'pg'
 import { createVirtualEnv } from '../../../../src/core/base/index.ts'
 import { PostgresQueue } from '../../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import type { PostgresQueueState, PostgresQueueStore } from '../../../../src/jobs/storage/index.ts'
+import { OLDER_WRITER_FUNCTIONS } from '../../../../src/jobs/storage/postgres/functions/older-writers.ts'
+import { APPLIES_EVENTS } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
 import type { QueueConfig } from '../../../../src/jobs/wire/index.ts'
 import { openPostgresStorage } from '../../../../src/node/storage/index.ts'
 import { createPostgresServer } from '../../../node/storage/postgres-server.ts'
@@ -17,7 +19,16 @@ const MOVE_CLOCKS = `
   WITH fingerprints AS (UPDATE mpreg.fingerprint SET ends = ends - $1::interval),
     jobs AS (UPDATE mpreg.job SET wake = wake - $1::interval WHERE state = 'suspended')
   UPDATE mpreg.message
-  SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval`
+  SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval
+  WHERE ${APPLIES_EVENTS}`
+
+/** Makes each statement fail that runs a trigger for older nodes. */
+const FORBID_TRIGGERS = [...OLDER_WRITER_FUNCTIONS.matchAll(/CREATE .* RETURNS trigger/g)]
+  .map(([head]) => `${head} LANGUAGE plpgsql AS $$ BEGIN RAISE 'trigger % ran', TG_NAME; END $$`)
+  .join(';')
+
+const THIS_RELEASE = { openPostgresStorage, PostgresQueue }
+export type QueueCode = typeof THIS_RELEASE
 
 /** Counts the messages of all subjects that were inserted as delivered. */
 export const delivered = { onInsert: 0 }
@@ -26,6 +37,7 @@ export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Prom
   const server = await createPostgresServer()
   await server.start()
   const queues = await openPostgres({ url: server.url, adminUrl: server.url })
+  await queues.pool.query(FORBID_TRIGGERS)
   return {
     open: queues.open,
     async stop() {
@@ -35,15 +47,16 @@ export async function startPostgres(): Promise<{ open: OpenSubject; stop(): Prom
   }
 }
 
-export async function openPostgres({
-  adminUrl,
-  url,
-}: Pick<RentedPostgres, 'adminUrl' | 'url'>): Promise<{ open: OpenSubject } & AsyncDisposable> {
-  const storage = openPostgresStorage({ url, cluster: 'model', node: 'model' })
+export async function openPostgres(
+  { adminUrl, url }: Pick<RentedPostgres, 'adminUrl' | 'url'>,
+  code: QueueCode = THIS_RELEASE,
+): Promise<{ open: OpenSubject; pool: Pool } & AsyncDisposable> {
+  const storage = code.openPostgresStorage({ url, cluster: 'model', node: 'model' })
   await storage.opened
   const pool = new Pool({ connectionString: adminUrl })
   return {
-    open: (config) => openQueue(storage.shared, pool, config),
+    open: (config) => openQueue(storage.shared, pool, config, code),
+    pool,
     async [Symbol.asyncDispose]() {
       await pool.end()
       await storage.close()
@@ -89,6 +102,7 @@ async function openQueue(
   database: PostgresQueueStore,
   pool: Pool,
   firstConfig: QueueConfig,
+  code: QueueCode,
 ): Promise<Subject> {
   const env = createVirtualEnv({ seed: 1 })
   const activity = new Activity()
@@ -98,7 +112,7 @@ async function openQueue(
   const stored = async () => (await store.list())[0] as PostgresQueueState
   const { id, number } = await stored()
   const start = () =>
-    new PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
+    new code.PostgresQueue({ env, name: 'q', config, number, id, store, onDelivered() {} })
   let queue = start()
   store.onReplaced((replaced) => {
     for (const one of replaced) queue.engine.replaced(one)

@@ -27,7 +27,7 @@ import type { Admitted, Intake, LookedUp, Send } from '../../front/intake.ts'
 import { timeoutMsOf, traceIdOf } from '../../front/jobs/job-parts.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { isFair, orderKeyIn } from '../../front/key-options.ts'
-import { storedText } from '../../front/message-format.ts'
+import { headStart, storedText } from '../../front/message-format.ts'
 import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
@@ -218,7 +218,8 @@ export class PostgresIntake implements Intake {
     this.#rows.slots.adding(message)
     if (options.delay_seconds === 0)
       this.#rows.store.commits.add(this.#rows.number, message.message_id)
-    return { row: encodeJson(this.#rowOf({ message, fingerprint, repeatKey: asked })) }
+    const row = this.#rowOf({ message, fingerprint, repeatKey: asked })
+    return { row: encodeJson({ ...row, isJob: isJob(message) }) }
   }
 
   /**
@@ -284,6 +285,8 @@ export class PostgresIntake implements Intake {
       jobFacts: isJob(message)
         ? { ...jobFactsOf(message), isRelease: isRelease || undefined }
         : undefined,
+      priority: options.priority,
+      maxRetries: options.max_retries,
       delaySeconds: options.delay_seconds,
       deliveriesMax: state.deliveriesMax(message),
       pulledSeconds: options.visibility_timeout_seconds,
@@ -324,13 +327,15 @@ const REPLACES_CHARACTERS_MAX = 2_300
  *
  * For the messages of older nodes, `mpreg.facts_in_headers` finds the same values.
  */
-function jobFactsOf({ message_id: id, options }: QueueMessage): PostgresJobFacts {
+function jobFactsOf(message: QueueMessage): PostgresJobFacts {
+  const { message_id: id, options } = message
   const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
   return {
     trace: traceIdOf(options) ?? undefined,
     parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
     rivals: rivalsOf(id, replaces),
     timeoutMs: timeoutMsOf(options),
+    timeOffset: [...headStart(message)].length,
     isNested: RUN_NESTED_HEADER in options.headers || undefined,
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The jobs of a queue that nodes share in PostgreSQL, where triggers keep them up to date. A node
+ * The jobs of a queue that nodes share in PostgreSQL. A node
  * checks the watched jobs twice a second, and whenever it gets a wake-up for the queue.
  */
 import type { Cancel } from '../../../../core/base/index.ts'

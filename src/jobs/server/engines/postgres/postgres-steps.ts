@@ -6,6 +6,7 @@ import type {
   StoredWait,
 } from '../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../wire/index.ts'
+import { isJobWait } from '../../front/jobs/run-waits.ts'
 import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 
@@ -89,7 +90,8 @@ export class PostgresSteps implements StepStore {
     wakeAt: number | null,
     wait?: StoredWait,
   ): Promise<Suspension> {
-    const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt, wait }
+    const stored = wait && { ...wait, isForJob: isJobWait(wait.reason) }
+    const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt, wait: stored }
     const { ms, outcome, waitMs } = await this.#store.suspend(request)
     if (outcome !== 'suspended') return outcome
     this.#queue.suspended(claim, ms)

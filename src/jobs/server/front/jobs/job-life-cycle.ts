@@ -2,9 +2,9 @@
  * The life cycle of a job: its stages, the events that can happen to it, and what each event
  * writes. An event that a stage does not list changes nothing.
  *
- * The local engine runs this table (`JobRecords.apply`). PostgreSQL has statements and triggers for
- * the same pairs, and `test/jobs/queue/life-cycle` holds every pair on every storage against the
- * table.
+ * The local engine runs this table (`JobRecords.apply`). PostgreSQL has one statement for each
+ * event in `storage/postgres/life-cycle.ts`, and `test/jobs/queue/life-cycle` holds every pair on
+ * every storage against the table.
  */
 import { JOB_STEPS_MAX, type JobEnd } from '../../../wire/index.ts'
 

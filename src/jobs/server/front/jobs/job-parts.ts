@@ -75,7 +75,7 @@ export function holdPart({ job_id: id, key }: JobHold): JobPart & { readonly id:
 /**
  * Returns the hold for the waiter that a message announces, if any. It ends when that waiter is
  * linked as a parent, which nodes of all releases do. By then, the waiter has a hold of its own
- * if its node places holds. A trigger adds the same part in PostgreSQL.
+ * if its node places holds. `enqueueAdded` adds the same part in PostgreSQL.
  */
 export function announcedHolds({ headers }: QueueSendOptions): JobPart[] {
   const waiter = headers?.[JOB_WAITER_HEADER]

@@ -1,4 +1,5 @@
 /** SQL that the functions and the statements of jobs share. */
+import { optionOf } from '../older-rows.ts'
 
 /**
  * Whether the message `m` is in flight for the claim in these expressions. A worker of an earlier
@@ -21,7 +22,7 @@ export const DELIVERED_AT = `CASE WHEN upper(m.extended) = m.due THEN lower(m.ex
 export function deliveriesMax(config: string, firstConfig: string): string {
   return `coalesce(
           (${config}::json->>'dead_letter_max_receives')::integer,
-          mpreg.message_option(m.body, 'max_retries') + 1,
+          ${optionOf('m', 'max_retries')} + 1,
           (${firstConfig}::json->>'max_retries')::integer + 1)`
 }
 
@@ -33,10 +34,14 @@ export const OWN_DELIVERIES_MAX = `(
 /** The members of a suspended job's `envelope`, which are the columns of its message `m`. */
 export const ENVELOPE = `'topic', m.topic, 'rank', m.rank, 'key', m.key, 'fair_key', m.fair_key,
         'job_facts', m.job_facts, 'deliveries_max', m.deliveries_max, 'pulled_for', m.pulled_for,
-        'pushed_for', m.pushed_for`
+        'pushed_for', m.pushed_for, 'priority', m.priority, 'max_retries', m.max_retries`
 
 /**
  * The condition of the indexes of slots. The columns of a slot count only while its job is open.
  */
 export const HAS_TICKET =
   "CASE WHEN slot_stage IS NOT NULL THEN state IN ('queued', 'suspended') END"
+
+/** These settings of a function keep a plan that was made for an empty table from scanning it. */
+export const BY_LOOKUP =
+  'SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off'

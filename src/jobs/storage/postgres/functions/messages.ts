@@ -1,5 +1,15 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
-import { deliveriesMax } from './fragments.ts'
+
+import {
+  APPLIES_EVENTS,
+  ENTERING_COLUMNS,
+  EVENT_COLUMNS,
+  EVENTS,
+  enqueueAdded,
+  jobsIn,
+} from '../life-cycle.ts'
+import { isJob } from '../older-rows.ts'
+import { BY_LOOKUP, deliveriesMax } from './fragments.ts'
 
 export const MESSAGE_FUNCTIONS = `
 -- An application calls this function to add a message inside its own transaction. It runs with the
@@ -13,12 +23,14 @@ export const MESSAGE_FUNCTIONS = `
 -- at a time.
 CREATE OR REPLACE FUNCTION mpreg.send_prepared(queue_id uuid, prepared json) RETURNS json
 LANGUAGE plpgsql SECURITY DEFINER
-SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+SET search_path = pg_catalog, pg_temp ${BY_LOOKUP} AS $$
 DECLARE
   clock timestamptz := clock_timestamp();
   to_queue integer;
-  message_id text := prepared->>'id';
-  delay float8 := prepared->>'delaySeconds';
+  given record;
+  added mpreg.message;
+  held_count bigint;
+  message_id text;
   known text;
   claimed text[] := '{}';
   outcome text := 'added';
@@ -27,7 +39,12 @@ BEGIN
   IF NOT FOUND THEN
     RETURN NULL;
   END IF;
-  IF starts_with(prepared->>'body', '[ ')
+  SELECT *, "isJob" AS is_job INTO given FROM json_to_record(prepared) AS members (
+    id text, topic text, rank bigint, key text, "fairKey" text, "replaceKey" text, body text,
+    "isJob" boolean, "jobFacts" jsonb, priority bigint, "maxRetries" bigint, "delaySeconds" float8,
+    "deliveriesMax" integer, "pulledSeconds" float8, "pushedSeconds" float8);
+  message_id := given.id;
+  IF ${isJob('given')}
     AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id)
   THEN
     RETURN json_build_object('id', message_id, 'outcome', 'repeated');
@@ -52,37 +69,44 @@ BEGIN
 
   IF outcome = 'added' THEN
     INSERT INTO mpreg.message (
-      queue, name, topic, rank, key, fair_key, replace_key, body,
-      job_facts, deliveries_max, pulled_for, pushed_for, sent, due)
-    VALUES (
-      to_queue, message_id, prepared->>'topic', (prepared->>'rank')::bigint,
-      prepared->>'key', prepared->>'fairKey', prepared->>'replaceKey', prepared->>'body',
-      (prepared->>'jobFacts')::jsonb,
-      (prepared->>'deliveriesMax')::integer,
-      (prepared->>'pulledSeconds')::float8,
-      (prepared->>'pushedSeconds')::float8,
-      clock,
-      CASE WHEN delay > 0 THEN clock + delay * interval '1 s' END)
-    ON CONFLICT (queue, name) DO NOTHING;
-    outcome := CASE WHEN FOUND THEN 'added' ELSE 'id_taken' END;
+      queue, name, topic, rank, key, fair_key, replace_key, body, is_job, job_facts,
+      priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, sent, due)
+    SELECT to_queue, message_id, given.topic, given.rank, given.key, given."fairKey",
+      given."replaceKey", given.body, given.is_job, given."jobFacts",
+      given.priority, given."maxRetries", given."delaySeconds",
+      given."deliveriesMax", given."pulledSeconds", given."pushedSeconds", clock,
+      CASE WHEN given."delaySeconds" > 0 THEN clock + given."delaySeconds" * interval '1 s' END
+    WHERE ${APPLIES_EVENTS}
+    ON CONFLICT (queue, name) DO NOTHING
+    RETURNING * INTO added;
+    IF NOT FOUND THEN
+      outcome := 'id_taken';
+    ELSIF added.is_job THEN
+      WITH entering AS (SELECT ${ENTERING_COLUMNS} FROM (SELECT added.*) m),
+      ${enqueueAdded('entering', 'any')}
+      SELECT count INTO held_count FROM held;
+    END IF;
   END IF;
 
-  IF outcome = 'added' THEN
-    -- Remove the messages that the new one replaces, without waiting for a lock.
-    DELETE FROM mpreg.message
-    WHERE id = ANY (ARRAY(
-      SELECT id FROM mpreg.message
-      WHERE id = ANY (ARRAY(
-          SELECT id FROM mpreg.message
-          WHERE queue + 0 = to_queue AND replace_key = prepared->>'replaceKey'
-            AND replace_key IS NOT NULL AND attempt = 0 AND consumers IS NULL AND died IS NULL
-          ORDER BY -id
-          OFFSET 1))
-        AND attempt = 0 AND consumers IS NULL AND died IS NULL
-      FOR UPDATE SKIP LOCKED));
-  ELSE
+  IF outcome <> 'added' THEN
     -- A message that was not added must leave no fingerprint.
     DELETE FROM mpreg.fingerprint WHERE queue = to_queue AND text = ANY (claimed);
+  ELSIF given."replaceKey" IS NOT NULL THEN
+    -- Remove the messages that the new one replaces, without waiting for a lock.
+    WITH replaced AS (
+      DELETE FROM mpreg.message m
+      WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+        SELECT id FROM mpreg.message
+        WHERE id = ANY (ARRAY(
+            SELECT id FROM mpreg.message
+            WHERE queue + 0 = to_queue AND replace_key = given."replaceKey"
+              AND replace_key IS NOT NULL AND attempt = 0 AND consumers IS NULL AND died IS NULL
+            ORDER BY -id
+            OFFSET 1))
+          AND attempt = 0 AND consumers IS NULL AND died IS NULL
+        FOR UPDATE SKIP LOCKED))
+      RETURNING ${EVENT_COLUMNS})
+    ${EVENTS.remove(jobsIn('replaced'))};
   END IF;
   RETURN json_build_object('id', message_id, 'outcome', outcome);
 END $$;
@@ -148,15 +172,9 @@ BEGIN
     RETURN NULL;
   END IF;
 
-  UPDATE mpreg.message
-  SET attempt = attempt + 1,
-      owner = split_part(node, ' ', 1),
-      reporter = nullif(split_part(node, ' ', 2), ''),
-      token = nullif(split_part(node, ' ', 2), ''),
-      progress = NULL,
-      consumers = array_remove(ARRAY[taker], NULL),
-      due = now() + CASE WHEN taker IS NULL THEN pushed_for ELSE pulled_for END * interval '1 s'
-  WHERE id = chosen;
+  ${EVENTS.deliver(`(
+    SELECT chosen AS id, array_remove(ARRAY[taker], NULL) AS consumers, taker IS NULL AS is_pushed,
+      split_part(node, ' ', 1) AS owner, nullif(split_part(node, ' ', 2), '') AS token)`)};
   IF key_per_second IS NOT NULL THEN
     INSERT INTO mpreg.key_pace AS p
     VALUES (of_queue, of_key, clock_timestamp() - interval '20 ms' + interval '1 s' / key_per_second)
@@ -285,12 +303,6 @@ BEGIN
     LEFT JOIN unnest(taken) WITH ORDINALITY AS t (id, place) ON true
     LEFT JOIN LATERAL (SELECT * FROM mpreg.message WHERE id = t.id LIMIT 1) m ON true;
 END $$;
-
--- Reads a whole number from the options in the first line of a message's body.
-CREATE OR REPLACE FUNCTION mpreg.message_option(body text, name text) RETURNS bigint
-  LANGUAGE sql IMMUTABLE AS $$
-  SELECT substring(split_part(body, chr(10), 1) FROM '[{,]"' || name || '":(-?[0-9]+)')::bigint
-$$;
 
 -- Adapts the columns that were derived from the queue's options when a message was sent.
 CREATE OR REPLACE FUNCTION mpreg.queue_reconfigured() RETURNS trigger LANGUAGE plpgsql AS $$

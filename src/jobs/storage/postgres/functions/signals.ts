@@ -1,6 +1,7 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
 import { GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
+import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
 const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '${AGES.round}')`
@@ -84,7 +85,7 @@ BEGIN
     IF EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = signal_key) THEN
       RETURN false;
     END IF;
-    DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id;
+    DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id AND ${APPLIES_EVENTS};
     DELETE FROM mpreg.job_part
     WHERE queue = of_queue AND job = job_id AND NOT starts_with(name, 'signalled/')
       AND NOT starts_with(name, '${JOB_PARTS.answer}');
@@ -92,17 +93,10 @@ BEGIN
   END IF;
   -- The run takes its place in the line for a slot now, although its message comes a moment later.
   -- Other runs have the id of their message as their place, so it draws one that no message will have.
-  INSERT INTO mpreg.job AS j (queue, name, state, message, after, key, trace, signals, slot_order)
-  VALUES (of_queue, job_id, 'blocked', job_message, '[]', job_key, job_trace, cardinality(inherited),
-    nextval('mpreg.message_id_seq'))
-  ON CONFLICT (queue, name) DO UPDATE
-  SET state = 'blocked', message = job_message, after = '[]', key = job_key, trace = job_trace,
-      slot_order = excluded.slot_order, slot_stage = NULL, slot_key = NULL, slot_id = NULL,
-      slot_depth = 0, submitted = now(), ended = NULL, attempts = 0,
-      attempt_log = '[]', started = NULL, result = NULL, results = '{}', error = NULL, reason = NULL,
-      cause = NULL, failure_due = NULL, progress = '{}', progress_count = 0, children = NULL,
-      parent = NULL, signals = cardinality(inherited), is_closed = false
-  WHERE j.ended = ended_at;
+  WITH run AS (
+    SELECT of_queue AS queue, job_id AS name, job_message AS message, job_key AS key, job_trace AS trace,
+      cardinality(inherited) AS signals, nextval('mpreg.message_id_seq') AS slot_order, ended_at AS ended)
+  ${EVENTS.start('run')};
   IF NOT FOUND THEN
     RETURN false;
   END IF;

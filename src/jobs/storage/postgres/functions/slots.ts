@@ -7,6 +7,9 @@
  * it rests or returns. `slot_ancestors` has the depths of a borrower's ancestors in its slot, and
  * is null if all earlier runs are its ancestors.
  */
+
+import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
+import { factsOf } from '../older-rows.ts'
 import { ENVELOPE, HAS_TICKET } from './fragments.ts'
 
 const BY_INDEX =
@@ -47,7 +50,8 @@ END $$;
 
 -- Suspends the job of a message that has just entered its queue, unless it has a slot or needs none. It
 -- locks no other job, so an application's open transaction delays no other run. A signal resumes a held
--- job like any other, and this function then suspends it again.
+-- job like any other, and this function then suspends it again. If the job could not be enqueued, because
+-- it has ended or another node was faster, the function only withdraws the message.
 CREATE OR REPLACE FUNCTION mpreg.hold_job(message_id bigint) RETURNS void LANGUAGE plpgsql
   SET enable_seqscan = off SET jit = off AS $$
 DECLARE
@@ -56,7 +60,10 @@ DECLARE
 BEGIN
   SELECT * INTO m FROM mpreg.message WHERE id = message_id;
   SELECT * INTO j FROM mpreg.job WHERE queue = m.queue AND name = m.name;
-  IF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') AND j.slot_depth >= 0 THEN
+  IF j.ended IS NOT NULL THEN
+    DELETE FROM mpreg.message WHERE id = m.id AND ${APPLIES_EVENTS};
+    RETURN;
+  ELSIF NOT FOUND OR j.slot_stage IN ('begun', 'cancelling') AND j.slot_depth >= 0 THEN
     RETURN;
   END IF;
   IF j.slot_stage = 'begun' THEN
@@ -68,7 +75,7 @@ BEGIN
       RETURN;
     END IF;
     j.slot_stage := CASE
-      WHEN coalesce(m.job_facts, mpreg.facts_in_headers(m.name, m.body)) ? 'isNested' THEN 'begun'
+      WHEN ${factsOf('m')} ? 'isNested' THEN 'begun'
       WHEN m.due IS NULL THEN 'waiting'
       ELSE 'delayed' END;
     -- A run that was started while there was no limit gets a negative order, and so goes first.
@@ -84,9 +91,8 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  UPDATE mpreg.job SET state = 'suspended', wake = NULL, message = m.body
-  WHERE queue = m.queue AND name = m.name;
-  DELETE FROM mpreg.message WHERE id = m.id;
+  ${EVENTS.hold('(SELECT m.queue, m.name, m.body)')};
+  DELETE FROM mpreg.message WHERE id = m.id AND ${APPLIES_EVENTS};
 END $$;
 
 -- Lets a borrower that has just been suspended yield or rest, if rule 8 says so.
@@ -173,25 +179,6 @@ BEGIN
     END LOOP;
   END LOOP;
 END $$;
-
--- A redriven run needs a slot again, and its timeout begins again.
-CREATE OR REPLACE FUNCTION mpreg.job_redriven() RETURNS trigger LANGUAGE plpgsql
-  SET enable_seqscan = off AS $$
-BEGIN
-  UPDATE mpreg.job SET slot_stage = NULL
-  WHERE queue = NEW.queue AND name = NEW.name AND slot_stage IS NOT NULL;
-  UPDATE mpreg.job SET deadline = now() + (facts->>'timeoutMs')::float8 * interval '1 ms'
-  FROM coalesce(NEW.job_facts, mpreg.facts_in_headers(NEW.name, NEW.body)) facts
-  WHERE queue = NEW.queue AND name = NEW.name AND facts ? 'timeoutMs';
-  PERFORM mpreg.hold_job(NEW.id);
-  RETURN NULL;
-END $$;
-
--- Triggers run in the order of their names, and this one must run after job_died.
-DROP TRIGGER IF EXISTS job_redriven ON mpreg.message;
-CREATE TRIGGER job_redriven AFTER UPDATE OF died ON mpreg.message FOR EACH ROW
-  WHEN (OLD.died IS NOT NULL AND NEW.died IS NULL AND starts_with(NEW.body, '[ '))
-  EXECUTE FUNCTION mpreg.job_redriven();
 
 -- A run has joined its line, has begun or has ended.
 CREATE OR REPLACE FUNCTION mpreg.job_slot_changed() RETURNS trigger LANGUAGE plpgsql

@@ -1,14 +1,17 @@
 /**
  * The functions that suspend, resume, restart and close a run. Each locks the message before the
- * job, as the triggers do. Signalling also locks the job, so either these functions see a signal,
+ * job, as all statements do. Signalling also locks the job, so either these functions see a signal,
  * or the signal sees what they have done.
  */
+
+import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
+import { factsOf, timeOffsetOf } from '../older-rows.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
 
-export const STEP_FUNCTIONS = String.raw`
+export const STEP_FUNCTIONS = `
 -- Ends a delivery, unless the job has more signals than its worker has seen. A suspended job has no
 -- message, so its row keeps what is needed to add the message again.
 CREATE OR REPLACE FUNCTION mpreg.suspend_job(
@@ -28,21 +31,18 @@ BEGIN
   IF found_message.postponed IS NOT NULL THEN
     SELECT ${OWN_DELIVERIES_MAX} INTO found_message.deliveries_max FROM (SELECT found_message.*) m;
   END IF;
-  UPDATE mpreg.job j
-  SET state = 'suspended', wake = to_timestamp(wake_at), message = m.body, started = NULL, is_closed = false,
-      slot_depth = abs(slot_depth),
-      envelope = jsonb_build_object(${ENVELOPE})
-        || CASE WHEN wait IS NULL THEN '{}' ELSE jsonb_build_object('wait', wait) END,
-      attempt_log = mpreg.with_attempt(attempt_log, m.attempt, m.consumers, coalesce(started, delivered), NULL)
-  FROM (SELECT found_message.*) m, LATERAL (SELECT ${DELIVERED_AT} AS delivered) delivery
-  WHERE j.queue = of_queue AND j.name = job_id AND signals <= seen
-  RETURNING 1000 * date_part('epoch', now() - delivered), j.slot_stage = 'begun' AND j.slot_depth > 0
+  ${EVENTS.suspend(`(
+    SELECT m.*, ${DELIVERED_AT} AS delivered, to_timestamp(wake_at) AS wake, seen AS signals_seen,
+      jsonb_build_object(${ENVELOPE})
+        || CASE WHEN wait IS NULL THEN '{}' ELSE jsonb_build_object('wait', wait) END AS envelope
+    FROM (SELECT found_message.*) m)`)}
+  RETURNING 1000 * date_part('epoch', now() - e.delivered), job.slot_stage = 'begun' AND job.slot_depth > 0
   INTO ms, is_borrower;
   IF NOT FOUND THEN
     outcome := 'signalled';
     RETURN;
   END IF;
-  DELETE FROM mpreg.message WHERE id = found_message.id;
+  DELETE FROM mpreg.message WHERE id = found_message.id AND ${APPLIES_EVENTS};
   IF is_borrower THEN
     PERFORM mpreg.step_aside(of_queue, job_id, coalesce(wait ? 'yieldsSlot', false));
   END IF;
@@ -53,19 +53,30 @@ END $$;
 -- head, so that the suspension does not count as time in the backlog.
 CREATE OR REPLACE FUNCTION mpreg.resume_job(j mpreg.job) RETURNS void LANGUAGE plpgsql
   SET enable_seqscan = off AS $$
+DECLARE
+  m mpreg.message := jsonb_populate_record(NULL::mpreg.message, j.envelope);
+  time_start integer;
+  may_need_slot boolean;
 BEGIN
-  INSERT INTO mpreg.message
-    (queue, name, topic, rank, key, fair_key, job_facts, deliveries_max, pulled_for, pushed_for, body)
-  SELECT j.queue, j.name, topic, rank, key, fair_key, job_facts, deliveries_max, pulled_for, pushed_for,
-    (SELECT head[1] || extract(epoch FROM now()) || substr(j.message, length(head[1] || head[2]) + 1)
-     FROM regexp_match(split_part(j.message, chr(10), 1),
-       $re$^(\[ (?:"(?:[^"\\]|\\.)*",){3})([^,]+)$re$) head)
-  FROM jsonb_populate_record(NULL::mpreg.message, j.envelope)
-  ON CONFLICT DO NOTHING;
-  -- The trigger job_added has made the job a queued one, and has cleared its progress.
-  IF j.progress_count > 0 THEN
-    UPDATE mpreg.job SET progress = j.progress, progress_count = j.progress_count
-    WHERE queue = j.queue AND name = j.name;
+  m.name := j.name;
+  m.body := j.message;
+  time_start := ${timeOffsetOf('m')} + 1;
+  INSERT INTO mpreg.message (queue, name, topic, rank, key, fair_key, is_job, job_facts,
+    priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, body)
+  SELECT j.queue, j.name, m.topic, m.rank, m.key, m.fair_key, true, m.job_facts,
+    m.priority, m.max_retries, 0, m.deliveries_max, m.pulled_for, m.pushed_for,
+    overlay(m.body PLACING extract(epoch FROM now()) || ','
+      FROM time_start FOR strpos(substr(m.body, time_start, 40), ','))
+  WHERE ${APPLIES_EVENTS}
+  ON CONFLICT DO NOTHING
+  RETURNING id INTO m.id;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  ${EVENTS.wake(`(SELECT j.queue, j.name, m.fair_key, ${factsOf('m')} AS facts)`)}
+  RETURNING ${MAY_NEED_SLOT} INTO may_need_slot;
+  IF may_need_slot THEN
+    PERFORM mpreg.hold_job(m.id);
   END IF;
 END $$;
 
@@ -102,7 +113,7 @@ BEGIN
     UNION ALL
     SELECT of_queue, job_id, 'signal/' || lpad((place - 1)::text, 8, '0'), value
     FROM unnest(kept) WITH ORDINALITY AS signal (value, place);
-    UPDATE mpreg.job SET signals = cardinality(kept) WHERE queue = of_queue AND name = job_id;
+    ${EVENTS.restart('(SELECT of_queue AS queue, job_id AS name, cardinality(kept) AS signals_kept)')};
   END IF;
   IF of_token IS NOT NULL THEN
     ms := (mpreg.suspend_job(of_queue, job_id, consumer, claimed, of_token, 2147483647, NULL, NULL)).ms;
@@ -128,7 +139,7 @@ BEGIN
     RETURN 'pending';
   END IF;
   PERFORM mpreg.deliver_signals_of(of_queue, job_id);
-  UPDATE mpreg.job SET is_closed = true WHERE queue = of_queue AND name = job_id AND signals <= seen;
+  ${EVENTS.close('(SELECT of_queue AS queue, job_id AS name, seen AS signals_seen)')};
   RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
 END $$;
 

@@ -6,6 +6,7 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { DELIVERED_AT } from '../functions/fragments.ts'
+import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import { batchOf } from './batches.ts'
 
 /** The columns of the acknowledgements. See batches.ts. */
@@ -53,6 +54,8 @@ const REMOVED = `(
         (1e6::float8 * date_part('epoch', now() - delivered))::bigint, attempt))
       FROM removed)`
 
+const DELIVERY = `c.place, ${EVENT_COLUMNS}, m.consumers, m.key, ${DELIVERED_AT} AS delivered`
+
 export const SETTLING = {
   acknowledge: `
   removed AS (
@@ -65,7 +68,9 @@ export const SETTLING = {
         WHEN c.consumer IS NULL THEN m.consumers = '{}' AND m.owner = @owner::text
         ELSE c.consumer = ANY (m.consumers)
       END
-    RETURNING c.place, m.key, m.attempt, ${DELIVERED_AT} AS delivered),
+      AND ${APPLIES_EVENTS}
+    RETURNING ${DELIVERY}, NULL::text AS result),
+  completed AS (${EVENTS.complete(jobsIn('removed'))}),
   settled AS (SELECT json_build_array(${REMOVED})::text AS body)`,
 
   /** This also stores the results of the messages' jobs, so that each row changes once. */
@@ -76,25 +81,10 @@ export const SETTLING = {
     WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
-    RETURNING c.place, c.result, m.queue, m.name, m.attempt, m.consumers, m.key,
-      ${DELIVERED_AT} AS delivered,
-      m.deliveries_max > 0 AND starts_with(m.body, '[ ') AS is_open_job),
-  completed AS (
-    -- Every such message has a job, so this always updates. Unlike a join, it is sure to find each
-    -- job by its primary key, whatever the statistics say.
-    INSERT INTO mpreg.job AS j (queue, name, state, ended, attempts, result, attempt_log)
-    SELECT queue, name, 'completed', now(), attempt, result, mpreg.with_attempt('[]', attempt,
-      consumers, delivered, NULL)
-    FROM removed WHERE is_open_job
-    ON CONFLICT (queue, name) DO UPDATE
-    SET state = 'completed', ended = now(), attempts = excluded.attempts, result = excluded.result,
-        started = NULL, results = '{}',
-        attempt_log = CASE WHEN j.attempt_log = '[]' AND j.started IS NULL THEN excluded.attempt_log
-          ELSE mpreg.with_attempt(j.attempt_log, excluded.attempts,
-            ARRAY[excluded.attempt_log->0->>1],
-            coalesce(j.started, to_timestamp((excluded.attempt_log->0->2)::float8)), NULL) END
-    WHERE j.state = 'queued'
-    RETURNING queue, name, progress, progress_count, submitted, signals),
+      AND ${APPLIES_EVENTS}
+    RETURNING ${DELIVERY}, c.result),
+  completed AS (${EVENTS.complete(jobsIn('removed'))}
+    RETURNING job.queue, job.name, progress, progress_count, submitted, signals),
   settled AS (
     SELECT json_build_array(${REMOVED}, (
       SELECT json_agg(json_build_array(queue, name, progress, progress_count,

@@ -2,6 +2,7 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import type { PostgresChoice, PostgresWaiting } from '../queue-store-types.ts'
 import { DELAYED, READY } from './message-states.ts'
 import { type Bounds, locked, readyIn, spansOf, TIMED } from './spans.ts'
@@ -18,11 +19,17 @@ export interface MovedIds extends Move {
   readonly ids: readonly string[]
 }
 
+/** Deletes messages, and ends their jobs with the event. It defines the table `deleted`. */
+const deleting = (event: 'expire' | 'remove', condition: string): string => `
+  WITH deleted AS (
+    DELETE FROM mpreg.message m
+    WHERE ${condition} AND ${APPLIES_EVENTS}
+    RETURNING id, ${EVENT_COLUMNS}${event === 'expire' ? ', body' : ''}),
+  ended AS (${EVENTS[event](jobsIn('deleted'))})`
+
 const EXPIRED = "sent <= now() - @lifetimeSeconds::float8 * interval '1 s'"
 
-export const expireMessages = statement<Bounds & { queue: number; lifetimeSeconds: number }>(`
-  DELETE FROM mpreg.message
-  WHERE id = ANY (ARRAY(
+const EXPIRED_IDS = `
     SELECT locked.id
     FROM (
         SELECT tid FROM ${readyIn('@queue::integer', spansOf('@queue::integer'), 'ctid AS tid, sent')}
@@ -31,8 +38,11 @@ export const expireMessages = statement<Bounds & { queue: number; lifetimeSecond
         SELECT ctid FROM mpreg.message
         WHERE queue = @queue AND ${TIMED} AND consumers IS NULL AND ${EXPIRED}) old,
       ${locked('old.tid', 'consumers IS NULL AND died IS NULL')}
-    LIMIT ${EXPIRED_AT_ONCE}))
-  RETURNING id`)
+    LIMIT ${EXPIRED_AT_ONCE}`
+
+export const expireMessages = statement<Bounds & { queue: number; lifetimeSeconds: number }>(`
+  ${deleting('expire', `id = ANY (ARRAY(${EXPIRED_IDS}))`)}
+  SELECT id FROM deleted`)
 
 export const peekMessages = statement<Bounds & { queue: number; max: number }, PostgresWaiting>(`
   SELECT body, attempt AS attempts, extract(epoch FROM due)::float8 AS "readyAt"
@@ -49,25 +59,23 @@ export const peekMessages = statement<Bounds & { queue: number; max: number }, P
   ORDER BY due NULLS FIRST, rank DESC, id
   LIMIT @max`)
 
+const purgedIds = (state: string): string => `
+    SELECT id FROM mpreg.message
+    WHERE queue = @queue AND ${state}
+      AND (@sentUntil::float8 IS NULL OR sent <= to_timestamp(@sentUntil))
+    LIMIT ${PURGED_AT_ONCE}
+    FOR UPDATE SKIP LOCKED`
+
 const purge = (state: string) =>
   statement<{ queue: number; sentUntil: number | undefined }, { count: number }>(`
-    WITH purged AS (
-      DELETE FROM mpreg.message
-      WHERE id = ANY (ARRAY(
-        SELECT id FROM mpreg.message
-        WHERE queue = @queue AND ${state}
-          AND (@sentUntil::float8 IS NULL OR sent <= to_timestamp(@sentUntil))
-        LIMIT ${PURGED_AT_ONCE}
-        FOR UPDATE SKIP LOCKED))
-      RETURNING id)
-    SELECT count(*) AS count FROM purged`)
+    ${deleting('remove', `id = ANY (ARRAY(${purgedIds(state)}))`)}
+    SELECT count(*) AS count FROM deleted`)
 export const purgeReady = purge(READY)
 export const purgeDelayed = purge(DELAYED)
 
 export const deleteWaiting = statement<{ queue: number; ids: readonly string[] }>(`
-  DELETE FROM mpreg.message
-  WHERE queue = @queue AND name = ANY (@ids::text[]) AND died IS NULL AND consumers IS NULL
-  RETURNING id`)
+  ${deleting('remove', 'queue = @queue AND name = ANY (@ids::text[]) AND died IS NULL AND consumers IS NULL')}
+  SELECT id FROM deleted`)
 
 export const reserveMessages = statement<
   Move & PostgresChoice & { max: number; seconds: number },
@@ -86,7 +94,7 @@ export const reserveMessages = statement<
     UPDATE mpreg.message m
     SET consumers = ARRAY[@mover::text], due = now() + @seconds::float8 * interval '1 s'
     FROM chosen c
-    WHERE ${lookedUp('m.id', 'c.id')}
+    WHERE ${lookedUp('m.id', 'c.id')} AND ${APPLIES_EVENTS}
     RETURNING m.id, m.rank, m.body)
   SELECT body FROM reserved
   ORDER BY rank DESC, id`)
@@ -96,6 +104,7 @@ export const renewReservation = statement<Move & { seconds: number }, { body: st
     UPDATE mpreg.message
     SET due = now() + @seconds::float8 * interval '1 s'
     WHERE queue = @queue AND due IS NOT NULL AND died IS NULL AND consumers = ARRAY[@mover::text]
+      AND ${APPLIES_EVENTS}
     RETURNING id, rank, body)
   SELECT body FROM reserved
   ORDER BY rank DESC, id`)
@@ -104,9 +113,9 @@ const RESERVED = `queue = @queue AND name = ANY (@ids::text[])
     AND died IS NULL AND consumers = ARRAY[@mover::text]`
 
 export const deleteReserved = statement<MovedIds>(`
-  DELETE FROM mpreg.message
-  WHERE ${RESERVED}`)
+  ${deleting('remove', RESERVED)}
+  SELECT id FROM deleted`)
 
 export const releaseReserved = statement<MovedIds>(`
   UPDATE mpreg.message SET consumers = NULL, due = NULL
-  WHERE ${RESERVED}`)
+  WHERE ${RESERVED} AND ${APPLIES_EVENTS}`)

@@ -6,6 +6,8 @@
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { OWN_DELIVERIES_MAX } from '../functions/fragments.ts'
+import { APPLIES_EVENTS, enqueueRedriven, REDRIVEN_COLUMNS } from '../life-cycle.ts'
+import { isJob, optionOf, reasonCodeOf } from '../older-rows.ts'
 import type { PostgresLetter, PostgresLetterNote, PostgresMessage } from '../queue-store-types.ts'
 import type { MovedIds } from './backlog.ts'
 import { DEAD } from './message-states.ts'
@@ -40,7 +42,7 @@ export const listLetterErrors = statement<{ queue: number }, PostgresLetterNote>
 export const deleteLetters = statement<{ queue: number; ids: readonly string[] }>(`
   DELETE FROM mpreg.message
   WHERE queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD}
-    AND ${UNRESERVED}
+    AND ${UNRESERVED} AND ${APPLIES_EVENTS}
   RETURNING id`)
 
 export const reserveLetters = statement<MovedIds & { seconds: number }, PostgresLetter>(`
@@ -57,26 +59,30 @@ const RESERVED = `queue = @queue AND name = ANY (@ids::text[]) AND ${DEAD} AND r
 
 export const deleteReservedLetters = statement<MovedIds>(`
   DELETE FROM mpreg.message
-  WHERE ${RESERVED}`)
+  WHERE ${RESERVED} AND ${APPLIES_EVENTS}`)
 
 export const releaseLetters = statement<MovedIds>(`
   UPDATE mpreg.message SET reporter = NULL, reported = NULL
   WHERE ${RESERVED}`)
 
-export const insertLetter = statement<PostgresMessage & PostgresLetter & { queue: number }>(`
+export const insertLetter = statement<
+  PostgresMessage & PostgresLetter & { queue: number; reasonCode: string | undefined }
+>(`
   INSERT INTO mpreg.message (
     queue, name, topic, rank, key, fair_key, body, job_facts,
     deliveries_max, pulled_for, pushed_for, attempt, reason, detail,
-    consumers, died)
-  VALUES (
+    reason_code, is_job, priority, max_retries, delay_seconds, consumers, died)
+  SELECT
     @queue, @id, @topic, @rank, @key, @fairKey, @body, @jobFacts::jsonb,
     @deliveriesMax, @pulledSeconds, @pushedSeconds, @attempts, @reason, @detail,
-    ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8))
+    @reasonCode, @jobFacts::jsonb IS NOT NULL, @priority, @maxRetries, @delaySeconds,
+    ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8)
+  WHERE ${APPLIES_EVENTS}
   ON CONFLICT (queue, name) DO NOTHING`)
 
 export const pruneLetters = statement<{ queue: number; kept: number }>(`
   DELETE FROM mpreg.message
-  WHERE id = ANY (ARRAY(
+  WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
     SELECT id FROM mpreg.message
     WHERE queue = @queue AND ${DEAD}
     ORDER BY died DESC, id DESC
@@ -90,22 +96,25 @@ export const pruneLetters = statement<{ queue: number; kept: number }>(`
  */
 export const redriveLetters = statement<Selection>(`
   WITH chosen AS MATERIALIZED (
-    SELECT id FROM mpreg.message
+    SELECT id, ${reasonCodeOf('message')} AS reason_code FROM mpreg.message
     WHERE queue = @queue AND ${DEAD} AND NOT is_replaced
       AND ${UNRESERVED}
       AND (@ids::text[] IS NULL OR name = ANY (@ids))
     ORDER BY died, id
     LIMIT @max
     FOR UPDATE SKIP LOCKED),
-  back AS MATERIALIZED (SELECT id, nextval('mpreg.message_id_seq') AS new_id FROM chosen)
-  UPDATE mpreg.message m
-  SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
-      died = NULL, reason = NULL, detail = NULL, consumers = NULL, postponed = NULL,
-      rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
-        WHEN 'priority' THEN coalesce(mpreg.message_option(m.body, 'priority'), 0)
-        ELSE 0
-      END,
-      deliveries_max = CASE WHEN NOT starts_with(m.body, '[ ') THEN m.deliveries_max ELSE ${OWN_DELIVERIES_MAX} END
-  FROM back
-  WHERE ${lookedUp('m.id', 'back.id')}
-  RETURNING m.id`)
+  back AS MATERIALIZED (SELECT *, nextval('mpreg.message_id_seq') AS new_id FROM chosen),
+  redriven AS (
+    UPDATE mpreg.message m
+    SET id = back.new_id, first_id = coalesce(m.first_id, m.id), sent = now(), attempt = 0,
+        died = NULL, reason = NULL, reason_code = NULL, detail = NULL, consumers = NULL, postponed = NULL,
+        rank = CASE (SELECT config::json->>'queue_type' FROM mpreg.queue WHERE number = @queue)
+          WHEN 'priority' THEN coalesce(${optionOf('m', 'priority')}, 0)
+          ELSE 0
+        END,
+        deliveries_max = CASE WHEN ${isJob('m')} THEN ${OWN_DELIVERIES_MAX} ELSE m.deliveries_max END
+    FROM back
+    WHERE ${lookedUp('m.id', 'back.id')} AND ${APPLIES_EVENTS}
+    RETURNING ${REDRIVEN_COLUMNS}, back.reason_code),
+  ${enqueueRedriven('redriven')}
+  SELECT id FROM redriven WHERE (SELECT count FROM held) >= 0`)

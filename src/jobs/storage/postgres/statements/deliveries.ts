@@ -6,6 +6,8 @@ import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
 import { DELIVERED_AT } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
+import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn, keepStart } from '../life-cycle.ts'
+import { isJob } from '../older-rows.ts'
 import type {
   PostgresClaim,
   PostgresFailure,
@@ -67,13 +69,19 @@ interface OfFetches {
   readonly tokens: readonly string[]
 }
 
+/** Returns messages in flight to their queues, without counting the attempt. */
+export const giveBack = (condition: string): string => `
+  WITH returned AS (
+    UPDATE mpreg.message m
+    SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
+    WHERE ${condition} AND m.deliveries_max > 0 AND ${APPLIES_EVENTS}
+    RETURNING ${EVENT_COLUMNS}, replace_key),
+  given_back AS (${EVENTS.giveBack(jobsIn('returned'))})
+  SELECT queue, replace_key AS "replaceKey" FROM returned`
+
 /** Returns messages that these fetches of this node have taken, and that no handler got. */
-const returnFetched = (condition: string): string => `
-  UPDATE mpreg.message m
-  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
-  WHERE ${condition}
-    AND ${OF_FETCHES} AND consumers IS NOT NULL AND died IS NULL AND deliveries_max > 0
-  RETURNING queue, replace_key AS "replaceKey"`
+const returnFetched = (condition: string): string =>
+  giveBack(`${condition} AND ${OF_FETCHES} AND consumers IS NOT NULL AND died IS NULL`)
 
 export const returnUndelivered = statement<
   OfFetches & { queue: number; ids: readonly string[] },
@@ -90,22 +98,25 @@ export const returnLost = statement<OfFetches & Sweep, LeftFlight>(
       WHERE q.cluster = @cluster))`),
 )
 
-export const releaseMessage = statement<Claimed, LeftFlight>(`
-  UPDATE mpreg.message m
-  SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
-  WHERE ${CLAIMED}
-    AND m.deliveries_max > 0
-  RETURNING m.queue, m.replace_key AS "replaceKey"`)
+export const releaseMessage = statement<Claimed, LeftFlight>(giveBack(CLAIMED))
 
 const TIMEOUT_SECONDS = "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
 const EXTENDED_DUE = `greatest(m.due, now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')`
 
+/** The assignments that move the deadline of the message `m`, and record when it was delivered. */
+export const movedDeadline = (due: string): string =>
+  `due = ${due}, extended = tstzrange(least(${DELIVERED_AT}, ${due}), ${due}, '[]')`
+/** The columns that `keepStart` needs after {@link movedDeadline}. */
+export const MOVED_COLUMNS = `${EVENT_COLUMNS}, lower(m.extended) AS delivered`
+
 export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
-  UPDATE mpreg.message m
-  SET due = ${EXTENDED_DUE},
-      extended = tstzrange(${DELIVERED_AT}, ${EXTENDED_DUE})
-  WHERE ${CLAIMED}
-  RETURNING m.id`)
+  WITH moved AS (
+    UPDATE mpreg.message m
+    SET ${movedDeadline(EXTENDED_DUE)}
+    WHERE ${CLAIMED} AND ${APPLIES_EVENTS}
+    RETURNING ${MOVED_COLUMNS}),
+  kept AS (${keepStart(jobsIn('moved'))})
+  SELECT name FROM moved`)
 
 export const listInFlight = statement<
   { queue: number; consumer: string; max: number },
@@ -145,13 +156,14 @@ export const listProgress = statement<{ queue: number; max: number }, PostgresNo
 
 /**
  * Continues a statement whose table `failure` has a row for each failed delivery. The message
- * becomes a dead letter if it `dies`, and otherwise is delivered again after `wait` seconds.
+ * becomes a dead letter if it `dies`, and otherwise is delivered again after `wait` seconds. A dead
+ * letter lists the `blamed` consumers, which include the subscribers that only their node knows.
  */
 const APPLY_FAILURES = `
   cancelled AS (
     DELETE FROM mpreg.message m
     USING failure f
-    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max = 0 AND ${APPLIES_EVENTS}
     RETURNING m.queue, m.name),
   failed AS (
     UPDATE mpreg.message m
@@ -160,35 +172,43 @@ const APPLY_FAILURES = `
         postponed = coalesce(m.postponed, CASE WHEN f.deliveries_max > m.deliveries_max THEN now() END),
         died = CASE WHEN f.dies THEN now() END,
         reason = CASE WHEN f.dies THEN f.reason END,
+        reason_code = CASE WHEN f.dies THEN f.reason_code END,
         detail = coalesce(f.detail, CASE WHEN NOT f.dies THEN f.reason END),
-        consumers = CASE WHEN f.dies THEN f.consumers END,
+        consumers = CASE WHEN f.dies THEN f.blamed END,
         due = CASE WHEN NOT f.dies THEN coalesce(
           ${DUE_IF_REPLACED},
           CASE WHEN f.wait > 0 THEN now() + f.wait * interval '1 s' END)
         END
     FROM failure f
-    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0
-    RETURNING m.queue, m.name, f.dies, m.replace_key)
+    WHERE ${lookedUp('m.id', 'f.id')} AND f.deliveries_max > 0 AND ${APPLIES_EVENTS}
+    RETURNING ${EVENT_COLUMNS}, f.dies, f.consumers, f.delivered, m.reason, m.detail, m.replace_key,
+      CASE WHEN f.dies THEN m.body END AS body),
+  requeued_jobs AS (${EVENTS.requeue(jobsIn('failed', 'NOT dies'))}),
+  failed_jobs AS (${EVENTS.fail(jobsIn('failed', 'dies'))})
   SELECT queue, name AS id, dies AS "isDead", false AS "isCancelled", replace_key AS "replaceKey"
   FROM failed
   UNION ALL
   SELECT queue, name, false, true, NULL
   FROM cancelled`
 
-/** The stored error gets the same time as the entry that a trigger adds to the log of attempts. */
-export const failDelivery = statement<Claimed & PostgresFailure, PostgresOutcome & LeftFlight>(`
+/** The stored error gets the same time as the new entry in the log of attempts. */
+export const failDelivery = statement<
+  Claimed & PostgresFailure & { reasonCode?: string | undefined },
+  PostgresOutcome & LeftFlight
+>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, allowed AS deliveries_max, m.attempt,
       NOT @requeue::boolean OR m.attempt >= allowed AS dies,
-      @reason::text AS reason,
+      @reason::text AS reason, @reasonCode::text AS reason_code,
       @detail::text AS detail,
-      coalesce(@consumers::text[], m.consumers) AS consumers,
+      coalesce(@consumers::text[], m.consumers) AS blamed,
+      m.consumers, ${DELIVERED_AT} AS delivered,
       coalesce(@delaySeconds::float8, ${BACKOFF_SECONDS}) AS wait
     FROM mpreg.message m
     JOIN mpreg.queue q ON q.number = m.queue,
     LATERAL (SELECT m.deliveries_max + (@isPostponed::boolean IS TRUE
       AND coalesce(m.postponed, now()) > now() - interval '${JOB_POSTPONED_SECONDS} s'
-      AND m.deliveries_max > 1 AND starts_with(m.body, '[ '))::integer AS allowed) postponement
+      AND m.deliveries_max > 1 AND ${isJob('m')})::integer AS allowed) postponement
     WHERE ${CLAIMED}
     FOR UPDATE OF m),
   thrown AS (
@@ -219,19 +239,19 @@ export const reclaimOverdue = statement<Sweep, PostgresOutcome & LeftFlight>(`
   WITH failure AS MATERIALIZED (
     SELECT m.id, m.deliveries_max,
       m.attempt >= m.deliveries_max AS dies,
-      'Max retries exceeded' AS reason,
+      'Max retries exceeded' AS reason, 'exhausted' AS reason_code,
       'nobody acknowledged it in time' AS detail,
-      m.consumers,
+      m.consumers AS blamed, m.consumers, ${DELIVERED_AT} AS delivered,
       CASE WHEN m.owner IS NULL THEN 0 ELSE ${BACKOFF_SECONDS} END AS wait
     FROM mpreg.queue q
-    CROSS JOIN ${lockOverdue('consumers IS NOT NULL', 'id, attempt, deliveries_max, consumers, owner')}
+    CROSS JOIN ${lockOverdue('consumers IS NOT NULL', 'id, attempt, deliveries_max, consumers, owner, due, extended, pulled_for, pushed_for')}
     WHERE q.cluster = @cluster),
   ${APPLY_FAILURES}`)
 
 /** Marks delayed messages as ready once their delay is over. */
 export const promoteDelayed = statement<Sweep, { queue: number }>(`
   UPDATE mpreg.message SET due = NULL
-  WHERE id = ANY (ARRAY(
+  WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
     SELECT m.id
     FROM mpreg.queue q
     CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}

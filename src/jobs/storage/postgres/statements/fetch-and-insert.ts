@@ -1,9 +1,10 @@
 /** The fetch that also inserts new messages, and delivers those for which it still has room. */
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
+import { APPLIES_EVENTS, ENTERING_COLUMNS, enqueueAdded } from '../life-cycle.ts'
 import { SETTLING, type Settling } from './acknowledge.ts'
 import { batchOf } from './batches.ts'
 import { consumerAt, DELIVER, type Fetch, type Fetched, lockNext, SETTLED_ROW } from './fetch.ts'
-import { NEW_MESSAGES, type NewMessages } from './insert.ts'
+import { type Contents, NEW_MESSAGES, type NewMessages } from './insert.ts'
 
 export interface Offered extends NewMessages {
   /** The places of the messages in the order of delivery, from 1, unless that is their order. */
@@ -44,7 +45,11 @@ const REMEMBER_IDS = `
  * The row with the place -1 has the number of delivered messages as `attempt`, and the time in Unix
  * seconds as `wait`. The number is -1 if nothing was inserted, because a chosen id is known.
  */
-const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered, Fetched> =>
+const build = (
+  contents: Contents,
+  hasIds: boolean,
+  settling?: Settling,
+): Statement<Fetch & Offered, Fetched> =>
   statement(`
   WITH ${settling === undefined ? '' : `${SETTLING[settling]},`}
   next AS (${lockNext('@max::bigint', false)}),
@@ -58,16 +63,18 @@ const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered,
         ELSE @max - count(*) END AS places
     FROM next),${hasIds ? REMEMBER_IDS : ''}
   added AS (
-    INSERT INTO mpreg.message (queue, ${NAMES}, attempt, owner, reporter, token, consumers, due)
-    SELECT @queue, ${NAMES}, (turn <= places)::integer,
+    INSERT INTO mpreg.message AS m (
+      queue, ${NAMES}, is_job, delay_seconds, attempt, owner, reporter, token, consumers, due)
+    SELECT @queue, ${NAMES}, job_facts IS NOT NULL, 0, (turn <= places)::integer,
       CASE WHEN turn <= places THEN @owner::text END,
       CASE WHEN turn <= places THEN @token::text END,
       CASE WHEN turn <= places THEN @token::text END,
       CASE WHEN turn <= places THEN ${consumerAt('found + turn')} END,
       CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
     FROM room, sent
-    WHERE is_free
-    ORDER BY place)
+    WHERE is_free AND ${APPLIES_EVENTS}
+    ORDER BY place
+    ${contents === 'jobs' ? `RETURNING ${ENTERING_COLUMNS}), ${enqueueAdded('added', 'new')}` : ')'}
   ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}
   SELECT -1 AS place,
     CASE WHEN is_free THEN least(places, cardinality(@newIds))::integer ELSE -1 END AS attempt,
@@ -77,11 +84,17 @@ const build = (hasIds: boolean, settling?: Settling): Statement<Fetch & Offered,
   SELECT place, attempt, body, "hasKey", 0 FROM taken
   ORDER BY place`)
 
-const variantsFor = (hasIds: boolean) => ({
-  alone: build(hasIds),
-  acknowledge: build(hasIds, 'acknowledge'),
-  complete: build(hasIds, 'complete'),
+const variantsFor = (contents: Contents, hasIds: boolean) => ({
+  alone: build(contents, hasIds),
+  acknowledge: build(contents, hasIds, 'acknowledge'),
+  complete: build(contents, hasIds, 'complete'),
 })
 
-export const fetchAndInsert = variantsFor(false)
-export const fetchAndInsertWithIds = variantsFor(true)
+export const fetchAndInsert = {
+  messages: variantsFor('messages', false),
+  jobs: variantsFor('jobs', false),
+}
+export const fetchAndInsertWithIds = {
+  messages: variantsFor('messages', true),
+  jobs: variantsFor('jobs', true),
+}

@@ -1,8 +1,8 @@
 /** Statements that hand ready messages to consumers. */
 
-import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages } from '../job-slots.ts'
+import { EVENTS } from '../life-cycle.ts'
 import type { PostgresTaken } from '../queue-store-types.ts'
 import { type ClaimColumns, SETTLING, type Settling } from './acknowledge.ts'
 import { READY } from './message-states.ts'
@@ -85,23 +85,11 @@ export const consumerAt = (place: string): string =>
 /** Continues a statement whose table `next` has the ids of the locked messages. */
 export const DELIVER = `
   placed AS (SELECT id, row_number() OVER () AS place FROM next),
-  taken AS (
-    UPDATE mpreg.message m
-    SET attempt = m.attempt + 1,
-        owner = @owner::text,
-        progress = NULL,
-        reporter = @token::text,
-        token = @token::text,
-        consumers = CASE
-          WHEN @consumers::text[] IS NULL THEN '{}'::text[]
-          ELSE ${consumerAt('place')}
-        END,
-        due = now() + interval '1 s' * CASE
-          WHEN @consumers::text[] IS NULL THEN m.pushed_for
-          ELSE m.pulled_for
-        END
-    FROM placed
-    WHERE ${lookedUp('m.id', 'placed.id')}
+  delivery AS (
+    SELECT id, place, @owner::text AS owner, @token::text AS token, @consumers::text[] IS NULL AS is_pushed,
+      CASE WHEN @consumers::text[] IS NULL THEN '{}'::text[] ELSE ${consumerAt('place')} END AS consumers
+    FROM placed),
+  taken AS (${EVENTS.deliver('delivery')}
     RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
 
 const unlimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>

@@ -2,6 +2,14 @@
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
+import {
+  APPLIES_EVENTS,
+  ENTERING_COLUMNS,
+  EVENT_COLUMNS,
+  EVENTS,
+  enqueueAdded,
+  jobsIn,
+} from '../life-cycle.ts'
 import type { PostgresAdded, PostgresMessage } from '../queue-store-types.ts'
 import { batchOf, column, jsonTexts } from './batches.ts'
 
@@ -27,6 +35,8 @@ export const NEW_MESSAGES = {
   pulled_for: '@pulledSeconds float8',
   pushed_for: '@pushedSeconds float8',
   job_facts: '@jobFacts jsonb',
+  priority: '@priorities bigint',
+  max_retries: '@maxRetries bigint',
 } as const
 
 export type NewMessages = ReturnType<typeof columnsOf>
@@ -41,30 +51,48 @@ export function columnsOf(messages: readonly PostgresMessage[]) {
     pulledSeconds: column(messages, ({ pulledSeconds }) => pulledSeconds),
     pushedSeconds: column(messages, ({ pushedSeconds }) => pushedSeconds),
     jobFacts: column(messages, ({ jobFacts }) => jobFacts && JSON.stringify(jobFacts)),
+    priorities: column(messages, ({ priority }) => priority),
+    maxRetries: column(messages, ({ maxRetries }) => maxRetries),
   }
 }
+
+/** A batch without jobs gets a statement that leaves the table of jobs alone. */
+export type Contents = 'messages' | 'jobs'
+
+export const contentsOf = (messages: readonly PostgresMessage[]): Contents =>
+  messages.some(({ jobFacts }) => jobFacts !== undefined) ? 'jobs' : 'messages'
 
 const STORED = { ...NEW_MESSAGES, queue: '@queue integer', key: '@key text' }
 const SENT = { ...STORED, delay: '@delaySeconds float8' }
 const NAMES = Object.keys(STORED).join(', ')
 const DUE = "CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END"
 
+const INSERT_PLAIN = `
+  INSERT INTO mpreg.message AS m (${NAMES}, is_job, delay_seconds, due)
+  SELECT ${NAMES}, job_facts IS NOT NULL, delay, ${DUE}
+  FROM ${batchOf(SENT)} s
+  WHERE ${APPLIES_EVENTS}
+  ORDER BY place`
+
 /**
  * Adds messages that have no fingerprint, repeat key, fair key or replace key. Their ids have just
  * been generated, so it saves the check for a conflict, and fails as a whole if there is one.
  */
-export const insertPlain = statement<Columns>(`
-  INSERT INTO mpreg.message (${NAMES}, due)
-  SELECT ${NAMES}, ${DUE}
-  FROM ${batchOf(SENT)} s
-  ORDER BY place`)
+export const insertPlain = {
+  messages: statement<Columns>(INSERT_PLAIN),
+  jobs: statement<Columns>(`
+  WITH added AS (${INSERT_PLAIN} RETURNING ${ENTERING_COLUMNS}),
+  ${enqueueAdded('added', 'new')}
+  SELECT count FROM held`),
+} as const
 
 /**
  * Adds each message whose fingerprint and repeat key are new, and removes the messages that it
  * replaces. A message that is not added leaves no fingerprint, because otherwise a retry would be
  * told that it is already stored.
  */
-export const insertChecked = statement<Columns, Inserted>(`
+const checked = (contents: Contents) =>
+  statement<Columns, Inserted>(`
   WITH s AS (
     SELECT *
     FROM ${batchOf({
@@ -99,10 +127,10 @@ export const insertChecked = statement<Columns, Inserted>(`
     WHERE f.ends <= now()
     RETURNING f.queue, f.text),
   added AS (
-    INSERT INTO mpreg.message (${NAMES}, fair_key, replace_key, due)
-    SELECT ${NAMES}, fair_key, replace_key, ${DUE}
+    INSERT INTO mpreg.message AS m (${NAMES}, fair_key, replace_key, is_job, delay_seconds, due)
+    SELECT ${NAMES}, fair_key, replace_key, job_facts IS NOT NULL, delay, ${DUE}
     FROM s
-    WHERE CASE (
+    WHERE ${APPLIES_EVENTS} AND CASE (
         SELECT count(*) FROM fresh WHERE fresh.queue = s.queue AND text IN (fingerprint, repeat_key))
       WHEN num_nonnulls(fingerprint, repeat_key) THEN true
       WHEN 0 THEN false
@@ -112,12 +140,13 @@ export const insertChecked = statement<Columns, Inserted>(`
     END
     ORDER BY place
     ON CONFLICT (queue, name) DO NOTHING
-    RETURNING queue, name, replace_key),
+    RETURNING ${ENTERING_COLUMNS}),
+  ${contents === 'jobs' ? `${enqueueAdded('added', 'any')},` : ''}
   -- This waits for no lock, so an open transaction that replaces a message delays no node. A locked
   -- message is being delivered, or being replaced by another sender.
   replaced AS (
-    DELETE FROM mpreg.message
-    WHERE id = ANY (ARRAY(
+    DELETE FROM mpreg.message m
+    WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
       SELECT id FROM mpreg.message
       WHERE id = ANY (ARRAY(
           SELECT m.id
@@ -130,10 +159,14 @@ export const insertChecked = statement<Columns, Inserted>(`
           WHERE a.replace_key IS NOT NULL))
         AND ${UNDELIVERED}
       FOR UPDATE SKIP LOCKED))
-    RETURNING queue, name)
+    RETURNING ${EVENT_COLUMNS}),
+  removed AS (${EVENTS.remove(jobsIn('replaced'))})
   SELECT queue, name, false AS "isReplaced" FROM added
+  ${contents === 'jobs' ? 'WHERE (SELECT count FROM held) >= 0' : ''}
   UNION ALL
   SELECT queue, name, true FROM replaced`)
+
+export const insertChecked = { messages: checked('messages'), jobs: checked('jobs') } as const
 
 /** Finds the existing message that caused a new one to be rejected as a duplicate or a repeat. */
 export const findOriginal = statement<

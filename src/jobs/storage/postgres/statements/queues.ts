@@ -2,6 +2,7 @@
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages, WAITING_STAGES } from '../job-slots.ts'
+import { APPLIES_EVENTS } from '../life-cycle.ts'
 import type {
   PostgresQueueDefinition,
   PostgresQueueState,
@@ -100,7 +101,7 @@ export const reconfigureQueue = statement<{ queue: number; expected: string; con
 
 export const deleteQueue = statement<Named>(`
   DELETE FROM mpreg.queue
-  WHERE cluster = @cluster AND name = @name
+  WHERE cluster = @cluster AND name = @name AND ${APPLIES_EVENTS}
   RETURNING number`)
 
 /** A copied queue becomes an ordinary one when it is first resumed. */

@@ -10,6 +10,7 @@
 
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
+import { OLDER_WRITER_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
 import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'
@@ -23,6 +24,7 @@ export const FUNCTIONS: string = [
   STEP_FUNCTIONS,
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
+  OLDER_WRITER_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,
   EPOCH_FUNCTIONS,

@@ -29,6 +29,7 @@ import { runDeadlines } from './113-run-deadlines.ts'
 import { partialStateIndex } from './114-partial-state-index.ts'
 import { slotAncestors } from './117-slot-ancestors.ts'
 import { deliveryTimes } from './119-delivery-times.ts'
+import { messageColumns } from './121-message-columns.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -81,5 +82,7 @@ export const MIGRATIONS: readonly Migration[] = [
   slotAncestors,
   { number: 118, name: 'functions', locks: {}, sql: '' },
   deliveryTimes,
+  { number: 120, name: 'functions', locks: {}, sql: '' },
+  messageColumns,
   functions,
 ]

@@ -1,0 +1,169 @@
+/**
+ * Nodes and clients up to release 0.6.0 change only a message, and rely on triggers to change its
+ * job. These triggers work out which event has happened, and run its statement from
+ * `life-cycle.ts`. They also serve an operator who changes messages by hand. They do not run for
+ * the statements of this release.
+ */
+import {
+  ENTERING_COLUMNS,
+  EVENTS,
+  enqueueAdded,
+  enqueueRedriven,
+  IS_OLDER_WRITER,
+  keepStart,
+  REDRIVEN_COLUMNS,
+} from '../life-cycle.ts'
+import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
+import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
+
+/** The delivery that an update has ended or extended. */
+const DELIVERY = `(
+      SELECT m.queue, m.name, m.attempt, m.consumers, m.body, ${DELIVERED_AT} AS delivered,
+        NEW.reason, NEW.detail
+      FROM (SELECT OLD.*) m)`
+
+const GONE = `(SELECT m.*, ${DELIVERED_AT} AS delivered, NULL AS result FROM (SELECT gone.*) m)`
+
+export const OLDER_WRITER_FUNCTIONS = String.raw`
+CREATE OR REPLACE FUNCTION mpreg.job_trace(body text) RETURNS text LANGUAGE sql IMMUTABLE AS $$
+  SELECT nullif(
+    left(split_part(split_part(split_part(body, chr(10), 1), '"traceparent":"', 2), '-', 2), 32), '')
+$$;
+
+-- Nodes before release 0.6.0 add messages without job_facts, so their facts are read from the headers.
+-- Nothing else reads a header. The text is unescaped by hand, because the server refuses to parse
+-- some JSON strings, and one such message would fail the whole statement.
+CREATE OR REPLACE FUNCTION mpreg.facts_in_headers(job_id text, body text) RETURNS jsonb
+  LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  head text := split_part(body, chr(10), 1);
+  waiter text := substring(split_part(head, '"x-mpreg-job-waiter":"', 2) FROM $re$^(?:[^"\\]|\\.)*$re$);
+  replaces text := left(split_part(split_part(head, '"x-mpreg-run-replaces":"', 2), '"', 1), 2300);
+BEGIN
+  RETURN jsonb_strip_nulls(jsonb_build_object(
+    'trace', mpreg.job_trace(head),
+    'parent', nullif(regexp_replace(waiter, $re$\\(.)$re$, $re$\1$re$, 'g'), ''),
+    'rivals', nullif(replaces, '') || ' ' || coalesce(substring(job_id FROM '^mpreg-user/([^/]+)/'), ''),
+    'timeoutMs', substring(split_part(head, '"x-mpreg-run-timeout":"', 2) FROM '^([0-9]{1,13})"')::bigint,
+    'timeOffset', length(substring(head FROM $re$^\[ (?:"(?:[^"\\]|\\.)*",){3}$re$)),
+    'isNested', nullif(strpos(head, '"x-mpreg-run-nested":"') > 0, false)));
+END $$;
+
+-- Reads a whole number from the options in the first line of a message's body.
+CREATE OR REPLACE FUNCTION mpreg.message_option(body text, name text) RETURNS bigint
+  LANGUAGE sql IMMUTABLE AS $$
+  SELECT substring(split_part(body, chr(10), 1) FROM '[{,]"' || name || '":(-?[0-9]+)')::bigint
+$$;
+
+CREATE OR REPLACE FUNCTION mpreg.message_filled() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  NEW.is_job := ${isJob('NEW')};
+  NEW.reason_code := ${codeOfReason('NEW.reason')};
+  RETURN NEW;
+END $$;
+
+DROP TRIGGER IF EXISTS message_filled ON mpreg.message;
+CREATE TRIGGER message_filled BEFORE INSERT ON mpreg.message FOR EACH ROW
+  WHEN (NEW.is_job IS NULL) EXECUTE FUNCTION mpreg.message_filled();
+
+CREATE OR REPLACE FUNCTION mpreg.job_messages_added() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  held_count bigint;
+BEGIN
+  IF EXISTS (SELECT FROM added WHERE is_job) THEN
+    WITH entering AS (SELECT ${ENTERING_COLUMNS} FROM added m WHERE died IS NULL),
+    ${enqueueAdded('entering', 'any')}
+    SELECT count INTO held_count FROM held;
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS job_added ON mpreg.message;
+CREATE TRIGGER job_added AFTER INSERT ON mpreg.message REFERENCING NEW TABLE AS added
+  FOR EACH STATEMENT WHEN (${IS_OLDER_WRITER}) EXECUTE FUNCTION mpreg.job_messages_added();
+
+CREATE OR REPLACE FUNCTION mpreg.job_delivery_changed() RETURNS trigger LANGUAGE plpgsql
+  SET enable_seqscan = off AS $$
+BEGIN
+  IF coalesce(OLD.died, NEW.died) IS NOT NULL OR NOT ${isJob('OLD')}
+    OR NOT mpreg.is_delivered(OLD.consumers)
+  THEN
+    RETURN NULL;
+  ELSIF NEW.attempt < OLD.attempt THEN
+    ${EVENTS.giveBack(DELIVERY)};
+  ELSIF NEW.attempt = OLD.attempt AND NEW.consumers IS NOT NULL THEN
+    ${keepStart(DELIVERY)};
+  ELSE
+    ${EVENTS.requeue(DELIVERY)};
+  END IF;
+  RETURN NULL;
+END $$;
+
+-- The server prepares this condition for every fetch, so the function checks the rest.
+DROP TRIGGER IF EXISTS job_delivery_changed ON mpreg.message;
+CREATE TRIGGER job_delivery_changed AFTER UPDATE OF due ON mpreg.message FOR EACH ROW
+  WHEN (OLD.consumers IS NOT NULL AND OLD.is_job IS NOT FALSE AND ${IS_OLDER_WRITER})
+  EXECUTE FUNCTION mpreg.job_delivery_changed();
+
+-- A message has become a dead letter. It may still have the code from before a redrive.
+CREATE OR REPLACE FUNCTION mpreg.job_message_changed() RETURNS trigger LANGUAGE plpgsql
+  SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE mpreg.message SET reason_code = ${codeOfReason('NEW.reason')} WHERE id = NEW.id;
+  IF ${isJob('NEW')} THEN
+    ${EVENTS.fail(DELIVERY)};
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS job_died ON mpreg.message;
+CREATE TRIGGER job_died AFTER UPDATE OF died ON mpreg.message FOR EACH ROW
+  WHEN (OLD.died IS NULL AND NEW.died IS NOT NULL AND ${IS_OLDER_WRITER})
+  EXECUTE FUNCTION mpreg.job_message_changed();
+
+CREATE OR REPLACE FUNCTION mpreg.job_redriven() RETURNS trigger LANGUAGE plpgsql
+  ${BY_LOOKUP} AS $$
+DECLARE
+  held_count bigint;
+BEGIN
+  WITH redriven AS (
+    SELECT ${REDRIVEN_COLUMNS}, ${reasonCodeOf('OLD')} AS reason_code FROM (SELECT NEW.*) m),
+  ${enqueueRedriven('redriven')}
+  SELECT count INTO held_count FROM held;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS job_redriven ON mpreg.message;
+CREATE TRIGGER job_redriven AFTER UPDATE OF died ON mpreg.message FOR EACH ROW
+  WHEN (OLD.died IS NOT NULL AND NEW.died IS NULL AND NEW.is_job IS NOT FALSE AND ${IS_OLDER_WRITER})
+  EXECUTE FUNCTION mpreg.job_redriven();
+
+-- Deleting a message that a consumer has acknowledges it, unless an operator is moving it.
+CREATE OR REPLACE FUNCTION mpreg.job_messages_deleted() RETURNS trigger LANGUAGE plpgsql
+  SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  gone mpreg.message;
+BEGIN
+  -- A job that was completed with a result, or was cancelled, already has its outcome.
+  FOR gone IN
+    SELECT d.* FROM deleted d
+    WHERE ${isJob('d')} AND d.died IS NULL
+      AND (SELECT state FROM mpreg.job WHERE queue = d.queue AND name = d.name) = 'queued'
+  LOOP
+    IF mpreg.is_delivered(gone.consumers) THEN
+      ${EVENTS.complete(GONE)};
+    ELSIF gone.sent <= now() - interval '1 s' * (
+      SELECT (config::json->>'message_ttl_seconds')::float8 FROM mpreg.queue WHERE number = gone.queue)
+    THEN
+      ${EVENTS.expire(GONE)};
+    ELSE
+      ${EVENTS.remove(GONE)};
+    END IF;
+  END LOOP;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS job_deleted ON mpreg.message;
+CREATE TRIGGER job_deleted AFTER DELETE ON mpreg.message REFERENCING OLD TABLE AS deleted
+  FOR EACH STATEMENT WHEN (${IS_OLDER_WRITER}) EXECUTE FUNCTION mpreg.job_messages_deleted();
+`
