@@ -91,6 +91,12 @@ export const DEFAULT_FLAGS = {
     on: 'The login could not be checked (503).',
     off: 'The login is refused (401).',
   },
+  cancelsReturnedRuns: {
+    since: '0.7',
+    subject: 'A cancellation or a deadline that a function misses, because it is returning',
+    on: 'The function is replayed, its last step rejects, and the run is cancelled.',
+    off: 'A run that unwinds completes, even if `cancel` has resolved with `true`.',
+  },
   mergesQueuesOnRequest: {
     since: '0.7',
     subject: 'A [second queue of one name](queues.md#two-queues-of-the-same-name)',

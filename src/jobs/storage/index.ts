@@ -17,6 +17,7 @@ export {
   LASTING_KEYS_KEPT,
   needsNoInput,
   numberedPart,
+  DUE_SOON_MS,
   OVERDUE_AGAIN_MS,
   OVERDUE_AT_ONCE,
   PART_CHARACTERS_MAX,

@@ -252,6 +252,8 @@ export const INTERRUPTED_NOTE = {
 /** A run that is still open this long after it was reported as overdue is reported again. */
 export const OVERDUE_AGAIN_MS = 5_000
 export const OVERDUE_AT_ONCE = 200
+/** In PostgreSQL, a job that is due within this time gets a timer. It spans several polls. */
+export const DUE_SOON_MS = 2_000
 
 export const PART_CHARACTERS_MAX = 4_000_000
 /** How long after the end of a job its holds count. It bounds the cost of waiters that vanish. */

@@ -133,6 +133,11 @@ export interface StepRecord {
   readonly lent?: { readonly hash: string; readonly is_firm: boolean } | undefined
   /** Set if the step had ended, and waits again for the signal at this place. */
   readonly reopened_for?: number | undefined
+  /**
+   * Set on the note of a cancellation that came as the function returned. A replay learns of it
+   * before the outcome at this place.
+   */
+  readonly before?: number | undefined
   /** It is set after a continuation. Release 0.5.0 skips a record that differs from the first. */
   readonly generation?: number | undefined
   /** The value of the job's retry header, if it has been retried. */
@@ -253,6 +258,8 @@ export interface JobHistoryPage {
   readonly is_held?: boolean
   /** The job's fair key, if it has one and `is_held` is true. */
   readonly fair_key?: string
+  /** When the run is going to be cancelled, in Unix seconds, if `is_held` is true. */
+  readonly deadline?: number
 }
 
 /** What a run waits for when it is suspended. It is shown to operators. */

@@ -25,6 +25,12 @@ export async function conclude(execution: Execution, end: RunEnd): Promise<Verdi
   }
   if ('error' in end) noteFailure(store, end.error)
   else if (end.result instanceof NextGeneration) return restart(execution, end.result)
+  else if (deps.flags.cancelsReturnedRuns && store.history.cancelRequest) {
+    // The run is treated as if the request had come during its last step, so that it can clean up.
+    const { place: signal, reason: result } = store.history.cancelRequest
+    store.note('cancellation', { result, signal, before: execution.lastOutcome })
+    return replayAt(store, 0)
+  }
   await store.flush()
   return 'result' in end && execution.lastWaits.takesSignals ? close(execution, end) : end
 }

@@ -69,6 +69,8 @@ export class Execution implements StepHost {
   /** The open waits for each signal. See wait-step.ts. */
   readonly waits = new Map<string, WaitStep[]>()
   readonly lastWaits: LastWaits
+  /** The place of the last outcome that the function has received before it ended. */
+  lastOutcome: number | undefined
   readonly #agenda = new Agenda()
   readonly #idling: Idling
   readonly #names: StepNames
@@ -286,7 +288,7 @@ export class Execution implements StepHost {
     const { needsCheck } = this.fit
     if (!unwinds && !needsCheck) return this.#haltWith({ cancelled: reason })
     const isNext =
-      (this.#agenda.nextOutcome?.place ?? history.length) >= (noted?.place ?? history.length)
+      (this.#agenda.nextOutcome?.place ?? history.length) >= (noted?.record.before ?? noted?.place ?? history.length)
     // A function with nothing open awaits something else, and learns of it at its next step.
     if (!isNext || (this.root.members.size === 0 && state.is === 'running')) return false
     if (needsCheck && (noted === undefined || !unwinds) && this.#haltIfUnfit()) return true
@@ -318,6 +320,7 @@ export class Execution implements StepHost {
   #settle(step: OpenStep, outcome: PlacedRecord): Promise<boolean> {
     // The function may react before the promise of `settle` resolves.
     this.#see(outcome)
+    if (this.#state.is === 'running') this.lastOutcome = outcome.place
     step.branch.members.delete(step)
     return step.settle(outcome).then((isSettled) => {
       if (!isSettled) step.branch.members.add(step)

@@ -72,8 +72,12 @@ export class HistoryFit implements Changes {
   /** Takes note of the records that other executions have stored. */
   catchUp(begun: { has(name: string): boolean }): void {
     for (const placed of this.#history.records.slice(this.#readLength)) {
-      const { assumed_inside, followed_by, name, note, reopened_for } = placed.record
+      const { assumed_inside, before, followed_by, name, note, reopened_for } = placed.record
       const { inside = assumed_inside } = placed.record
+      // A function that is cancelled at an earlier place need not come to the steps after it.
+      if (before !== undefined)
+        for (const { record } of this.unreached.all())
+          if (record.after > before) this.unreached.drop(record.name)
       // Once a reopened wait has its signal, the function may pass by the waits that had followed
       // it.
       if (reopened_for !== undefined) this.unreached.drop(name)

@@ -51,6 +51,8 @@ export class RunStore {
   #readsBegun = 0
   /** When the answer with `readAt` arrived, in monotonic milliseconds. */
   #readMs = 0
+  /** The run's deadline is not before this time, in monotonic milliseconds. */
+  #deadlineMs = 0
   /** The number of answers in a row that were stale when they arrived. */
   #lateAnswers = 0
   /** The number of the latest read that has ended. */
@@ -100,10 +102,11 @@ export class RunStore {
 
   /**
    * Whether a step may begin without another read. A frozen process may have lost the run, and a
-   * signal that it has not read may be a cancellation.
+   * signal that it has not read may be a cancellation. A read after the deadline cancels the run.
    */
   get isCurrent(): boolean {
-    return this.#signalCount <= this.history.signalCount && !this.#isStale
+    const isInTime = this.#env.clock.monotonic() <= this.#deadlineMs
+    return isInTime && this.#signalCount <= this.history.signalCount && !this.#isStale
   }
 
   /** No record that is added from now on is among this many first lists. */
@@ -142,7 +145,7 @@ export class RunStore {
     // The function of this copy may have received an outcome that no longer holds.
     return this.history.records
       .slice(length)
-      .every(({ record }) => record.reopened_for === undefined)
+      .every(({ record }) => (record.reopened_for ?? record.before) === undefined)
   }
 
   /** Reads the new signals and the time, unless a read is under way. Never rejects. */
@@ -253,6 +256,7 @@ export class RunStore {
     const number = ++this.#readsBegun
     let page: JobHistoryPage
     let knownCount: number
+    const askedMs = this.#env.clock.monotonic()
     do {
       knownCount = this.#signalCount
       page = await this.#requests.read(skippedLists(), this.history.signalCount)
@@ -267,6 +271,7 @@ export class RunStore {
     )
     this.#signalCount = this.history.signalCount
     this.readAt = page.now
+    this.#deadlineMs = askedMs + 1000 * ((page.deadline ?? Number.POSITIVE_INFINITY) - page.now)
     this.fairKey = page.fair_key
     this.#readMs = this.#env.clock.monotonic()
     this.readsEnded = number

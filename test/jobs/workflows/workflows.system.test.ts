@@ -1,7 +1,8 @@
 /** Workflows in PostgreSQL, served by two nodes, keep the same promises as those of one node. */
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, type Node } from '../../../src/index.ts'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import { connect, createNode, type Node } from '../../../src/index.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -141,24 +142,23 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
       expect(await (await ada.workflows.start('poll', null)).result()).toBe('yes')
   })
 
-  it('wake from long sleeps one by one, and not together at a poll', async () => {
-    const [ada] = nodes
-    const database = await openDatabase()
-    const worker = ada.workflow('nap', (run, ms) => run.sleep('nap', ms as number))
-    const runs = await Promise.all(
-      Array.from({ length: 40 }, (_, n) => ada.workflows.start('nap', 3_000 + 50 * n)),
-    )
-    await Promise.all(runs.map(suspended))
-    await worker.stop()
-    // Each statement that wakes runs is a transaction. Two nodes poll at most ten times meanwhile.
-    const woken = async () => {
-      const { rows } = await database.query(`
-        SELECT m.xmin::text FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue
-        WHERE q.name = 'workflow.nap'`)
-      expect(rows).toHaveLength(runs.length)
-      return new Set(rows.map(({ xmin }) => xmin)).size
-    }
-    expect(await vi.waitFor(woken, { timeout: 60_000, interval: 500 })).toBeGreaterThan(12)
+  it('wake when their sleeps end, without a poll', async () => {
+    const own = await createPostgresServer()
+    await own.start()
+    onTestFinished(() => own.dispose())
+    const real = createRealEnv({ log: silentLog })
+    const POLL_MS = 500
+    const after: typeof real.timers.after = (ms, ...rest) =>
+      ms === POLL_MS ? () => {} : real.timers.after(ms, ...rest)
+    const env = { ...real, timers: { ...real.timers, after } }
+    const node = await createNode({ port: 0, databaseUrl: own.url }, { env })
+    onTestFinished(() => node.stop())
+    for (const name of ['nap', 'doze'])
+      node.workflow(name, (run, ms) => run.sleep('rest', ms as number).then(() => ms))
+    await node.start()
+    const times = [1_500, 1_500, 1_700, 1_900]
+    const runs = times.map((ms, at) => node.workflows.start(at % 2 ? 'nap' : 'doze', ms))
+    expect(await Promise.all(runs.map(async (run) => (await run).result()))).toEqual(times)
   })
 
   it("get the signals of the application's transaction in order, and only if it commits", async () => {

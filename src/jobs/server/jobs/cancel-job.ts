@@ -45,7 +45,9 @@ export async function cancelJob(
   if (report?.state !== 'running' && (await jobs.partSizes(id, JOB_PARTS.step)).length === 0)
     await jobs.cancel(id, reason)
   else await jobs.slots.expedite(id)
-  return true
+  // From here on, the present delivery cannot complete the run (refused-completion.ts). It may
+  // have done so since the signal.
+  return (await jobs.reports([id]))[0]?.state !== 'completed'
 }
 
 /**
@@ -55,11 +57,18 @@ export async function cancelJob(
  * A cancellation that fails is repeated, because the store reports the run again.
  */
 export function cancelOverdueRuns({ log }: Pick<Env, 'log'>, queue: Queue): Cancel {
-  return queue.jobs.followOverdue((id) => {
-    cancelJob(queue, id, RUN_TIMED_OUT).catch((error: unknown) =>
+  const running = new Map<string, Promise<void>>()
+  const cancel = async (id: string): Promise<void> => {
+    await cancelJob(queue, id, RUN_TIMED_OUT).catch((error: unknown) =>
       log
         .scope('queue')
         .debug(`overdue run not cancelled queue=${queue.name} id=${id} ${errorLine(error)}`),
     )
+    running.delete(id)
+  }
+  return queue.jobs.followOverdue((id) => {
+    const cancelling = running.get(id) ?? cancel(id)
+    running.set(id, cancelling)
+    return cancelling
   })
 }

@@ -11,12 +11,12 @@ import {
   JOB_PARTS,
   type JobPart,
   numberedPart,
-  OVERDUE_AGAIN_MS,
+  DUE_SOON_MS,
   OVERDUE_AT_ONCE,
   type StoredWait,
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
-import { isClaimed } from './functions/fragments.ts'
+import { DEADLINE, isClaimed } from './functions/fragments.ts'
 import type { PostgresJobSignals } from './job-signals.ts'
 import { batchOf, column, jsonTexts } from './statements/batches.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
@@ -58,6 +58,18 @@ interface Suspended {
   readonly waitMs: number | null
 }
 
+interface DueListener {
+  /** A job of the queue is the next in the database to be resumed or to reach its deadline. */
+  dueIn(ms: number): void
+  resumed(): void
+}
+
+interface Read {
+  readonly page: JobHistoryPage
+  readonly isOverdue: boolean
+  readonly hasPending: boolean
+}
+
 /** The columns of a batch of calls. */
 type Columns = Readonly<Record<string, string | readonly unknown[]>>
 
@@ -88,16 +100,20 @@ const readHistories = statement<
     now: number
     isHeld: boolean
     fair_key: string | null
+    deadline: number | null
+    hasPending: boolean | null
     name: string | null
     value: string
     total: number | null
   }
 >(`
   SELECT place, date_part('epoch', now()) AS now, claimed.id IS NOT NULL AS "isHeld",
-         claimed.fair_key, p.name, p.value, p.total
+         claimed.fair_key, claimed.deadline, claimed."hasPending", p.name, p.value, p.total
   FROM ${batchOf({ ...CLAIMS, first_signal: '@signals text', first_step: '@steps text' })} s
   LEFT JOIN LATERAL (
-    SELECT id, fair_key FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
+    SELECT id, fair_key, date_part('epoch', ${DEADLINE}) AS deadline,
+      (SELECT true FROM mpreg.pending_signal WHERE queue = s.queue AND job = s.job LIMIT 1) AS "hasPending"
+    FROM mpreg.message m WHERE ${IS_CLAIMED} LIMIT 1) claimed ON true
   LEFT JOIN LATERAL (
     SELECT name, value, count(*) OVER () AS total,
            sum(octet_length(value)) OVER (ORDER BY name) - octet_length(value) AS before
@@ -153,21 +169,35 @@ const suspendJobs = statement<Columns, Suspended>(`
   ORDER BY place`)
 
 /**
- * It also delivers the signals of committed transactions, and takes the runs that are overdue. Such
- * a run is taken again later, in case this node ends before it has cancelled the run.
+ * It also delivers the signals of committed transactions, and finds the runs that are overdue. The
+ * rows with `dueInMs` tell when it is needed next.
  */
 const resumeDue = statement<
   { wakeFloor: number | null },
-  { queue: number; endedJob: string | null; overdueJob: string | null }
+  { queue: number; endedJob: string | null; overdueJob: string | null; dueInMs: number | null }
 >(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
     ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
-  SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob", NULL AS "overdueJob" FROM due
+  SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob", NULL AS "overdueJob",
+    NULL::float8 AS "dueInMs"
+  FROM due
   UNION ALL
-  SELECT to_queue, ended_job, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
+  SELECT to_queue, ended_job, NULL, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
   UNION ALL
-  SELECT of_queue, NULL, job_id FROM mpreg.take_overdue(${OVERDUE_AT_ONCE}, ${OVERDUE_AGAIN_MS})`)
+  SELECT of_queue, NULL, job_id, NULL FROM mpreg.take_overdue(${OVERDUE_AT_ONCE}, 0)
+  UNION ALL ${nextDue('wake', "state = 'suspended'")}
+  UNION ALL ${nextDue('deadline', 'ended IS NULL')}`)
+
+function nextDue(time: string, isWaiting: string): string {
+  return `(
+    SELECT queue, NULL, NULL, 1000 * date_part('epoch', ${time} - clock_timestamp()) FROM mpreg.job
+    WHERE ${isWaiting} AND ${time} > now() AND ${time} <= now() + interval '${DUE_SOON_MS} ms'
+    ORDER BY ${time} LIMIT 1)`
+}
+
+const deliverSignals = statement<OneJob>(`
+  SELECT mpreg.deliver_signals_of(@queue, @id)::text`)
 
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
@@ -176,9 +206,10 @@ export class PostgresJobSteps {
   readonly #query: Query
   readonly #cursors: Cursors
   readonly #signals: PostgresJobSignals
-  readonly #onOverdue = new Map<number, (id: string) => void>()
+  readonly #onOverdue = new Map<number, (id: string) => Promise<void>>()
+  readonly #onDue = new Map<number, DueListener>()
 
-  readonly history = gathered<Reading, JobHistoryPage>({
+  readonly #read = gathered<Reading, Read>({
     weightMax: READ_AT_ONCE,
     weightOf: () => 1,
     run: (readings) => this.#readAll(readings),
@@ -219,11 +250,12 @@ export class PostgresJobSteps {
     weightOf: () => 1,
     run: async (calls) => {
       const rows = await resumeDue(this.#query, this.#cursors.bounds)
-      for (const { endedJob, overdueJob, queue } of rows) {
+      for (const { dueInMs, endedJob, overdueJob, queue } of rows) {
         if (endedJob !== null) this.#signals.cameLate(queue, endedJob)
-        if (overdueJob !== null) this.#onOverdue.get(queue)?.(overdueJob)
+        if (overdueJob !== null) void this.#onOverdue.get(queue)?.(overdueJob)
+        if (dueInMs !== null) this.#onDue.get(queue)?.dueIn(dueInMs)
       }
-      const queues = rows.map(({ queue }) => queue)
+      const queues = rows.flatMap(({ dueInMs, queue }) => (dueInMs === null ? queue : []))
       return calls.map(() => queues)
     },
   })
@@ -234,8 +266,28 @@ export class PostgresJobSteps {
     this.#signals = signals
   }
 
+  /** A worker acts on the page, so it must show what the next poll would do to the run. */
+  async history(reading: Reading): Promise<JobHistoryPage> {
+    const { hasPending, isOverdue, page } = await this.#read(reading)
+    if (!hasPending && !isOverdue) return page
+    if (hasPending) await deliverSignals(this.#query, reading)
+    if (isOverdue) await this.#onOverdue.get(reading.queue)?.(reading.id)
+    // Only the signals up to the time of the first read are certain to be included.
+    return { ...page, ...(await this.#read(reading)).page, now: page.now }
+  }
+
+  /** Like {@link wakeDue}, and tells the listeners of the queues whose jobs it has resumed. */
+  async wakeAndAnnounce(): Promise<void> {
+    for (const queue of new Set(await this.wakeDue())) this.#onDue.get(queue)?.resumed()
+  }
+
+  followDue(queue: number, listener: DueListener): Cancel {
+    this.#onDue.set(queue, listener)
+    return () => void (this.#onDue.get(queue) === listener && this.#onDue.delete(queue))
+  }
+
   /** Calls the listener with each run of a queue whose deadline `wakeDue` finds to have passed. */
-  followOverdue(queue: number, listener: (id: string) => void): Cancel {
+  followOverdue(queue: number, listener: (id: string) => Promise<void>): Cancel {
     this.#onOverdue.set(queue, listener)
     return () => void (this.#onOverdue.get(queue) === listener && this.#onOverdue.delete(queue))
   }
@@ -249,7 +301,7 @@ export class PostgresJobSteps {
     await deleteBlocked(this.#query, { queue, id })
   }
 
-  async #readAll(readings: readonly Reading[]): Promise<JobHistoryPage[]> {
+  async #readAll(readings: readonly Reading[]): Promise<Read[]> {
     const rows = await readHistories(this.#query, {
       ...columnsOf(readings),
       signals: readings.map(({ signalPlace }) => numberedPart(JOB_PARTS.signal, signalPlace)),
@@ -258,13 +310,18 @@ export class PostgresJobSteps {
     return [...Map.groupBy(rows, ({ place }) => place).values()].map((parts, at) => {
       const textsOf = (prefix: string) =>
         parts.filter(({ name }) => name?.startsWith(prefix)).map(({ value }) => value)
-      const { fair_key, isHeld, now, total } = parts[0] as (typeof parts)[number]
+      const { deadline, fair_key, hasPending, isHeld, now, total } = parts[0] as (typeof parts)[number]
       const [steps, signals] = [textsOf(JOB_PARTS.step), textsOf(JOB_PARTS.signal)]
       const held = readings[at]?.consumer !== undefined && {
         is_held: isHeld,
         ...(fair_key && { fair_key }),
+        ...(deadline !== null && deadline > now && { deadline }),
       }
-      return { steps, signals, is_complete: parts.length >= (total ?? 0), now, ...held }
+      return {
+        page: { steps, signals, is_complete: parts.length >= (total ?? 0), now, ...held },
+        isOverdue: deadline !== null && deadline <= now,
+        hasPending: hasPending === true,
+      }
     })
   }
 

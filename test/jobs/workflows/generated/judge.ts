@@ -62,8 +62,14 @@ export class Judge {
     const { records } = this.#evidence
     if (records.length > WRITES_MAX) throw new Violation('engine loops', `${records.at(-1)?.name}`)
     await model.idle()
-    for (const record of records) {
-      if (record.note === 'cancellation') model.cancel()
+    const notedAt = records.findIndex(({ note }) => note === 'cancellation')
+    const cancelledAt = records[notedAt]?.before ?? notedAt
+    for (const [place, record] of records.entries()) {
+      if (place === cancelledAt) {
+        model.cancel()
+        await model.idle()
+      }
+      if (place >= cancelledAt && place < notedAt) this.#applyOvertaken(record)
       else if (record.answer?.outcome === 'refused') this.#used.add(record.signal as number)
       else if (this.#reachesFunction(record)) this.#apply(record)
       await model.idle()
@@ -100,6 +106,9 @@ export class Judge {
     if (isCutShort && unwinds && this.#seen.attempts.length > 0)
       throw new Violation('no cleanup', 'it was cancelled at once although a step had begun')
     if (isCutShort) return
+    const isPromised = seen.cancelledMs !== undefined && seen.retriedMs === undefined
+    if (isPromised && status.state === 'completed')
+      throw new Violation('wrong ending', 'it has completed although cancel resolved with true')
     if (ending === undefined || this.#model.open.size > 0)
       throw new Violation(
         'wrong ending',
@@ -163,6 +172,18 @@ export class Judge {
     if (seen.retriedMs === undefined || record.state !== 'failed') return false
     // A request to retry that is repeated may find the run failed again.
     return record.retry === undefined || records.at(-1)?.retry !== record.retry
+  }
+
+  /** Applies a record that was stored before the cancellation, and is replayed after it. */
+  #applyOvertaken(record: StepRecord): void {
+    const step = this.#model.open.get(record.name)
+    if (step !== undefined && !step.isCancelled) {
+      if (record.is_cancelled !== true && this.#reachesFunction(record)) this.#apply(record)
+      return
+    }
+    if (record.signal !== undefined) this.#used.add(record.signal)
+    if (step !== undefined && record.state !== 'waiting' && this.#reachesFunction(record))
+      this.#model.settle(record.name, { error: '' })
   }
 
   #apply(record: StepRecord): void {

@@ -9,6 +9,7 @@ import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
+import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
 import { keyLimitsOf } from './postgres-fair-share.ts'
 import { type PostgresRows, retried } from './postgres-rows.ts'
@@ -246,7 +247,8 @@ export class PostgresDeliveries {
     for (const message of taken) this.#settlements.taken?.delivered(message, consumer)
     const at = messages.at(-1)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
-      const fresh = taken.filter((_, place) => messages[place]?.insertedAt !== undefined)
+      // Only the database can tell the worker when a run's deadline is.
+      const fresh = taken.filter(({ options }, place) => messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined)
       const ids = new Set(fresh.map(({ message_id }) => message_id))
       this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
     }

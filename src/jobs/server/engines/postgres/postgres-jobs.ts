@@ -46,6 +46,7 @@ import { JobWatchers } from '../../front/jobs/job-watchers.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
 import type { RecentJobs } from './recent-jobs.ts'
@@ -102,7 +103,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return ids.map((id, at) => reportOf(id, jobs[at] as PostgresJob | undefined))
   }
 
-  followOverdue(listener: (id: string) => void): Cancel {
+  followOverdue(listener: (id: string) => Promise<void>): Cancel {
     return this.#store.steps.followOverdue(this.#queue.number, listener)
   }
 
@@ -123,7 +124,12 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   ): Promise<boolean> {
     const claim = { id, consumer, attempt, token, result }
     if (await this.#queue.complete(claim)) return true
-    if (token !== undefined) return false
+    if (token !== undefined) {
+      if (attempt === undefined) return false
+      // A run that has been cancelled just now keeps its key until its delivery is settled.
+      const delivery = { id, consumer, attempt, token }
+      return (await redeliverRefused(this, delivery)) || this.#queue.complete(claim)
+    }
     // Only this node knows its own subscribers, so their jobs are completed in two steps.
     const isCompleted =
       (await this.#store.offerResult(this.#queue.number, claim, result)) &&
@@ -367,6 +373,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   close(): void {
     this.signals.stop()
+    this.steps.close()
     this.#watchers.notifyAll()
   }
 

@@ -1,4 +1,6 @@
 /** The steps of jobs in a queue that nodes share. The database applies the rules. */
+import type { Cancel } from '../../../../core/base/index.ts'
+import { DUE_SOON_MS } from '../../../storage/index.ts'
 import type {
   JobPart,
   PostgresClaim,
@@ -19,8 +21,8 @@ export interface PostgresStepsQueue {
   changed(): void
 }
 
-/** The poll of every node resumes due jobs. A shorter wait also gets a timer of its own. */
-const TIMED_WAIT_MS_MAX = 1_000
+/** Jobs that are due within this time of each other are resumed by one statement. */
+const WAKE_PAUSE_MS = 10
 
 /** The worker of a run that was delivered on insert must ask for its history within this time. */
 const INSERTED_MS_MAX = 100
@@ -41,6 +43,9 @@ export class PostgresSteps implements StepStore {
   readonly #store: PostgresQueueStore['jobs']['steps']
   readonly #queue: PostgresStepsQueue
   readonly #onDropped: (id: string) => void
+  readonly #stopFollowing: Cancel
+  /** The timer for the next job that is due, with its time in monotonic milliseconds. */
+  #timer: { readonly dueMs: number; readonly cancel: Cancel } | undefined
 
   constructor(
     state: QueueState,
@@ -52,6 +57,10 @@ export class PostgresSteps implements StepStore {
     this.#state = state
     this.#store = store.steps
     this.#queue = queue
+    this.#stopFollowing = store.steps.followDue(queue.number, {
+      dueIn: (ms) => this.#wakeIn(Math.max(WAKE_PAUSE_MS, ms)),
+      resumed: () => queue.changed(),
+    })
   }
 
   history(
@@ -95,8 +104,7 @@ export class PostgresSteps implements StepStore {
     const { ms, outcome, waitMs } = await this.#store.suspend(request)
     if (outcome !== 'suspended') return outcome
     this.#queue.suspended(claim, ms)
-    if (waitMs !== null && waitMs <= TIMED_WAIT_MS_MAX)
-      this.#state.env.timers.after(Math.max(0, waitMs) + 1, () => void this.#wakeDue())
+    if (waitMs !== null && waitMs <= DUE_SOON_MS) this.#wakeIn(Math.max(0, waitMs))
     return outcome
   }
 
@@ -105,10 +113,22 @@ export class PostgresSteps implements StepStore {
     this.#onDropped(id)
   }
 
-  /** If this fails, the next poll resumes the job. */
-  async #wakeDue(): Promise<void> {
-    if (this.#state.isClosed) return
-    await this.#store.wakeDue().catch(() => [])
-    this.#queue.changed()
+  close(): void {
+    this.#stopFollowing()
+    this.#timer?.cancel()
+  }
+
+  /** One timer is enough, because each statement that resumes jobs tells when the next is due. */
+  #wakeIn(ms: number): void {
+    const { clock, timers } = this.#state.env
+    const dueMs = clock.monotonic() + ms
+    if (this.#state.isClosed || (this.#timer !== undefined && this.#timer.dueMs <= dueMs)) return
+    this.#timer?.cancel()
+    const cancel = timers.after(ms + 1, () => {
+      this.#timer = undefined
+      // If this fails, the next poll resumes the job.
+      this.#store.wakeAndAnnounce().catch(() => {})
+    })
+    this.#timer = { cancel, dueMs }
   }
 }

@@ -117,9 +117,10 @@ export interface JobStore {
 
   /**
    * Calls the listener with each open run whose deadline has passed, and again every few seconds
-   * until it has ended or is cleaning up. A store has one listener.
+   * until it has ended or is cleaning up. A worker's read of such a run waits for the listener,
+   * which must not reject. A store has one listener.
    */
-  followOverdue(listener: (id: string) => void): Cancel
+  followOverdue(listener: (id: string) => Promise<void>): Cancel
 
   /** Scans jobs. Unlike the storage, this reports a queued job as `waiting` or `running`. */
   scan(scan: JobScan): Promise<readonly ScannedJob[]>

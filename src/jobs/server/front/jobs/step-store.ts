@@ -31,7 +31,8 @@ export interface Appended {
 export interface StepStore {
   /**
    * Reads a bounded number of steps and signals, from these places on.
-   * @param claim If given, the page says whether that attempt is in flight.
+   * @param claim If given, the page says whether that attempt is in flight. An overdue run is
+   *   then cancelled first, and the signals of committed transactions are included.
    */
   history(
     id: string,

@@ -45,3 +45,8 @@ export const HAS_TICKET =
 /** These settings of a function keep a plan that was made for an empty table from scanning it. */
 export const BY_LOOKUP =
   'SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off'
+
+/** The deadline of the run of the message `m`. It is null for a run that is cleaning up. */
+export const DEADLINE = `CASE WHEN m.job_facts ? 'timeoutMs' THEN (
+        SELECT run.deadline FROM mpreg.job run WHERE run.queue = m.queue AND run.name = m.name
+          AND run.slot_stage IS DISTINCT FROM 'cancelling') END`

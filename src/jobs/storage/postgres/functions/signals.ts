@@ -9,10 +9,10 @@ const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '$
 export const SIGNAL_FUNCTIONS = `
 -- Adds a signal to a job, and resumes the job if it is suspended. "origin" is a SignalOrigin, and "start"
 -- is JSON or null. It returns a SignalOutcome, and the state that the job had. Both types, and the
--- rules, are in job-life-cycle.ts of the queues.
-CREATE OR REPLACE FUNCTION mpreg.add_signal(
+-- rules, are in job-life-cycle.ts of the queues. "sent_at" replaces the present time, in Unix seconds.
+CREATE OR REPLACE FUNCTION mpreg.store_signal(
   of_queue integer, job_id text, signal_key text, signal_name text, payload text, start text,
-  origin text, max integer, OUT outcome text, OUT state text, OUT wait text
+  origin text, max integer, sent_at numeric, OUT outcome text, OUT state text, OUT wait text
 ) LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
   j mpreg.job;
@@ -34,18 +34,39 @@ BEGIN
   IF outcome <> 'stored' THEN
     RETURN;
   END IF;
+  -- Workers order signals by their times, so a signal is never older than the one before it.
+  IF sent_at IS NOT NULL THEN
+    sent_at := greatest(sent_at, (
+      SELECT substring(value FROM '","at":([0-9.]+)')::numeric FROM mpreg.job_part
+      WHERE queue = of_queue AND job = job_id AND name = 'signal/' || lpad((j.signals - 1)::text, 8, '0')));
+  END IF;
   INSERT INTO mpreg.job_part (queue, job, name, value) VALUES
     (of_queue, job_id, signal_key, CASE
       WHEN start IS NOT NULL OR starts_with(signal_key, '${JOB_PARTS.signalKey}${GENERATED_SIGNAL_ID}')
       THEN '${AGES.lasting}' ELSE '${AGES.fresh}' END),
     (of_queue, job_id, 'signal/' || lpad(j.signals::text, 8, '0'), format(
       '{"name":%s,"at":%s,"value":%s%s}',
-      signal_name, extract(epoch FROM clock_timestamp()), payload, ',"start":' || start));
+      signal_name, coalesce(sent_at, extract(epoch FROM clock_timestamp())::numeric), payload, ',"start":' || start));
   UPDATE mpreg.job SET signals = signals + 1 WHERE queue = of_queue AND name = job_id;
   IF j.state = 'suspended' THEN
     wait := j.envelope->>'wait';
     PERFORM mpreg.resume_job(j);
   END IF;
+END $$;
+
+-- Like store_signal, but the signals of committed transactions come first.
+CREATE OR REPLACE FUNCTION mpreg.add_signal(
+  of_queue integer, job_id text, signal_key text, signal_name text, payload text, start text,
+  origin text, max integer, OUT outcome text, OUT state text, OUT wait text
+) LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  IF EXISTS (SELECT FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id) THEN
+    -- The signals for a run that has ended are left to the poll, which reports them.
+    PERFORM mpreg.deliver_signals_of(of_queue, job_id) FROM mpreg.job
+    WHERE queue = of_queue AND name = job_id AND ended IS NULL;
+  END IF;
+  SELECT * INTO outcome, state, wait
+  FROM mpreg.store_signal(of_queue, job_id, signal_key, signal_name, payload, start, origin, max, NULL);
 END $$;
 
 -- Called when a run starts over. SIGNAL_KEY_AGES in job-table.ts has the rules.
@@ -103,8 +124,8 @@ BEGIN
   INSERT INTO mpreg.job_part (queue, job, name, value)
   SELECT of_queue, job_id, 'signal/' || lpad((place - 1)::text, 8, '0'), value
   FROM unnest(inherited) WITH ORDINALITY AS signal (value, place);
-  PERFORM mpreg.add_signal(
-    of_queue, job_id, signal_key, signal_name, payload, start, 'sender', cardinality(inherited) + 1);
+  PERFORM mpreg.store_signal(
+    of_queue, job_id, signal_key, signal_name, payload, start, 'sender', cardinality(inherited) + 1, NULL);
   RETURN true;
 END $$;
 
@@ -150,21 +171,25 @@ BEGIN
   ELSIF j.signals >= (prepared->>'max')::integer THEN
     RETURN '"full"';
   END IF;
-  INSERT INTO mpreg.pending_signal (queue, job, prepared) VALUES (to_queue, job_id, prepared);
+  INSERT INTO mpreg.pending_signal (queue, job, prepared) VALUES (to_queue, job_id,
+    format('%s,"at":%s}', left(rtrim(prepared::text), -1), extract(epoch FROM clock_timestamp()))::json);
   RETURN to_json(j.state);
 END $$;
 
--- Gives a run the signals that have been committed for it. The caller has locked the run.
+-- Gives a run the signals that have been committed for it. Each keeps the time at which its
+-- transaction sent it, so that it does not lose against a timeout while it is in the outbox.
 CREATE OR REPLACE FUNCTION mpreg.deliver_signals_of(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 DECLARE
   one json;
 BEGIN
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
   FOR one IN
     WITH taken AS (DELETE FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id RETURNING *)
     SELECT prepared FROM taken ORDER BY id
   LOOP
-    PERFORM mpreg.add_signal(of_queue, job_id, one->>'key', one->>'name', one->>'value', NULL, 'transaction', 0);
+    PERFORM mpreg.store_signal(
+      of_queue, job_id, one->>'key', one->>'name', one->>'value', NULL, 'transaction', 0, (one->>'at')::numeric);
   END LOOP;
 END $$;
 

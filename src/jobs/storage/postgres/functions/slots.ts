@@ -432,6 +432,9 @@ CREATE OR REPLACE FUNCTION mpreg.expedite_job(of_queue integer, job_id text) RET
 DECLARE
   j mpreg.job;
 BEGIN
+  -- The present delivery can no longer complete the run. A later one reads the cancellation first.
+  UPDATE mpreg.message m SET job_facts = ${factsOf('m')} || jsonb_build_object('cancelledIn', m.token)
+  WHERE m.queue = of_queue AND m.name = job_id AND m.consumers IS NOT NULL AND m.died IS NULL;
   SELECT * INTO j FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
   UPDATE mpreg.job
   SET slot_stage = 'cancelling', slot_due = NULL, slot_key = coalesce(slot_key, key, ''),

@@ -143,8 +143,8 @@ BEGIN
   RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
 END $$;
 
--- Returns open runs whose deadline has passed, and moves it, so that no other node takes them too. A
--- run that is cleaning up loses its deadline.
+-- Returns open runs whose deadline has passed. The deadline stays until the run is cleaning up, because
+-- it keeps the run from completing. Nodes of release 0.6.0 pass "again_ms", which has no effect.
 CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
 RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 BEGIN
@@ -153,9 +153,8 @@ BEGIN
     SELECT queue, name FROM mpreg.job WHERE deadline <= now() AND ended IS NULL AND state <> 'blocked'
     ORDER BY deadline LIMIT most FOR NO KEY UPDATE SKIP LOCKED
   LOOP
-    UPDATE mpreg.job
-    SET deadline = CASE WHEN slot_stage IS DISTINCT FROM 'cancelling' THEN now() + again_ms * interval '1 ms' END
-    WHERE queue = of_queue AND name = job_id;
+    UPDATE mpreg.job SET deadline = NULL WHERE queue = of_queue AND name = job_id AND slot_stage = 'cancelling';
+    CONTINUE WHEN FOUND;
     RETURN NEXT;
   END LOOP;
 END $$;

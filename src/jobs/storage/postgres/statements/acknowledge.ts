@@ -5,7 +5,7 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
-import { DELIVERED_AT } from '../functions/fragments.ts'
+import { DEADLINE, DELIVERED_AT } from '../functions/fragments.ts'
 import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import { batchOf } from './batches.ts'
 
@@ -56,6 +56,13 @@ const REMOVED = `(
 
 const DELIVERY = `c.place, ${EVENT_COLUMNS}, m.consumers, m.key, ${DELIVERED_AT} AS delivered`
 
+/**
+ * See refused-completion.ts. A cancellation is noted on the message, because the statement sees the
+ * latest version only of the row that it deletes.
+ */
+const IS_REFUSED = `(c.token IS NOT NULL AND c.attempt IS NOT NULL AND m.deliveries_max > 0
+        AND (m.job_facts->>'cancelledIn' = c.token OR ${DEADLINE} <= now()))`
+
 export const SETTLING = {
   acknowledge: `
   removed AS (
@@ -81,6 +88,7 @@ export const SETTLING = {
     WHERE ${lookedUp('m.queue', 'c.queue')} AND m.name = c.name AND coalesce(m.due > now(), false)
       AND c.consumer = ANY (m.consumers) AND (c.attempt IS NULL OR m.attempt = c.attempt)
       AND (c.token IS NULL OR m.token = c.token)
+      AND ${IS_REFUSED} IS NOT TRUE
       AND ${APPLIES_EVENTS}
     RETURNING ${DELIVERY}, c.result),
   completed AS (${EVENTS.complete(jobsIn('removed'))}

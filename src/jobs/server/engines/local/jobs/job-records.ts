@@ -130,6 +130,8 @@ export interface JobSlots extends KnownSlots {
 
 /** What the records ask of local-deadlines.ts. */
 export interface JobDeadlines extends Pick<JobSlots, 'jobChanged'> {
+  leftMs(id: string): number | undefined
+  enforce(id: string): Promise<void> | undefined
   /** Returns the part with the deadline of a run that enters its queue, unless it only resumes. */
   partsFor(message: QueueMessage): JobPart[]
 }

@@ -33,11 +33,13 @@ const PAUSE_MS = 50
 
 export class LocalDeadlines implements JobDeadlines {
   readonly #state: LocalQueueState
+  /** The deadline of each run, in Unix milliseconds. */
+  readonly #deadlineMs = new Map<string, number>()
   /** When each run is next reported as overdue. */
   readonly #dueMs = new Map<string, number>()
   /** No run is due before this time. */
   #nextMs = Number.POSITIVE_INFINITY
-  #listener: ((id: string) => void) | undefined
+  #listener: ((id: string) => Promise<void>) | undefined
   #cancelTimer: Cancel | undefined
 
   constructor(state: LocalQueueState) {
@@ -54,10 +56,23 @@ export class LocalDeadlines implements JobDeadlines {
     return this.#dueMs.size > 0 ? this.#nextMs / 1000 : null
   }
 
-  follow(listener: (id: string) => void): Cancel {
+  follow(listener: (id: string) => Promise<void>): Cancel {
     this.#listener = listener
     this.#setTimer(0)
     return () => this.close()
+  }
+
+  /** Returns the time until a run's deadline, or undefined if it has none or is cleaning up. */
+  leftMs(id: string): number | undefined {
+    const { jobs } = this.#state
+    const deadlineMs = this.#deadlineMs.get(id)
+    if (deadlineMs === undefined || jobs.slots?.isCancelling(id)) return undefined
+    return deadlineMs - jobs.nowMs()
+  }
+
+  /** Reports a run at once if it is overdue, and otherwise returns undefined. */
+  enforce(id: string): Promise<void> | undefined {
+    return (this.leftMs(id) ?? 1) <= 0 ? this.#listener?.(id) : undefined
   }
 
   close(): void {
@@ -74,13 +89,17 @@ export class LocalDeadlines implements JobDeadlines {
 
   jobChanged(id: string, job: JobRow | undefined, parts: readonly JobPart[]): void {
     const isOver = job === undefined || (hasEnded(job) && job.state !== ARRIVING) || isRetry(job)
-    if (isOver) return void this.#dueMs.delete(id)
+    if (isOver) {
+      this.#deadlineMs.delete(id)
+      return void this.#dueMs.delete(id)
+    }
     const part = parts.find(({ name }) => name === JOB_PARTS.deadline)
     const deadline = part && this.#deadlineIn(part.value)
     if (deadline !== undefined) this.#add(deadline)
   }
 
   #add({ dueMs, id }: Deadline): void {
+    this.#deadlineMs.set(id, dueMs)
     this.#dueMs.set(id, dueMs)
     if (dueMs >= this.#nextMs) return
     this.#nextMs = dueMs
@@ -112,7 +131,7 @@ export class LocalDeadlines implements JobDeadlines {
       if (this.#state.jobs.slots?.isCancelling(id)) this.#dueMs.delete(id)
       else this.#dueMs.set(id, nowMs + OVERDUE_AGAIN_MS)
     this.#setTimer(PAUSE_MS)
-    for (const id of due) this.#listener?.(id)
+    for (const id of due) void this.#listener?.(id)
   }
 
   #deadlineIn(text: string): Deadline | undefined {

@@ -44,6 +44,7 @@ import type { Backlog } from '../storage/backlog.ts'
 import { ArrivingJobs } from './arriving-jobs.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { JobTurns } from './job-turns.ts'
+import { redeliverRefused } from '../../../front/jobs/refused-completion.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
@@ -120,7 +121,7 @@ export class LocalJobs implements JobStore, JobMessages {
     return reports
   }
 
-  followOverdue(listener: (id: string) => void): Cancel {
+  followOverdue(listener: (id: string) => Promise<void>): Cancel {
     return this.#deadlines.follow(listener)
   }
 
@@ -144,6 +145,13 @@ export class LocalJobs implements JobStore, JobMessages {
     result: string,
     token?: string,
   ): Promise<boolean> {
+    if (attempt !== undefined && token !== undefined) {
+      const claim = { id, consumer, attempt, token }
+      const cancelling = this.#deadlines.enforce(id)
+      if (cancelling !== undefined) await cancelling
+      const isRefused = this.#turns.delivered(claim) && this.slots.refusesCompletion(id, token)
+      if (isRefused && (await redeliverRefused(this, claim))) return true
+    }
     const stored = this.#state.messages.get(id)
     if (stored?.place !== 'in_flight' || !stored.isWith(consumer, attempt, token)) return false
     const job = this.#records.queued.get(id)

@@ -46,6 +46,8 @@ import {
 } from './slot-lines.ts'
 
 export class LocalSlots implements SlotStore, JobSlots {
+  /** For each cancelled run, the delivery that was not allowed to complete it. */
+  readonly #refusedTokens = new Map<string, string>()
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #turns: JobTurns
@@ -279,6 +281,13 @@ export class LocalSlots implements SlotStore, JobSlots {
     return this.#lines.get(id)?.stage === 'cancelling'
   }
 
+  /** Refuses the first delivery that tries to complete a cancelled run, however often it asks. */
+  refusesCompletion(id: string, token: string): boolean {
+    if (!this.isCancelling(id)) return false
+    if (!this.#refusedTokens.has(id)) this.#refusedTokens.set(id, token)
+    return this.#refusedTokens.get(id) === token
+  }
+
   jobChanged(id: string, job: JobRow | undefined, parts: readonly JobPart[]): void {
     const part = parts.find(({ name }) => name === JOB_PARTS.ticket)
     if (part === undefined && this.#lastOrder + this.#arriving.size === 0) return
@@ -286,6 +295,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (merged !== undefined && job?.state === ARRIVING) this.#arriving.set(id, merged)
     else this.#arriving.delete(id)
     if (job === undefined || hasEnded(job)) {
+      this.#refusedTokens.delete(id)
       if (this.#lines.delete(id)) this.#listener?.()
     } else if (merged !== undefined && !isRetry(job)) this.#index(merged)
   }

@@ -65,7 +65,11 @@ export class LocalSteps implements StepStore {
     signalPlace: number,
     claim?: StepClaim,
   ): Promise<JobHistoryPage> {
+    const { deadlines } = this.#records
     const now = this.#state.env.clock.wall()
+    const leftMs = claim && deadlines?.leftMs(id)
+    const deadline = leftMs !== undefined && leftMs > 0 && { deadline: now + leftMs / 1000 }
+    if (leftMs !== undefined && !deadline) await deadlines?.enforce(id)
     const read = async (prefix: string, place: number) =>
       (await this.#turns.parts(id, prefix, place)).map(({ value }) => value)
     const [steps, signals] = await Promise.all([
@@ -79,7 +83,7 @@ export class LocalSteps implements StepStore {
       this.#places.set(stored, 0)
     if (signals.length > 0) this.#records.signalsRead(id)
     const fair_key = stored?.message.options.fair_key
-    const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }) }
+    const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }), ...deadline }
     return { steps, signals, is_complete: characters < PART_CHARACTERS_MAX, now, ...held }
   }
 
