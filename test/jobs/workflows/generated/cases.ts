@@ -15,6 +15,8 @@ export interface Program {
   readonly key?: string | undefined
   /** Whether the run is retried once if it fails or is cancelled. */
   readonly isRetried?: boolean
+  /** Whether the run is cancelled just before the write that would complete it. */
+  readonly isCancelledLast?: boolean
   readonly sender?: Sender
   /** How long after the start each request is sent, and whether the run must refuse it. */
   readonly requests?: readonly { readonly atMs: number; readonly isBad: boolean }[]
@@ -151,6 +153,7 @@ function generateProgram(random: Random, grammar: Grammar, number: number): Prog
   return {
     ...common,
     part: writer.any({ path: `${number}`, key }),
+    ...(unwinds && number % 3 === 0 && { isCancelledLast: true }),
     ...(has('requests') && { requests: Array.from({ length: random.int(5) }, request) }),
     ...(has('deadlines') && random.next() < 0.7 && { timeoutMs: 1 + at().atMs }),
   }

@@ -24,6 +24,8 @@ export class FaultyClient extends QueueClient {
   /** The functions and runs whose latest request was held back. The next one passes. */
   readonly #repeating = new Set<string>()
   onAnswer: AnswerListener | undefined
+  /** The request that completes a run waits for this. */
+  beforeCompletion: ((id: string) => Promise<void> | undefined) | undefined
   /** The next answer of a function with this text in its name arrives late. */
   late: { readonly fun: string; readonly ms: number } | undefined
   /** Some requests to the functions that match fail at once, and reach the node later. */
@@ -65,6 +67,7 @@ export class FaultyClient extends QueueClient {
   async callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
     this.flushSends()
     if (Number(options.kwargs?.place) > WRITES_MAX) await NEVER
+    if (fun === 'queue_job_complete') await this.beforeCompletion?.(`${options.kwargs?.job_id}`)
     await this.#pass()
     if (this.#straggles(fun, options.kwargs ?? {})) {
       void this.#deliverLater(options, fun, args)

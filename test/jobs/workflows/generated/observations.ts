@@ -53,6 +53,8 @@ export class RunObservations {
   retriedMs: number | undefined
   /** Called when a wait has found no signal. */
   onTimeout: (() => void) | undefined
+  /** Called when the function has returned, before the worker stores its result. */
+  onCompletion: (() => Promise<void>) | undefined
 
   generation(number: number): GenerationObservations {
     noteFirst(this.generations, number, new GenerationObservations())

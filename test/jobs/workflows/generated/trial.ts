@@ -139,6 +139,7 @@ class Trial {
     const run = await this.#start(unwinds, input, `run-${number}`, timeoutMs)
     const seen = this.#observations.of(run.id)
     seen.startedMs = env.clock.monotonic()
+    if (program.isCancelledLast) seen.onCompletion = () => this.#cancel(run)
     const events = program.events.map(async ({ atMs, signal }) => {
       await pause(env, atMs)
       await (signal === undefined ? this.#cancel(run) : this.#signal(run, signal))

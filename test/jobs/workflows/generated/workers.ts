@@ -31,6 +31,9 @@ export function startWorker(
   { index, limit, modes, release }: WorkerOptions,
 ): GeneratedWorker {
   const client = new FaultyClient(world, index)
+  // The other flags of that release would change what the programs mean.
+  Object.assign(client.flags, { cancelsReturnedRuns: true })
+  client.beforeCompletion = (id) => observations.of(id).onCompletion?.()
   const now = world.env.clock.monotonic
   client.onAnswer = (fun, kwargs, answer) => {
     const seen = observations.of(`${kwargs.job_id ?? kwargs.message_id}`)
