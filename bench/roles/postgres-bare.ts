@@ -6,6 +6,7 @@
  * its messages as delivered, and acknowledges each batch with the next one.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { APPLIES_EVENTS } from '../../src/jobs/storage/postgres/life-cycle.ts'
 import { Pool } from 'pg'
 import { gathered } from '../../src/core/storage/postgres/gather.ts'
 import { createBenchNode } from '../node.ts'
@@ -24,7 +25,8 @@ const found = await pool.query('SELECT number FROM mpreg.queue WHERE name = $1',
 const { number: queue } = found.rows[0] as { number: number }
 
 const DEADLINE = "now() + interval '30 s'"
-const REMOVE = `removed AS (DELETE FROM mpreg.message WHERE id = ANY ($1::bigint[]) RETURNING name)`
+const REMOVE = `removed AS (
+  DELETE FROM mpreg.message WHERE id = ANY ($1::bigint[]) AND ${APPLIES_EVENTS} RETURNING name)`
 const SETTLE =
   work === 'message'
     ? REMOVE
@@ -32,12 +34,15 @@ const SETTLE =
         UPDATE mpreg.job j
         SET state = 'completed', ended = now(), attempts = 1, result = '${JSON.stringify(RESULT)}'
         WHERE j.queue = ${queue} AND j.name = ANY (ARRAY(SELECT name FROM removed)))`
+const ENQUEUE = `, enqueued AS (
+  INSERT INTO mpreg.job (queue, name, state) SELECT ${queue}, unnest($2::text[]), 'queued')`
 const insert = (delivery: string): string => `
-  WITH ${SETTLE}
-  INSERT INTO mpreg.message (queue, name, topic, rank, body, job_facts, deliveries_max, pulled_for,
+  WITH ${SETTLE}${work === 'message' ? '' : ENQUEUE}
+  INSERT INTO mpreg.message (queue, name, topic, rank, body, is_job, deliveries_max, pulled_for,
     pushed_for, attempt, consumers, due)
-  SELECT ${queue}, name, '${QUEUE}', 0, body, ${work === 'message' ? 'NULL' : "'{}'"}, 4, 30, 30, ${delivery}
+  SELECT ${queue}, name, '${QUEUE}', 0, body, ${work !== 'message'}, 4, 30, 30, ${delivery}
   FROM unnest($2::text[], $3::text[]) AS sent (name, body)
+  WHERE ${APPLIES_EVENTS}
   RETURNING id`
 const INSERT = insert(side === 'both' ? `1, '{bare}', ${DEADLINE}` : '0, NULL, NULL')
 const FETCH = `

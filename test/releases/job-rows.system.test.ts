@@ -14,14 +14,14 @@ import {
   type JobStage,
   LIFE_CYCLE,
 } from '../../src/jobs/server/front/jobs/job-life-cycle.ts'
-import { DrivenJob, TTL_SECONDS } from '../jobs/queue/life-cycle/driven-job.ts'
+import { DrivenJob, ID, TTL_SECONDS } from '../jobs/queue/life-cycle/driven-job.ts'
 import { openPostgres, type QueueCode } from '../jobs/queue/model/postgres-subject.ts'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { checkOutRelease } from './releases.ts'
 
 const ROWS = `
   SELECT state, attempts, result, error, j.reason, cause, message, after, children, signals,
-    is_closed, attempt_log, failure_due IS NULL AS is_handled,
+    is_closed, attempt_log, failure_due IS NULL AS is_handled, started IS NOT NULL AS is_extended,
     body, attempt, deliveries_max, consumers, m.reason AS letter_reason, detail,
     ARRAY(SELECT name || ' ' || value FROM mpreg.job_part ORDER BY name) AS parts
   FROM mpreg.job j LEFT JOIN mpreg.message m USING (queue, name)`
@@ -35,6 +35,7 @@ const steps = fc.array(
   fc.record({
     choice: fc.nat(),
     isOlder: fc.boolean(),
+    isExtended: fc.boolean(),
     isMigrated: fc.constantFrom(true, false, false, false),
   }),
   { minLength: 12, maxLength: 20 },
@@ -45,16 +46,24 @@ async function olderCode(): Promise<QueueCode> {
   onTestFinished(() => rmSync(folder, { recursive: true }))
   checkOutRelease('0.6.0', folder)
   const load = (name: string) => import(pathToFileURL(path.join(folder, 'src', name)).href)
+  // The older queues must accept the payloads that the test makes with the class of this release.
+  Object.defineProperty((await load('core/wire/index.ts')).RawJson, Symbol.hasInstance, {
+    value: (value: object | undefined) => value?.constructor?.name === 'RawJson',
+  })
   return {
     ...(await load('node/storage/index.ts')),
     ...(await load('jobs/server/engines/postgres/postgres-queue.ts')),
   }
 }
 
-/** Lists the events of a stage. Deliveries and their failures count more, so that jobs get far. */
+/** The queues run in virtual time, so a time that is close to the present is the database's. */
+const clockOf = (seconds: string): string =>
+  Math.abs(Number(seconds) - Date.now() / 1000) < 3_600 ? 'DATABASE' : 'NODE'
+
+/** Lists the events that leave a stage. Deliveries count more, so that jobs get far. */
 function eventsOf(stage: JobStage): JobEvent[] {
   return (Object.keys(LIFE_CYCLE[stage]) as JobEvent[])
-    .filter((event) => event !== 'hold')
+    .filter((event) => event !== 'hold' && LIFE_CYCLE[stage][event]?.to !== stage)
     .flatMap((event) =>
       new Array(event === 'deliver' ? 6 : event === 'requeue' ? 2 : 1).fill(event),
     )
@@ -73,7 +82,7 @@ it.runIf(isPostgresNeeded)(
     await newer.pool.query('CREATE DATABASE released')
     await using released = await openPostgres(at(server.url.replace(/postgres$/, 'released')), code)
     const rowsIn = async ({ pool }: typeof newer) =>
-      JSON.stringify((await pool.query(ROWS)).rows, null, 1).replace(/\d{10}(\.\d+)?/g, 'TIME')
+      JSON.stringify((await pool.query(ROWS)).rows, null, 1).replace(/\d{10}(\.\d+)?/g, clockOf)
     const seen = new Set<string>()
 
     const property = fc.asyncProperty(steps, fc.nat(1), async (all, max_retries) => {
@@ -98,7 +107,7 @@ it.runIf(isPostgresNeeded)(
         new Proxy(writer, { get: (_, name) => Reflect.get(writer, name) }),
       )
       try {
-        for (const { choice, isMigrated, isOlder } of all) {
+        for (const { choice, isExtended, isMigrated, isOlder } of all) {
           writer = subjects[isOlder ? 1 : 2]
           if (isMigrated) await newer.pool.query(AS_AFTER_MIGRATION)
           await writer.advance(0)
@@ -106,6 +115,8 @@ it.runIf(isPostgresNeeded)(
           const events = eventsOf(stage)
           const event = events[choice % events.length] as JobEvent
           await Promise.all([expected.happen(event), mixed.happen(event)])
+          if (isExtended)
+            for (const { queue } of [subjects[0], writer]) await queue.extend(ID, 'worker', {})
           const [before, after] = [await rowsIn(released), await rowsIn(newer)]
           expect(after, `${stage} + ${event}, ${isOlder ? 'by 0.6.0' : 'by this release'}`).toBe(
             before,

@@ -87,7 +87,7 @@ export const EVENTS = {
   giveBack: (rows: string) => `
     UPDATE mpreg.job
     SET started = NULL, is_closed = false
-    ${jobsOf(rows, QUEUED)} AND (job.started IS NOT NULL OR job.is_closed)`,
+    ${jobsOf(rows, QUEUED)}`,
 
   requeue: (rows: string) => `
     UPDATE mpreg.job
