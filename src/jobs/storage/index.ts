@@ -3,6 +3,7 @@
  * queue-storage.ts.
  */
 export {
+  DUE_SOON_MS,
   hasEnded,
   INTERRUPTED_NOTE,
   JOB_HOLD_SECONDS,
@@ -17,7 +18,6 @@ export {
   LASTING_KEYS_KEPT,
   needsNoInput,
   numberedPart,
-  DUE_SOON_MS,
   OVERDUE_AGAIN_MS,
   OVERDUE_AT_ONCE,
   PART_CHARACTERS_MAX,

@@ -288,7 +288,8 @@ export class Execution implements StepHost {
     const { needsCheck } = this.fit
     if (!unwinds && !needsCheck) return this.#haltWith({ cancelled: reason })
     const isNext =
-      (this.#agenda.nextOutcome?.place ?? history.length) >= (noted?.record.before ?? noted?.place ?? history.length)
+      (this.#agenda.nextOutcome?.place ?? history.length) >=
+      (noted?.record.before ?? noted?.place ?? history.length)
     // A function with nothing open awaits something else, and learns of it at its next step.
     if (!isNext || (this.root.members.size === 0 && state.is === 'running')) return false
     if (needsCheck && (noted === undefined || !unwinds) && this.#haltIfUnfit()) return true

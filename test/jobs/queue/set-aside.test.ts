@@ -13,7 +13,6 @@ async function setUp({ isStored = true, older = -1 } = {}) {
     settings: (index) => ({
       defaults: index === older ? '0.6' : '0.7',
       enableDefaultQueue: true,
-      monitoringEnabled: false,
       ...(isStored && { persistenceConfig: { mode: 'memory' } }),
     }),
   })
@@ -86,6 +85,15 @@ describe('a queue that returns after it was replaced', () => {
     expect(holders()).toEqual([1])
     expect(await waiting(0)).toEqual(['new', 'later', 'old', 'routed'])
     expect(await call(2, 'discard')).toEqual({ discarded: [] })
+  })
+
+  it('is a problem that names both commands', async () => {
+    const { fabric } = await returned()
+    const problem = JSON.stringify(
+      fabric.problems(2).find(({ code }) => code === 'queue_set_aside'),
+    )
+    for (const verb of ['merge', 'discard'])
+      expect(problem).toContain(`mpreg queue ${verb} bills --url ${fabric.url(0)}`)
   })
 
   it('is discarded on request, without touching the owner', async () => {

@@ -33,16 +33,19 @@ export function completionPromises(): void {
   it.each([
     ['0.7', 'cancelled', ['book', 'undo']],
     ['0.6', 'completed', ['book']],
-  ] as const)('with defaults %s leaves a run %s after a late cancel', async (defaults, state, steps) => {
-    await useDefaults(defaults)
-    const answers: boolean[] = []
-    const flow = await booking(async ({ id }) => {
-      answers.push(await sender.workflows.get(flow.name, id).cancel())
-    })
-    const run = await flow.start()
-    await run.result().catch(() => {})
-    expect([answers, (await run.status()).state, flow.done]).toEqual([[true], state, steps])
-  })
+  ] as const)(
+    'with defaults %s leaves a run %s after a late cancel',
+    async (defaults, state, steps) => {
+      await useDefaults(defaults)
+      const answers: boolean[] = []
+      const flow = await booking(async ({ id }) => {
+        answers.push(await sender.workflows.get(flow.name, id).cancel())
+      })
+      const run = await flow.start()
+      await run.result().catch(() => {})
+      expect([answers, (await run.status()).state, flow.done]).toEqual([[true], state, steps])
+    },
+  )
 
   it('agrees with the answer of a cancel that races it', async () => {
     await useDefaults('0.7')

@@ -151,7 +151,10 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     const after: typeof real.timers.after = (ms, ...rest) =>
       ms === POLL_MS ? () => {} : real.timers.after(ms, ...rest)
     const env = { ...real, timers: { ...real.timers, after } }
-    const node = await createNode({ port: 0, databaseUrl: own.url }, { env })
+    const node = await createNode(
+      { host: '127.0.0.1', port: 0, databaseUrl: own.url, logLevel: 'ERROR' },
+      { env },
+    )
     onTestFinished(() => node.stop())
     for (const name of ['nap', 'doze'])
       node.workflow(name, (run, ms) => run.sleep('rest', ms as number).then(() => ms))

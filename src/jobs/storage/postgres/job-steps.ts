@@ -8,10 +8,10 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import type { Closing, JobHistoryPage, Suspension } from '../../wire/index.ts'
 import {
+  DUE_SOON_MS,
   JOB_PARTS,
   type JobPart,
   numberedPart,
-  DUE_SOON_MS,
   OVERDUE_AT_ONCE,
   type StoredWait,
 } from '../job-table.ts'
@@ -310,7 +310,8 @@ export class PostgresJobSteps {
     return [...Map.groupBy(rows, ({ place }) => place).values()].map((parts, at) => {
       const textsOf = (prefix: string) =>
         parts.filter(({ name }) => name?.startsWith(prefix)).map(({ value }) => value)
-      const { deadline, fair_key, hasPending, isHeld, now, total } = parts[0] as (typeof parts)[number]
+      const { deadline, fair_key, hasPending, isHeld, now, total } =
+        parts[0] as (typeof parts)[number]
       const [steps, signals] = [textsOf(JOB_PARTS.step), textsOf(JOB_PARTS.signal)]
       const held = readings[at]?.consumer !== undefined && {
         is_held: isHeld,

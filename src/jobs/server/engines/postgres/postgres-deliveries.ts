@@ -7,9 +7,9 @@ import { logOncePer } from '../../../../core/telemetry/index.ts'
 import { errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
+import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
-import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
 import { keyLimitsOf } from './postgres-fair-share.ts'
 import { type PostgresRows, retried } from './postgres-rows.ts'
@@ -248,7 +248,10 @@ export class PostgresDeliveries {
     const at = messages.at(-1)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
       // Only the database can tell the worker when a run's deadline is.
-      const fresh = taken.filter(({ options }, place) => messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined)
+      const fresh = taken.filter(
+        ({ options }, place) =>
+          messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined,
+      )
       const ids = new Set(fresh.map(({ message_id }) => message_id))
       this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
     }

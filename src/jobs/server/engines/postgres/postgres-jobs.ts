@@ -43,10 +43,10 @@ import {
   WAITS_LISTED,
 } from '../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../front/jobs/job-watchers.ts'
+import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
 import type { RecentJobs } from './recent-jobs.ts'

@@ -1,12 +1,12 @@
 /** The steps of jobs in a queue that nodes share. The database applies the rules. */
 import type { Cancel } from '../../../../core/base/index.ts'
-import { DUE_SOON_MS } from '../../../storage/index.ts'
 import type {
   JobPart,
   PostgresClaim,
   PostgresQueueStore,
   StoredWait,
 } from '../../../storage/index.ts'
+import { DUE_SOON_MS } from '../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../wire/index.ts'
 import { isJobWait } from '../../front/jobs/run-waits.ts'
 import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'

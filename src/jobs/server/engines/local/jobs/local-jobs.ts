@@ -33,6 +33,7 @@ import {
   type StoredJob,
   WAITS_LISTED,
 } from '../../../front/jobs/job-store.ts'
+import { redeliverRefused } from '../../../front/jobs/refused-completion.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
@@ -44,7 +45,6 @@ import type { Backlog } from '../storage/backlog.ts'
 import { ArrivingJobs } from './arriving-jobs.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { JobTurns } from './job-turns.ts'
-import { redeliverRefused } from '../../../front/jobs/refused-completion.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'

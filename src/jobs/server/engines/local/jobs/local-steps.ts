@@ -83,7 +83,11 @@ export class LocalSteps implements StepStore {
       this.#places.set(stored, 0)
     if (signals.length > 0) this.#records.signalsRead(id)
     const fair_key = stored?.message.options.fair_key
-    const held = claim && { is_held: stored !== undefined, ...(fair_key && { fair_key }), ...deadline }
+    const held = claim && {
+      is_held: stored !== undefined,
+      ...(fair_key && { fair_key }),
+      ...deadline,
+    }
     return { steps, signals, is_complete: characters < PART_CHARACTERS_MAX, now, ...held }
   }
 
