@@ -126,7 +126,8 @@ export interface FabricHost {
    * resolver's copy.
    */
   answeredFrom(): CatalogReader
-  readonly announcer: Pick<Announcer, 'changed' | 'flush' | 'offer' | 'withdraw'>
+  readonly announcer: Pick<Announcer, 'changed' | 'offer' | 'withdraw'> &
+    Partial<Pick<Announcer, 'flush'>>
   readonly peers: Pick<Peers, 'events' | 'links' | 'resolve' | 'statusOf' | 'views'>
   /** Dials nodes that were discovered outside the fabric, and reports the outcome for each. */
   readonly dialing: Pick<Dialing, 'explain' | 'seek'>

@@ -52,7 +52,7 @@ export class SetAsideQueues {
     // Other nodes must hear of the owner first. One that cannot reach the owner would otherwise
     // take the withdrawal of this queue for the deletion of the name.
     announce(queue)
-    fabric.announcer.flush()
+    fabric.announcer.flush?.()
     this.#queues.set(name, { queue, sources: queues.takeSources(name) })
     queues.release(name)
     moves?.followWith(follow(name))
