@@ -3,6 +3,7 @@
  * queue-storage.ts.
  */
 export {
+  DUE_SOON_MS,
   hasEnded,
   INTERRUPTED_NOTE,
   JOB_HOLD_SECONDS,

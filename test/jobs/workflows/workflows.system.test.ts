@@ -1,7 +1,8 @@
 /** Workflows in PostgreSQL, served by two nodes, keep the same promises as those of one node. */
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, type Node } from '../../../src/index.ts'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import { connect, createNode, type Node } from '../../../src/index.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -107,6 +108,60 @@ describe.runIf(isPostgresNeeded)('workflows in PostgreSQL', () => {
     await ada.queues?.get(`workflow.${errorCode}`)?.shared?.refresh()
     await expect(start('other')).rejects.toMatchObject({ errorCode })
     await start('talk')
+  })
+
+  it('get a committed signal before a later one without a transaction', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('turns', (run) => run.waitFor('vote'))
+    for (let round = 0; round < 3; round++) {
+      const run = await ada.workflows.start('turns', null)
+      await suspended(run)
+      await transaction.query('BEGIN')
+      await run.signal('vote', 'first', { transaction })
+      // The node looks for the commit less and less often.
+      await transaction.query('SELECT pg_sleep(0.3); COMMIT')
+      await run.signal('vote', 'second')
+      expect(await run.result()).toBe('first')
+    }
+  })
+
+  it('get a committed signal before a later timeout', async () => {
+    const [ada] = nodes
+    const transaction = await openDatabase()
+    await using _ = ada.workflow('poll', async (run) => {
+      await run.step('vote', async () => {
+        await transaction.query('BEGIN')
+        await ada.workflows.get('poll', run.id).signal('vote', 'yes', { transaction })
+        await transaction.query('SELECT pg_sleep(0.3); COMMIT')
+      })
+      const vote = await run.waitFor('vote', { step: 'look', timeoutMs: 1 })
+      return run.step('count', () => vote ?? 'none')
+    })
+    for (let round = 0; round < 3; round++)
+      expect(await (await ada.workflows.start('poll', null)).result()).toBe('yes')
+  })
+
+  it('wake when their sleeps end, without a poll', async () => {
+    const own = await createPostgresServer()
+    await own.start()
+    onTestFinished(() => own.dispose())
+    const real = createRealEnv({ log: silentLog })
+    const POLL_MS = 500
+    const after: typeof real.timers.after = (ms, ...rest) =>
+      ms === POLL_MS ? () => {} : real.timers.after(ms, ...rest)
+    const env = { ...real, timers: { ...real.timers, after } }
+    const node = await createNode(
+      { host: '127.0.0.1', port: 0, databaseUrl: own.url, logLevel: 'ERROR' },
+      { env },
+    )
+    onTestFinished(() => node.stop())
+    for (const name of ['nap', 'doze'])
+      node.workflow(name, (run, ms) => run.sleep('rest', ms as number).then(() => ms))
+    await node.start()
+    const times = [1_500, 1_500, 1_700, 1_900]
+    const runs = times.map((ms, at) => node.workflows.start(at % 2 ? 'nap' : 'doze', ms))
+    expect(await Promise.all(runs.map(async (run) => (await run).result()))).toEqual(times)
   })
 
   it("get the signals of the application's transaction in order, and only if it commits", async () => {

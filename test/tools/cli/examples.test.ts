@@ -30,6 +30,8 @@ const MAY_FAIL = new Map([
   ['work show', /No work named 'echo' was measured/],
   ['trace show', /no node that was asked knows of a call/],
   ['raft hand-over', /No member can take over/],
+  // Only a node with `defaults: '0.7'` sets queues aside.
+  ['queue discard', /queue_discard/],
   // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],
   // On a busy machine these findings are correct.

@@ -16,6 +16,7 @@ import type { PostgresAdded, PostgresMessage, PostgresReplaced } from './queue-s
 import { column } from './statements/batches.ts'
 import {
   columnsOf,
+  contentsOf,
   findOriginal,
   type Inserted,
   insertChecked,
@@ -169,9 +170,10 @@ function sentColumns(sent: readonly Sent[]): Record<string, unknown> {
 
 /** Resolves with false if the messages need the checks, or if one of their ids is taken. */
 async function addedPlainly(query: Query, sent: readonly Sent[]): Promise<boolean> {
-  if (!sent.every(([, message]) => isPlain(message))) return false
+  const messages = sent.map(([, message]) => message)
+  if (!messages.every(isPlain)) return false
   try {
-    await insertPlain(query, sentColumns(sent))
+    await insertPlain[contentsOf(messages)](query, sentColumns(sent))
     return true
   } catch (error) {
     if (sqlStateOf(error) === UNIQUE_VIOLATION) return false
@@ -186,7 +188,7 @@ function insert(query: Query, sent: readonly Sent[], lockTimeout: string): Promi
     tickMs: column(messages, ({ tick }) => tick?.dueMs),
     nextTickMs: column(messages, ({ tick }) => tick?.nextMs),
   }
-  return (ticks ? insertWithTicks : insertChecked)(query, {
+  return (ticks ? insertWithTicks : insertChecked[contentsOf(messages)])(query, {
     ...ticks,
     ...sentColumns(sent),
     fingerprint: column(messages, ({ fingerprint }) => fingerprint?.text),

@@ -7,6 +7,7 @@ import { logOncePer } from '../../../../core/telemetry/index.ts'
 import { errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
 import type { ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
+import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
@@ -246,7 +247,11 @@ export class PostgresDeliveries {
     this.#settlements.taken?.delivered(taken, consumer)
     const at = messages.at(-1)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
-      const fresh = taken.filter((_, place) => messages[place]?.insertedAt !== undefined)
+      // Only the database can tell the worker when a run's deadline is.
+      const fresh = taken.filter(
+        ({ options }, place) =>
+          messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined,
+      )
       const ids = new Set(fresh.map(({ message_id }) => message_id))
       this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
     }

@@ -33,6 +33,7 @@ import {
   type StoredJob,
   WAITS_LISTED,
 } from '../../../front/jobs/job-store.ts'
+import { redeliverRefused } from '../../../front/jobs/refused-completion.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
@@ -120,7 +121,7 @@ export class LocalJobs implements JobStore, JobMessages {
     return reports
   }
 
-  followOverdue(listener: (id: string) => void): Cancel {
+  followOverdue(listener: (id: string) => Promise<void>): Cancel {
     return this.#deadlines.follow(listener)
   }
 
@@ -144,6 +145,13 @@ export class LocalJobs implements JobStore, JobMessages {
     result: string,
     token?: string,
   ): Promise<boolean> {
+    if (attempt !== undefined && token !== undefined) {
+      const claim = { id, consumer, attempt, token }
+      const cancelling = this.#deadlines.enforce(id)
+      if (cancelling !== undefined) await cancelling
+      const isRefused = this.#turns.delivered(claim) && this.slots.refusesCompletion(id, token)
+      if (isRefused && (await redeliverRefused(this, claim))) return true
+    }
     const stored = this.#state.messages.get(id)
     if (stored?.place !== 'in_flight' || !stored.isWith(consumer, attempt, token)) return false
     const job = this.#records.queued.get(id)
