@@ -8,15 +8,21 @@ import { createVirtualEnv } from '../../../../src/core/base/index.ts'
 import { PostgresQueue } from '../../../../src/jobs/server/engines/postgres/postgres-queue.ts'
 import type { PostgresQueueState, PostgresQueueStore } from '../../../../src/jobs/storage/index.ts'
 import { OLDER_WRITER_FUNCTIONS } from '../../../../src/jobs/storage/postgres/functions/older-writers.ts'
-import { APPLIES_EVENTS } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
+import { APPLIES_EVENTS, keepStart } from '../../../../src/jobs/storage/postgres/life-cycle.ts'
 import type { QueueConfig } from '../../../../src/jobs/wire/index.ts'
 import { openPostgresStorage } from '../../../../src/node/storage/index.ts'
 import { createPostgresServer } from '../../../node/storage/postgres-server.ts'
 import type { RentedPostgres } from '../../../node/storage/rented-postgres.ts'
 import type { OpenSubject, Subject } from './compare.ts'
 
+/** The start of an attempt identifies it, so that time stays as it is. */
+const DELIVERIES = `(
+  SELECT queue, name, mpreg.delivered_at(due, consumers, pulled_for, pushed_for) AS delivered
+  FROM mpreg.message WHERE mpreg.is_delivered(consumers))`
+
 const MOVE_CLOCKS = `
   WITH fingerprints AS (UPDATE mpreg.fingerprint SET ends = ends - $1::interval),
+    kept AS (${keepStart(DELIVERIES)}),
     jobs AS (UPDATE mpreg.job SET wake = wake - $1::interval WHERE state = 'suspended')
   UPDATE mpreg.message
   SET sent = sent - $1::interval, due = due - $1::interval, postponed = postponed - $1::interval
