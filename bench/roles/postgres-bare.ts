@@ -6,9 +6,9 @@
  * its messages as delivered, and acknowledges each batch with the next one.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { APPLIES_EVENTS } from '../../src/jobs/storage/postgres/life-cycle.ts'
 import { Pool } from 'pg'
 import { gathered } from '../../src/core/storage/postgres/gather.ts'
+import { APPLIES_EVENTS } from '../../src/jobs/storage/postgres/life-cycle.ts'
 import { createBenchNode } from '../node.ts'
 import { INPUT, QUEUE, RESULT, serveLibrary } from '../postgres-role.ts'
 

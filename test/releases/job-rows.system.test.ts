@@ -131,7 +131,8 @@ it.runIf(isPostgresNeeded)(
       }
     })
     await fc.assert(property, { numRuns: 80, seed: 1, endOnFailure: true })
-    // Both releases have caused every event but `hold`, and have redriven a run that needs a record.
+    // Both releases have caused every event but `hold`, and have redriven a run that needs a
+    // record.
     expect([...seen]).toHaveLength(2 * 18)
   },
 )

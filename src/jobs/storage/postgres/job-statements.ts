@@ -258,8 +258,9 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
   RETURNING j.name`)
 
 /**
- * Cancels a queued job. A running message with a key is kept but not delivered again, so that it holds the key until its
- * handler has finished. With a consumer, it cancels the job only while that delivery is in flight.
+ * Cancels a queued job. A running message with a key is kept but not delivered again, so that it
+ * holds the key until its handler has finished. With a consumer, it cancels the job only while that
+ * delivery is in flight.
  */
 export const cancelQueued = statement<
   OneJob & Partial<PostgresClaim> & { reason: string; isReported: boolean }
