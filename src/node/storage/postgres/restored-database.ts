@@ -7,8 +7,8 @@ import { asStorageError } from '../../../core/storage/postgres/postgres-error.ts
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { DEAD_SECONDS } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { LAST_WORKER } from './heartbeats.ts'
 import { giveBack } from '../../../jobs/storage/postgres/statements/deliveries.ts'
+import { LAST_WORKER } from './heartbeats.ts'
 import { migrate } from './schema.ts'
 
 export interface CopiedQueue {
