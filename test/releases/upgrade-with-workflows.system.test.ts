@@ -1,5 +1,5 @@
 /**
- * Open runs, children, slots and jobs while release 0.5.0 and this one take turns, or work
+ * Open runs, children, slots and jobs while an earlier release and this one take turns, or work
  * together.
  */
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -16,7 +16,8 @@ import { buildRelease } from './releases.ts'
 type Release = typeof Mpreg
 
 const old: Release = await import(buildRelease('0.5.0').module('index.js'))
-const nameOf = (release: Release) => (release === old ? 'old' : 'new')
+const latest: Release = await import(buildRelease('0.6.0').module('index.js'))
+const nameOf = (release: Release) => (release === present ? 'new' : 'old')
 
 async function clientOf(release: Release, url: string, authToken?: string) {
   const client = await release.connect({ url, authToken, env: createRealEnv({ log: silentLog }) })
@@ -25,11 +26,16 @@ async function clientOf(release: Release, url: string, authToken?: string) {
 }
 
 /**
- * Starts nodes of 0.5.0, each with its workers, and replaces one after another: with this release,
- * with 0.5.0 again, and with this release. The work that is begun at one stage is finished at the
- * next. Where all nodes have one release, further work is left open for one rollout and for two.
+ * Starts nodes of `first`, each with its workers, and replaces one after another: with this
+ * release, with `first` again, and with this release. The work that is begun at one stage is
+ * finished at the next. Where all nodes have one release, further work is left open for one rollout
+ * and for two.
  */
-async function upgradeRollBackAndUpgrade(settings: Mpreg.SettingsInput, size: number) {
+async function upgradeRollBackAndUpgrade(
+  first: Release,
+  settings: Mpreg.SettingsInput,
+  size: number,
+) {
   const ports = await freePorts(size)
   const effects: string[] = []
   const databaseUrl = settings.databaseUrl ?? undefined
@@ -39,8 +45,11 @@ async function upgradeRollBackAndUpgrade(settings: Mpreg.SettingsInput, size: nu
     return node
   }
   const nodes: Mpreg.Node[] = []
-  for (const port of ports) nodes.push(await start(old, port))
-  const stages = [old, ...[present, old, present].flatMap((release) => ports.map(() => release))]
+  for (const port of ports) nodes.push(await start(first, port))
+  const stages = [
+    first,
+    ...[present, first, present].flatMap((release) => ports.map(() => release)),
+  ]
   const open = stages.map((): ((scene: Scene) => Promise<void>)[] => [])
   for (const [stage, release] of stages.entries()) {
     const at = (stage + size - 1) % size
@@ -68,11 +77,14 @@ async function upgradeRollBackAndUpgrade(settings: Mpreg.SettingsInput, size: nu
   expect(open.slice(1).map(({ length }) => length)).not.toContain(0)
 }
 
-describe('an upgrade from 0.5.0, a rollback and a second upgrade lose no open work', () => {
-  it('on SQLite', async () => upgradeRollBackAndUpgrade(await inSqlite(), 1))
+describe.each([
+  ['0.5.0', old],
+  ['0.6.0', latest],
+])('an upgrade from %s, a rollback and a second upgrade lose no open work', (_, first) => {
+  it('on SQLite', async () => upgradeRollBackAndUpgrade(first, await inSqlite(), 1))
 
   it.runIf(isPostgresNeeded)('on PostgreSQL, replica by replica', async () =>
-    upgradeRollBackAndUpgrade(await inPostgres(), 2),
+    upgradeRollBackAndUpgrade(first, await inPostgres(), 2),
   )
 })
 

@@ -52,6 +52,15 @@ describe('import rules', () => {
       },
     },
     {
+      mistake: 'an import of the executor by the job service',
+      rule: 'jobs-need-no-fabric',
+      files: {
+        'src/core/rpc/index.ts': 'export const execute = 1\n',
+        'src/jobs/server/service/submit.ts':
+          "export { execute } from '../../../core/rpc/index.ts'\n",
+      },
+    },
+    {
       mistake: 'an import of a later folder of the same module',
       rule: 'folders-in-order',
       files: {

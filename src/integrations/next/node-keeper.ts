@@ -33,7 +33,7 @@ type Outcome =
   /** Only other options can help. */
   | { readonly kind: 'refused'; readonly error: Error }
 
-const SCOPE = 'mpreg/next'
+export const SCOPE = 'mpreg/next'
 const SHARING =
   'Servers and workers can share their work only through PostgreSQL, so set databaseUrl'
 const RETRY_MS = 2_000

@@ -21,6 +21,7 @@ import {
   type SettingsInput,
 } from '../../node/app/index.ts'
 import { connectWorker, type PostgresWorker } from '../../node/worker/index.ts'
+import { SCOPE } from './node-keeper.ts'
 
 /** What browsers call. The node has checked the user's right to the job before it runs these. */
 const RELAYED = [
@@ -109,7 +110,7 @@ export async function createServerlessNode(
   )
   for (const fun of RELAYED) relay(alone, worker, fun)
   await alone.start()
-  const node = new Proxy(alone.scope('mpreg/next'), {
+  const node = new Proxy(alone.scope(SCOPE), {
     get(scope, key, self: unknown) {
       if (key === 'untyped') return self
       if (key === 'stop') return () => worker.close().then(() => alone.stop())

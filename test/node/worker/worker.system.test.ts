@@ -74,6 +74,37 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(JSON.stringify(events)).toContain('hello')
   })
 
+  it('cancels an overdue run although a stopped cluster has many older ones', async () => {
+    const [stopped, worker] = [await newWorker(), await newWorker()]
+    for (const each of [stopped, worker]) each.workflow('wait', (run) => run.waitFor('never'))
+    await Promise.all(
+      Array.from({ length: 250 }, () => stopped.workflows.start('wait', null, { timeoutMs: 1 })),
+    )
+    await stopped.close()
+    const run = await worker.workflows.start('wait', null, { timeoutMs: 2_000 })
+    expect(await worker.work(AMPLE)).toMatchObject({ nextDueAt: null })
+    expect(await run.status()).toMatchObject({ state: 'cancelled' })
+
+    // Nodes of 0.6.0 take the runs of all clusters, so each of them must get its turn.
+    const pool = poolOf(server.url)
+    const take = async () =>
+      (await pool.query('SELECT job_id FROM mpreg.take_overdue(200, 0)')).rows
+    expect(new Set([...(await take()), ...(await take())].map((row) => row.job_id)).size).toBe(250)
+  })
+
+  it.each(['UTF8', 'SQL_ASCII'])('resumes a run with any name in %s', async (encoding) => {
+    const url = new URL(server.url)
+    url.pathname = encoding
+    await poolOf(server.url).query(
+      `CREATE DATABASE "${encoding}" ENCODING '${encoding}' TEMPLATE template0`,
+    )
+    const worker = await newWorker({ databaseUrl: url.href })
+    worker.workflow('prüfung', (run) => run.sleep('rest', 1_500).then(() => 'woken'))
+    const run = await worker.workflows.start('prüfung', null)
+    await worker.work(AMPLE)
+    expect(await run.status()).toMatchObject({ state: 'completed' })
+  })
+
   it('says when the next sleep, delay, deadline or schedule is due, and does not wait for it', async () => {
     const worker = await newWorker()
     worker.workflow('wait', (run, ms: number | null) =>

@@ -54,21 +54,22 @@ export async function cancelJob(
  * Cancels the runs whose `timeoutMs` is over. The node does that, and not a worker, because a run
  * may spend all of its time in the backlog or in the line for a slot.
  *
- * A cancellation that fails is repeated, because the store reports the run again.
+ * A cancellation that fails is repeated, because the store reports the run again. A worker's
+ * request that waits for it fails too, or the worker would go on without a deadline.
  */
 export function cancelOverdueRuns({ log }: Pick<Env, 'log'>, queue: Queue): Cancel {
   const running = new Map<string, Promise<void>>()
-  const cancel = async (id: string): Promise<void> => {
-    await cancelJob(queue, id, RUN_TIMED_OUT).catch((error: unknown) =>
+  function cancel(id: string): Promise<void> {
+    const cancelling = cancelJob(queue, id, RUN_TIMED_OUT)
+      .then(() => {})
+      .finally(() => running.delete(id))
+    cancelling.catch((error: unknown) =>
       log
         .scope('queue')
         .debug(`overdue run not cancelled queue=${queue.name} id=${id} ${errorLine(error)}`),
     )
-    running.delete(id)
-  }
-  return queue.jobs.followOverdue((id) => {
-    const cancelling = running.get(id) ?? cancel(id)
     running.set(id, cancelling)
     return cancelling
-  })
+  }
+  return queue.jobs.followOverdue((id) => running.get(id) ?? cancel(id))
 }

@@ -59,7 +59,9 @@ interface Suspended {
 }
 
 interface DueListener {
-  /** A job of the queue is the next in the database to be resumed or to reach its deadline. */
+  /**
+   * A job of the queue is the next of the followed queues to be resumed or to reach its deadline.
+   */
   dueIn(ms: number): void
   resumed(): void
 }
@@ -173,7 +175,7 @@ const suspendJobs = statement<Columns, Suspended>(`
  * rows with `dueInMs` tell when it is needed next.
  */
 const resumeDue = statement<
-  { wakeFloor: number | null },
+  { wakeFloor: number | null; followed: readonly number[] },
   { queue: number; endedJob: string | null; overdueJob: string | null; dueInMs: number | null }
 >(`
   WITH due AS MATERIALIZED (
@@ -185,7 +187,7 @@ const resumeDue = statement<
   UNION ALL
   SELECT to_queue, ended_job, NULL, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
   UNION ALL
-  SELECT of_queue, NULL, job_id, NULL FROM mpreg.take_overdue(${OVERDUE_AT_ONCE}, 0)
+  SELECT of_queue, NULL, job_id, NULL FROM mpreg.take_overdue_in(@followed::integer[], ${OVERDUE_AT_ONCE})
   UNION ALL ${nextDue('wake', "state = 'suspended'")}
   UNION ALL ${nextDue('deadline', 'ended IS NULL')}`)
 
@@ -193,6 +195,7 @@ function nextDue(time: string, isWaiting: string): string {
   return `(
     SELECT queue, NULL, NULL, 1000 * date_part('epoch', ${time} - clock_timestamp()) FROM mpreg.job
     WHERE ${isWaiting} AND ${time} > now() AND ${time} <= now() + interval '${DUE_SOON_MS} ms'
+      AND queue - 0 = ANY (@followed::integer[])
     ORDER BY ${time} LIMIT 1)`
 }
 
@@ -249,7 +252,8 @@ export class PostgresJobSteps {
     weightMax: Number.POSITIVE_INFINITY,
     weightOf: () => 1,
     run: async (calls) => {
-      const rows = await resumeDue(this.#query, this.#cursors.bounds)
+      const followed = [...this.#onDue.keys()]
+      const rows = await resumeDue(this.#query, { ...this.#cursors.bounds, followed })
       for (const { dueInMs, endedJob, overdueJob, queue } of rows) {
         if (endedJob !== null) this.#signals.cameLate(queue, endedJob)
         if (overdueJob !== null) void this.#onOverdue.get(queue)?.(overdueJob)
@@ -276,9 +280,12 @@ export class PostgresJobSteps {
     return { ...page, ...(await this.#read(reading)).page, now: page.now }
   }
 
-  /** Like {@link wakeDue}, and tells the listeners of the queues whose jobs it has resumed. */
-  async wakeAndAnnounce(): Promise<void> {
-    for (const queue of new Set(await this.wakeDue())) this.#onDue.get(queue)?.resumed()
+  /**
+   * Like {@link wakeDue}, and tells the listeners of the queues whose jobs it has resumed.
+   * @param due Its listener is always told, because a process without one may have resumed its job.
+   */
+  async wakeAndAnnounce(due: number): Promise<void> {
+    for (const queue of new Set(await this.wakeDue()).add(due)) this.#onDue.get(queue)?.resumed()
   }
 
   followDue(queue: number, listener: DueListener): Cancel {

@@ -185,7 +185,7 @@ export const EVENTS = {
 /**
  * A condition that always holds. With it, a statement that changes messages declares that it
  * applies the events of their jobs itself, so the triggers for older nodes do not run. The setting
- * counts only for this statement, even in an application's transaction.
+ * counts only until the client's next request, even in an application's transaction.
  */
 export const APPLIES_EVENTS =
   "(SELECT set_config('mpreg.applies_events', statement_timestamp()::text, true)) IS NOT NULL"

@@ -26,7 +26,9 @@ export const isJob = (message: string): string =>
 export const factsOf = (message: string): string =>
   `coalesce(${message}.job_facts, mpreg.facts_in_headers(${message}.name, ${message}.body))`
 
-/** See `PostgresJobFacts.timeOffset`. Release 0.6.0 states all other facts. */
+/**
+ * See `PostgresJobFacts.timeOffset`. Release 0.6.0 omits it, and so does a head that is not ASCII.
+ */
 export const timeOffsetOf = (message: string): string =>
   `coalesce(${message}.job_facts->'timeOffset',
     mpreg.facts_in_headers(${message}.name, ${message}.body)->'timeOffset')::integer`

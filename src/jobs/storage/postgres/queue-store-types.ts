@@ -102,8 +102,8 @@ export interface PostgresJobFacts {
   readonly isRelease?: true | undefined
   /** The run is cancelled this long after it has entered its queue. */
   readonly timeoutMs?: number | undefined
-  /** The number of code points before the time of creation in the body, which `wake` renews. */
-  readonly timeOffset?: number
+  /** The number of characters before the time of creation in the body, which `wake` renews. */
+  readonly timeOffset?: number | undefined
 }
 
 export interface PostgresAdded {

@@ -332,12 +332,14 @@ const REPLACES_CHARACTERS_MAX = 2_300
 function jobFactsOf(message: QueueMessage): PostgresJobFacts {
   const { message_id: id, options } = message
   const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
+  const beforeTime = headStart(message)
   return {
     trace: traceIdOf(options) ?? undefined,
     parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
     rivals: rivalsOf(id, replaces),
     timeoutMs: timeoutMsOf(options),
-    timeOffset: [...headStart(message)].length,
+    // How the database counts other characters depends on its encoding.
+    timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,
     isNested: RUN_NESTED_HEADER in options.headers || undefined,
   }
 }

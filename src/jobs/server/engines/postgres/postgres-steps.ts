@@ -127,7 +127,7 @@ export class PostgresSteps implements StepStore {
     const cancel = timers.after(ms + 1, () => {
       this.#timer = undefined
       // If this fails, the next poll resumes the job.
-      this.#store.wakeAndAnnounce().catch(() => {})
+      this.#store.wakeAndAnnounce(this.#queue.number).catch(() => {})
     })
     this.#timer = { cancel, dueMs }
   }

@@ -143,21 +143,33 @@ BEGIN
   RETURN CASE WHEN FOUND THEN 'closed' ELSE 'signalled' END;
 END $$;
 
--- Returns open runs whose deadline has passed. The deadline stays until the run is cleaning up, because
--- it keeps the run from completing. Nodes of release 0.6.0 pass "again_ms", which has no effect.
-CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
+-- Returns open runs whose deadline has passed. A deadline stays in the past until its run is cleaning
+-- up, because it keeps the run from completing. It does move closer to the present, so that runs
+-- which nobody cancels cannot hide the others.
+CREATE OR REPLACE FUNCTION mpreg.take_overdue_in(queues integer[], most integer, OUT of_queue integer, OUT job_id text)
 RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+  is_cancelling boolean;
 BEGIN
   -- A blocked job is being retried, and gets a new deadline with its message.
-  FOR of_queue, job_id IN
-    SELECT queue, name FROM mpreg.job WHERE deadline <= now() AND ended IS NULL AND state <> 'blocked'
+  FOR of_queue, job_id, is_cancelling IN
+    SELECT queue, name, slot_stage = 'cancelling' FROM mpreg.job
+    WHERE deadline <= now() AND ended IS NULL AND state <> 'blocked' AND queue - 0 = ANY (queues)
     ORDER BY deadline LIMIT most FOR NO KEY UPDATE SKIP LOCKED
   LOOP
-    UPDATE mpreg.job SET deadline = NULL WHERE queue = of_queue AND name = job_id AND slot_stage = 'cancelling';
-    CONTINUE WHEN FOUND;
+    UPDATE mpreg.job
+    SET deadline = CASE WHEN is_cancelling THEN NULL ELSE greatest(deadline, now() - interval '1 s') END
+    WHERE queue = of_queue AND name = job_id;
+    CONTINUE WHEN is_cancelling;
     RETURN NEXT;
   END LOOP;
 END $$;
+
+-- Nodes of release 0.6.0 call this one.
+CREATE OR REPLACE FUNCTION mpreg.take_overdue(most integer, again_ms integer, OUT of_queue integer, OUT job_id text)
+RETURNS SETOF record LANGUAGE sql AS $$
+  SELECT * FROM mpreg.take_overdue_in(ARRAY(SELECT number FROM mpreg.queue), most)
+$$;
 
 -- Nodes before release 0.6.0 call these three.
 CREATE OR REPLACE FUNCTION mpreg.suspend_job(

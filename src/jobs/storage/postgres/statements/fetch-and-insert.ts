@@ -4,7 +4,7 @@ import { APPLIES_EVENTS, ENTERING_COLUMNS, enqueueAdded } from '../life-cycle.ts
 import { SETTLING, type Settling } from './acknowledge.ts'
 import { batchOf } from './batches.ts'
 import { consumerAt, DELIVER, type Fetch, type Fetched, lockNext, SETTLED_ROW } from './fetch.ts'
-import { type Contents, NEW_MESSAGES, type NewMessages } from './insert.ts'
+import { type BatchContents, NEW_MESSAGES, type NewMessages } from './insert.ts'
 
 export interface Offered extends NewMessages {
   /** The places of the messages in the order of delivery, from 1, unless that is their order. */
@@ -46,7 +46,7 @@ const REMEMBER_IDS = `
  * seconds as `wait`. The number is -1 if nothing was inserted, because a chosen id is known.
  */
 const build = (
-  contents: Contents,
+  contents: BatchContents,
   hasIds: boolean,
   settling?: Settling,
 ): Statement<Fetch & Offered, Fetched> =>
@@ -84,7 +84,7 @@ const build = (
   SELECT place, attempt, body, "hasKey", 0 FROM taken
   ORDER BY place`)
 
-const variantsFor = (contents: Contents, hasIds: boolean) => ({
+const variantsFor = (contents: BatchContents, hasIds: boolean) => ({
   alone: build(contents, hasIds),
   acknowledge: build(contents, hasIds, 'acknowledge'),
   complete: build(contents, hasIds, 'complete'),

@@ -57,9 +57,9 @@ export function columnsOf(messages: readonly PostgresMessage[]) {
 }
 
 /** A batch without jobs gets a statement that leaves the table of jobs alone. */
-export type Contents = 'messages' | 'jobs'
+export type BatchContents = 'messages' | 'jobs'
 
-export const contentsOf = (messages: readonly PostgresMessage[]): Contents =>
+export const contentsOf = (messages: readonly PostgresMessage[]): BatchContents =>
   messages.some(({ jobFacts }) => jobFacts !== undefined) ? 'jobs' : 'messages'
 
 const STORED = { ...NEW_MESSAGES, queue: '@queue integer', key: '@key text' }
@@ -110,7 +110,7 @@ const TICKS = {
  * replaces. A message that is not added leaves no fingerprint, because otherwise a retry would be
  * told that it is already stored.
  */
-const checked = (contents: Contents, ticks?: typeof TICKS) =>
+const checked = (contents: BatchContents, ticks?: typeof TICKS) =>
   statement<Columns, Inserted>(`
   WITH s AS (
     SELECT *
