@@ -21,7 +21,7 @@ export const sometimes = <T>(value: fc.Arbitrary<T>, weight = 1) =>
 const rarely = fc.constantFrom(false, false, false, false, false, false, false, true)
 const duration = fc.constantFrom(0.5 * HOUR, 1.5 * HOUR)
 
-const defined = <T extends object>(record: T) =>
+export const defined = <T extends object>(record: T) =>
   Object.fromEntries(Object.entries(record).filter(([, value]) => value !== undefined))
 
 const options: fc.Arbitrary<Partial<QueueConfig>> = fc
