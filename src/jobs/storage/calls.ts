@@ -33,6 +33,8 @@ const METHODS = {
     'drop',
     'add',
     'take',
+    'takeInterrupted',
+    'missing',
     'park',
     'takeParked',
     'bodies',

@@ -30,6 +30,13 @@ export interface QueueStore {
    */
   take(queue: string, max: number, nowMs: number): Taken
   /**
+   * Hands the node all messages that were in flight when it ended, wherever they are in the queue.
+   * They fit into its memory, because they were there before.
+   */
+  takeInterrupted(queue: string): readonly TakenMessage[]
+  /** Returns those of the ids whose messages no longer exist. */
+  missing(queue: string, ids: readonly number[]): readonly number[]
+  /**
    * Returns messages that were never delivered to the store, which files them under their order
    * keys. Until it is reopened, only {@link takeParked} hands them out.
    * @returns The ids of those that no longer exist.

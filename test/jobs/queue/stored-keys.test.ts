@@ -106,6 +106,28 @@ describe('a long backlog of one order key', () => {
     expect(got.slice(2)).toEqual(ids(1, MANY))
   })
 
+  it('holds up a receive for about a second at most', async () => {
+    const open = sqlite()
+    const before = start(open())
+    await before.fill()
+    await before.send('other')
+    await before.storage.close()
+    const { env, storage, take } = start(open())
+    await take()
+    const { park } = storage.queues
+    const slowly: typeof park = async (...given) => {
+      await new Promise<void>((resolve) => env.timers.after(1_100, resolve))
+      return park(...given)
+    }
+    Object.assign(storage.queues, { park: slowly })
+    const answers: unknown[] = []
+    void take().then((id) => answers.push(id))
+    await env.advance(1_300)
+    expect(answers).toEqual([undefined])
+    Object.assign(storage.queues, { park })
+    expect((await Promise.all([take(), env.advance(5_000)]))[0]).toBe('other')
+  })
+
   it('can be listed', async () => {
     const { queue } = await blocked()
     expect((await queue.peek(MANY)).map(({ message_id: id }) => id)).toEqual(ids(1, MANY))
@@ -212,7 +234,60 @@ describe('a long backlog of one order key', () => {
   })
 })
 
+describe('a node that restarts with a long backlog of one order key', () => {
+  it.each([null, 10])('takes the result of a job behind it, with a TTL of %s', async (ttl) => {
+    const open = sqlite()
+    const before = start(open(), { message_ttl_seconds: ttl })
+    await before.fill()
+    await before.send('job', JOB)
+    await before.take()
+    const [job] = await before.queue.receive({ subscriberId: 'w', isRemote: true })
+    await before.env.advance(5_000)
+    await before.storage.close()
+
+    const { env, queue, size } = start(open(), { message_ttl_seconds: ttl })
+    await env.advance(12_000)
+    expect(await queue.jobs.complete('job', 'w', 1, '7', job?.token)).toBe(true)
+    expect(size()).toBe(ttl === null ? MANY : 0)
+  })
+
+  it('records the delivery of a message behind it first, which may have crashed it', async () => {
+    const open = sqlite()
+    const before = start(open())
+    await before.fill()
+    await before.send('poison')
+    await before.storage.close()
+
+    const { env, queue, storage } = start(open())
+    const { change } = storage.queues
+    const noted = new Set<unknown>()
+    const watched: typeof change = async (name, changes) => {
+      await change(name, changes)
+      for (const [kind, id] of changes) if (kind === 'note') noted.add(id)
+    }
+    Object.assign(storage.queues, { change: watched })
+    const got: string[] = []
+    const deliver = ({ message_id: id }: { message_id: string }) => got.push(`${id} ${noted.size}`)
+    queue.subscribe({ subscriberId: 's', topicPattern: 'q', autoAcknowledge: false, deliver })
+    await env.advance(1_000)
+    expect(got).toEqual(['m0 1', 'poison 2'])
+  })
+})
+
 describe('a node that crashes as soon as it has stored a replacement', () => {
+  it('ends the replaced job, although it restarts with a backlog', async () => {
+    const open = sqlite()
+    const before = start(open())
+    await before.send('old', { ...JOB, replace_key: 'k' })
+    await before.fill()
+    Object.assign(before.storage.queues, { change: async () => {} })
+    await before.send('new', { ...JOB, replace_key: 'k' })
+    await before.storage.close()
+
+    const reports = await start(open()).queue.jobs.reports(['old', 'new'])
+    expect(reports).toMatchObject([{ state: 'removed' }, { state: 'waiting' }])
+  })
+
   it.each(['waiting', 'running', 'retrying', 'dead'])('has lost the %s message', async (state) => {
     const open = sqlite()
     const before = start(open())

@@ -117,6 +117,24 @@ export class MemoryQueues implements QueueStore {
     }
   }
 
+  takeInterrupted(queue: string): readonly TakenMessage[] {
+    const of = this.#data.get(queue)
+    if (of === undefined) return []
+    const messages = this.#untaken(of, ({ attempt, dueMs }) => attempt > 0 && dueMs === null)
+    for (const message of messages) message.isTaken = true
+    return messages.map(({ attempt, body, id, rank }) => ({
+      id,
+      rank,
+      attempt,
+      body,
+      sentMs: sentMsOf(id),
+    }))
+  }
+
+  missing(queue: string, ids: readonly number[]): readonly number[] {
+    return ids.filter((id) => this.#data.get(queue)?.messages.has(id) !== true)
+  }
+
   park(queue: string, messages: readonly ParkedMessage[]): readonly number[] {
     const missing: number[] = []
     for (const { id, key } of messages) {

@@ -11,6 +11,7 @@ import {
   type Added,
   changesFor,
   type Fingerprint,
+  type MessagePosition,
   type NewMessage,
   type ParkedMessage,
   type PreviousMessage,
@@ -33,6 +34,8 @@ interface Served {
   readonly unread: Map<number, Unread>
   /** The number of fingerprints added since their size limit was last checked. */
   unchecked: number
+  /** The ids of the messages that were in flight when the file was opened, as JSON. */
+  readonly interrupted?: string | undefined
 }
 
 /**
@@ -86,7 +89,15 @@ const STATEMENTS = {
   next: `SELECT message.id, rank, ifnull(attempt, 0) AS attempt, body FROM message LEFT JOIN delivery USING (id)
    WHERE message.queue = ? AND rank = ? AND message.id > ? AND message.id <= ? AND ifnull(is_taken = 0 AND due IS NULL, 1)
    ORDER BY message.id`,
-  old: `SELECT id FROM message WHERE queue = ? AND rank = ? AND id > ? AND id <= ? AND id < ? ORDER BY id LIMIT ?`,
+  inFlight: `SELECT queue, json_group_array(id) AS ids FROM delivery
+   WHERE attempt > 0 AND due IS NULL GROUP BY queue`,
+  untaken: `SELECT id, rank, attempt, body FROM delivery CROSS JOIN message USING (id)
+   WHERE id IN (SELECT value FROM json_each(?)) AND is_taken = 0 ORDER BY rank DESC, id`,
+  missing: `SELECT value FROM json_each(?)
+   WHERE NOT EXISTS (SELECT 1 FROM message WHERE message.id = value)`,
+  old: `SELECT id FROM message WHERE queue = ? AND rank = ? AND id > ? AND id <= ? AND id < ?
+   AND NOT EXISTS (SELECT 1 FROM delivery WHERE delivery.id = message.id AND is_taken = 1)
+   ORDER BY id LIMIT ?`,
   bury: 'INSERT INTO letter (id, queue, death, letter, body) VALUES (?, ?, ?, ?, ?)',
   letters: 'SELECT id, letter, body FROM letter WHERE queue = ? ORDER BY death',
   exhume: 'DELETE FROM letter WHERE id = ? RETURNING body',
@@ -141,10 +152,17 @@ export class SqliteQueueTables implements QueueStore {
       const { id } = db.prepare(`SELECT ${used}`).get() as { id: number | null }
       this.#lastId = Math.max(this.#lastId, id ?? 0)
     }
+    // No index finds these rows, so one scan serves all queues.
+    const inFlight = new Map(this.#sql.inFlight.all().map(({ ids, queue }) => [queue, String(ids)]))
     for (const { name, number } of this.#sql.queues.all() as unknown as (StoredQueue & {
       number: number
     })[]) {
-      this.#served.set(name, { number, unread: allUnreadRanges(db, number), unchecked: 0 })
+      this.#served.set(name, {
+        number,
+        unread: allUnreadRanges(db, number),
+        unchecked: 0,
+        interrupted: inFlight.get(number),
+      })
     }
   }
 
@@ -234,6 +252,19 @@ export class SqliteQueueTables implements QueueStore {
     const { due } = this.#sql.nextDue.get(of.number) as { due: number | null }
     const next = rank === null ? null : { rank, id: (of.unread.get(rank)?.afterId ?? 0) + 1 }
     return { messages, next, dueMs: due }
+  }
+
+  takeInterrupted(queue: string): readonly TakenMessage[] {
+    const of = this.#served.get(queue)
+    if (of?.interrupted === undefined) return []
+    const rows = this.#sql.untaken.all(of.interrupted) as unknown as Omit<TakenMessage, 'sentMs'>[]
+    const messages = rows.filter((row) => isUnread(of, row))
+    for (const { id } of messages) this.#sql.hold.run(id)
+    return messages.map((row) => ({ ...row, sentMs: sentMsOf(row.id) }))
+  }
+
+  missing(_queue: string, ids: readonly number[]): readonly number[] {
+    return this.#sql.missing.all(JSON.stringify(ids)).map(({ value }) => Number(value))
   }
 
   park(_queue: string, messages: readonly ParkedMessage[]): readonly number[] {
@@ -432,10 +463,9 @@ export class SqliteQueueTables implements QueueStore {
     for (const letter of replaceable.letters ?? []) this.#sql.exhume.get(letter)
     const before = this.#replaceKeys.exchange(of.number, newId, replaceable)
     if (before === undefined) return undefined
-    const { due, id, isHeld, name, rank } = before
-    const unread = of.unread.get(rank)
-    const isUnread = unread !== undefined && id > unread.afterId && id <= unread.lastId
-    const isRemoved = (isHeld === 0 && (due !== null || isUnread)) || this.#parked.has(id)
+    const { due, id, isHeld, name } = before
+    const isRemoved =
+      (isHeld === 0 && (due !== null || isUnread(of, before))) || this.#parked.has(id)
     this.#remove(id)
     return { id, name, isRemoved }
   }
@@ -498,6 +528,11 @@ export class SqliteQueueTables implements QueueStore {
     this.#replaceKeys.remove(id, id)
     this.#sql.bury.run(id, queue, this.#nextId(0), letter, message.body)
   }
+}
+
+function isUnread(of: Served, { id, rank }: MessagePosition): boolean {
+  const unread = of.unread.get(rank)
+  return unread !== undefined && id > unread.afterId && id <= unread.lastId
 }
 
 function highest(unread: ReadonlyMap<number, Unread>): number | null {

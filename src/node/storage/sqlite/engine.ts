@@ -80,6 +80,8 @@ export type EngineAnswer = Outcome<unknown>
  */
 const LIGHT: ReadonlySet<string> = new Set([
   'take',
+  'takeInterrupted',
+  'missing',
   'park',
   'takeParked',
   'bodies',

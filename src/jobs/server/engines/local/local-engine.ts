@@ -37,6 +37,9 @@ import { PendingMessages } from './pending-messages.ts'
 import type { QueuePlace } from './storage/journal.ts'
 import { MessageStore } from './storage/message-store.ts'
 
+/** How long one `receive` call may read past blocked messages. The next call goes on from there. */
+const PARKING_MS_MAX = 1_000
+
 export class LocalEngine implements QueueEngine {
   readonly #state: LocalQueueState
   readonly #pending: PendingMessages
@@ -111,7 +114,10 @@ export class LocalEngine implements QueueEngine {
     { backlog }: MessageStore,
     request: ReceiveRequest,
   ): Promise<ReceivedQueueMessage[]> {
+    const { clock } = this.#state.env
+    const untilMs = clock.monotonic() + PARKING_MS_MAX
     while (this.#rounds.isStoreAhead() && !this.#state.isClosed) {
+      if (backlog.isParking && clock.monotonic() >= untilMs) break
       await backlog.fetching
       backlog.checkReadable()
     }

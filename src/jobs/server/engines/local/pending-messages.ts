@@ -41,7 +41,7 @@ export interface Parking {
 }
 
 /** A durable queue parks the blocked messages beyond this number. */
-const BLOCKED_MAX = 1_000
+export const BLOCKED_MAX = 1_000
 
 const ORDERING_OPTIONS = [
   'message_ttl_seconds',
@@ -332,12 +332,10 @@ export class PendingMessages {
     }
   }
 
-  /**
-   * The store restores neither attempts nor suspicions, and a fair queue needs all its messages.
-   */
+  /** The store does not restore attempts, and a fair queue needs all its messages. */
   #block(stored: StoredMessage): void {
-    const { hasReturned, isPinned, isSuspect, message } = stored
-    const stays = hasReturned || isPinned || isSuspect || this.#fairShare !== undefined
+    const { hasReturned, isPinned, message } = stored
+    const stays = hasReturned || isPinned || this.#fairShare !== undefined
     if (stays || this.#keys.blocked < BLOCKED_MAX || this.parking?.mayPark !== true)
       return this.#keys.keep(stored)
     this.#clearDeadline(stored)

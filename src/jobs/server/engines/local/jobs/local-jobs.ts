@@ -449,19 +449,20 @@ export class LocalJobs implements JobStore, JobMessages {
   /**
    * Ends jobs whose message has disappeared without notice. The store removes expired messages
    * without reading them, and a release without job support may have used the storage in the
-   * meantime.
+   * meantime. The node may also have crashed just after the store had replaced the message.
    */
   #endLost(ids: Iterable<string>): void {
     const { config, isClosed, messages, reserved } = this.#state
     const isAnyStored = (this.#backlog?.size ?? 0) > 0
     const ttlSeconds = config.message_ttl_seconds
-    if (isClosed || (isAnyStored && ttlSeconds === null)) return
+    const lost = this.#backlog?.lost
+    if (isClosed || (isAnyStored && ttlSeconds === null && lost?.size === 0)) return
     const expiredMs = this.#records.nowMs() - (ttlSeconds ?? Number.POSITIVE_INFINITY) * 1000
     for (const id of ids) {
       const record = this.#records.queued.get(id)
       if (record === undefined || messages.get(id) !== undefined || reserved.has(id)) continue
       if (record.sinceMs <= expiredMs) this.#records.apply('expire', record)
-      else if (!isAnyStored) this.#records.apply('remove', record)
+      else if (!isAnyStored || lost?.has(record.row)) this.#records.apply('remove', record)
     }
   }
 }

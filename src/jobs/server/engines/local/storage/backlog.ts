@@ -51,6 +51,12 @@ export class Backlog implements Parking {
    * all of them, and any other queue fetches one batch.
    */
   #fetchesDelayed: boolean
+  /** True until the messages that were in flight before a restart have been fetched. */
+  #fetchesInterrupted: boolean
+  /** The ids of the messages that open jobs referred to at startup, and that the store lacked. */
+  readonly lost: ReadonlySet<number | null>
+  /** The number of suspects that have been parked, and so are no longer suspected. */
+  parkedSuspects = 0
   /** Resolves when the running fetch has finished. It is undefined if no fetch is running. */
   fetching: Promise<void> | undefined
   #cancelDueTimer: Cancel | undefined
@@ -74,6 +80,9 @@ export class Backlog implements Parking {
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
     this.#size = place.messages
     this.#fetchesDelayed = place.messages > 0
+    this.#fetchesInterrupted = place.messages > 0
+    const rows = [...state.jobs.queued.values()].flatMap(({ row }) => row ?? [])
+    this.lost = new Set(rows.length > 0 ? place.storage.now.queues.missing(state.name, rows) : [])
     this.#next = place.messages > 0 ? { rank: Number.POSITIVE_INFINITY, id: 0 } : null
     this.scheduleSweeps()
   }
@@ -171,12 +180,18 @@ export class Backlog implements Parking {
     return !this.#parked.isEmpty
   }
 
+  /** Whether blocked messages are on their way into the store's index. */
+  get isParking(): boolean {
+    return this.#parked.hasLeaving
+  }
+
   get mayPark(): boolean {
     return this.#parked.takesMore
   }
 
   park(key: string, stored: StoredMessage): void {
     this.#size++
+    if (stored.isSuspect) this.parkedSuspects++
     this.#parked.add(key, stored)
     this.#state.rounds.schedule()
   }
@@ -255,6 +270,8 @@ export class Backlog implements Parking {
   async #take(dueBeforeMs: number): Promise<void> {
     const { config, name } = this.#state
     if (this.#parked.hasLeaving) await this.#parked.store()
+    if (this.#fetchesInterrupted) this.#load(await this.#store.takeInterrupted(name), false)
+    this.#fetchesInterrupted = false
     const untilMs = this.#fetchesDelayed ? Number.MAX_SAFE_INTEGER : dueBeforeMs
     const taken = await this.#store.take(name, FETCHED_AT_ONCE, untilMs)
     this.#fetchesDelayed &&= taken.dueMs !== null && isFair(config)

@@ -8,10 +8,11 @@ import { type Outcome, readIntact } from '../../../../../core/storage/index.ts'
 import type { Added, NewJob, NewMessage, TakenMessage } from '../../../../storage/index.ts'
 import type { DeadLetter, QueueConfig, QueueMessage } from '../../../../wire/index.ts'
 import { REPEAT_WINDOW_MS } from '../../../front/idempotent-sends.ts'
+import { orderKeyIn } from '../../../front/key-options.ts'
 import { messageIn, storedText } from '../../../front/message-format.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
-import type { PendingMessages } from '../pending-messages.ts'
+import { BLOCKED_MAX, type PendingMessages } from '../pending-messages.ts'
 import { Backlog } from './backlog.ts'
 import type { QueuePlace } from './journal.ts'
 import { PagedPayloads } from './paged-payloads.ts'
@@ -78,6 +79,8 @@ export class MessageStore {
    * at most as many as the previous run had in memory.
    */
   #suspectsLeft: number
+  /** The previous run may also have had this many blocked messages in memory. */
+  #keyedSuspectsLeft: number
   #onFetched: ((message: QueueMessage) => void) | undefined
 
   constructor(
@@ -95,6 +98,7 @@ export class MessageStore {
     this.#suspectsLeft = pending.fairShare
       ? place.messages
       : Math.min(place.messages, IN_MEMORY_MAX)
+    this.#keyedSuspectsLeft = Math.min(place.messages - this.#suspectsLeft, BLOCKED_MAX)
     this.backlog = new Backlog(state, place, (...fetched) => this.#enqueue(...fetched))
     pending.parking = this.backlog
     this.payloads = new PagedPayloads(state, place.storage.queues, pending, this.backlog)
@@ -276,8 +280,6 @@ export class MessageStore {
   /** Loads a message from the backlog into memory. */
   #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage, isPinned: boolean): void {
     const { log, name } = this.#state
-    const isSuspect = this.#suspectsLeft > 0 && !isPinned
-    if (isSuspect) this.#suspectsLeft--
     // A corrupt message stays in the storage, and does not block the messages after it.
     const message = readIntact(log, `message ${id} of queue ${name}`, () =>
       this.#messageIn(body, sentMs < this.#startedMs),
@@ -290,7 +292,7 @@ export class MessageStore {
       id,
       rank,
       attempt,
-      isSuspect,
+      isSuspect: this.#countAsSuspect(message),
       isPinned,
       wasInFlight,
       ageSeconds,
@@ -298,6 +300,17 @@ export class MessageStore {
     })
     this.#onFetched?.(message)
     this.limitMemory(message)
+  }
+
+  /**
+   * Returns false if the previous run cannot have got as far as this message. Parked messages do
+   * not count, because that run could read past them too.
+   */
+  #countAsSuspect({ options }: QueueMessage): boolean {
+    if (this.#keyedSuspectsLeft > 0 && orderKeyIn(options) !== undefined) this.#keyedSuspectsLeft--
+    else if (this.#suspectsLeft + this.backlog.parkedSuspects > 0) this.#suspectsLeft--
+    else return false
+    return true
   }
 
   /**
