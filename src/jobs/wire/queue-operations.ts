@@ -48,6 +48,11 @@ export interface QueueDeclared extends AtNode {
   readonly queue_id?: string
   /** Set by a node that only relayed the call, so that the audit log has the change once. */
   readonly is_recorded?: true
+  /**
+   * Tells the node that passed the declaration on to try another, as this one has set the name
+   * aside.
+   */
+  readonly is_set_aside?: true
 }
 
 export interface QueueCreated extends AtNode {
@@ -167,7 +172,10 @@ export const QUEUE_OPERATIONS = {
   queue_discard: {
     summary: 'Delete the copies of a queue that nodes have set aside. The queue itself is kept.',
     input: wholeQueue,
-    output: output<{ readonly discarded: readonly string[] }>(),
+    output: output<{
+      readonly discarded: readonly string[]
+      readonly not_discarded: readonly { readonly node_id: string; readonly problem: string }[]
+    }>(),
     permission: 'administer',
     done: 'cleared of the copies that were set aside',
   },

@@ -44,6 +44,29 @@ describe('a declared queue', () => {
     },
   )
 
+  it('is created without storage if the only node with storage has set its name aside', async () => {
+    const common = { defaults: '0.7', enableDefaultQueue: true } as const
+    const persistenceConfig = { mode: 'sqlite', dataDir: machineFolder() } as const
+    const plain = await start({ ...common, name: 'plain' })
+    const stored = { ...common, name: 'stored', persistenceConfig, peers: [plain.url] }
+    const first = await start(stored)
+    await first.declareQueue('bills')
+    await expect.poll(() => plain.anywhere.queues.list()).toHaveLength(1)
+    await first.send('bills', 'old')
+    await first.stop()
+    await using client = await connect({ url: plain.url })
+    await expect
+      .poll(() => client.call('queue_create', 'bills', null, null, false, true))
+      .toMatchObject({ created: true })
+    const holder = await start(stored)
+    await expect.poll(() => holder.queues?.get('bills') === undefined).toBe(true)
+    await holder.send('bills', 'new')
+    await client.call('queue_delete', 'bills')
+
+    expect(await plain.declareQueue('bills')).toMatchObject({ status: 'created' })
+    expect(plain.queues?.get('bills')).toBeDefined()
+  })
+
   it('is one queue for all processes of a machine, also across a reload', async () => {
     const storage = ['--persistence-mode', 'sqlite', '--persistence-dir', machineFolder()]
     const server = startMpreg(['server', 'start', '--processes', '2', ...storage])

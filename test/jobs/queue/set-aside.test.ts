@@ -29,6 +29,8 @@ async function setUp({ isStored = true, older = -1 } = {}) {
       ((await call(index, 'peek', 100)) as { payload: unknown }[]).map(({ payload }) => payload),
     submit: (index: number, id: string) =>
       fabric.settle(fabric.node(index).submit(NAME, id, { messageId: id.replaceAll(' ', '-') })),
+    states: async (index: number, ...ids: string[]) =>
+      ((await call(index, 'job_status', ids)) as { state: string }[]).map(({ state }) => state),
     async restart(index: number) {
       fabric.crash(index)
       await fabric.start(index)
@@ -84,7 +86,7 @@ describe('a queue that returns after it was replaced', () => {
     await fabric.advance(1_000)
     expect(holders()).toEqual([1])
     expect(await waiting(0)).toEqual(['new', 'later', 'old', 'routed'])
-    expect(await call(2, 'discard')).toEqual({ discarded: [] })
+    expect(await call(2, 'discard')).toMatchObject({ discarded: [] })
   })
 
   it('is a problem that names both commands', async () => {
@@ -98,7 +100,7 @@ describe('a queue that returns after it was replaced', () => {
 
   it('is discarded on request, without touching the owner', async () => {
     const { call, fabric, restart, waiting } = await returned()
-    expect(await call(1, 'discard')).toEqual({ discarded: [fabric.url(0)] })
+    expect(await call(1, 'discard')).toEqual({ discarded: [fabric.url(0)], not_discarded: [] })
     await restart(0)
     await call(0, 'merge')
     await fabric.advance(5_000)
@@ -106,9 +108,9 @@ describe('a queue that returns after it was replaced', () => {
   })
 
   it('stays aside when the owner is deleted, and serves again only on request', async () => {
-    const { call, fabric, force, holders, restart, waiting } = await returned()
+    const { call, fabric, holders, restart, waiting } = await returned()
     await call(0, 'delete')
-    expect(await force(0)).toMatchObject({
+    expect(await call(0, 'create')).toMatchObject({
       created: false,
       error_message: expect.stringContaining('mpreg queue discard bills'),
     })
@@ -146,6 +148,40 @@ describe('a queue that returns after it was replaced', () => {
     expect(await waiting(0)).toEqual(['new', 'old'])
   })
 
+  it('serves again by force if the owner is lost, and then stays the owner', async () => {
+    const { call, fabric, force, holders, waiting } = await returned()
+    expect(await force(0)).toMatchObject({ error_code: 'queue_exists', node_id: fabric.url(1) })
+    fabric.crash(1)
+    await fabric.advance(30_000)
+    expect(await force(0)).toMatchObject({ error_message: null, node_id: fabric.url(0) })
+    await fabric.start(1)
+    await fabric.advance(30_000)
+    expect([holders(), await waiting(1)]).toEqual([[0], ['old']])
+    expect(await call(2, 'receive')).toHaveLength(1)
+  })
+
+  it('leaves a declaration to another node once the owner is deleted', async () => {
+    const { call, fabric, waiting } = await returned()
+    await call(1, 'delete')
+    expect(await call(0, 'declare')).toMatchObject({ status: 'created' })
+    await call(0, 'merge')
+    await fabric.advance(5_000)
+    expect(await waiting(2)).toEqual(['old'])
+  })
+
+  it('is discarded although another node fails to answer', async () => {
+    const { call, fabric } = await returned()
+    fabric.crash(1)
+    expect(await call(0, 'discard')).toMatchObject({
+      discarded: [fabric.url(0)],
+      not_discarded: [{ node_id: fabric.url(1) }],
+    })
+  })
+
+  it('has jobs that stay unknown', async () => {
+    expect(await (await returned()).states(2, 'old')).toEqual(['unknown'])
+  })
+
   it.for([0, 1])('is merged at once if node %i has older defaults', async (older) => {
     const { holders, waiting } = await returned({ older })
     expect(holders()).toEqual([0])
@@ -161,8 +197,33 @@ describe('a queue that returns after it was replaced', () => {
   })
 })
 
+describe('a forced queue', () => {
+  it.for([true, false])('wins over two older ones (it knew the oldest: %s)', async (knew) => {
+    const { call, fabric, force, holders, submit } = await setUp()
+    if (knew) fabric.partition([0, 2], [1])
+    else fabric.partition([0], [1], [2])
+    await fabric.advance(30_000)
+    for (const index of [0, 1]) {
+      await call(index, 'create')
+      await submit(index, `at ${index}`)
+      await fabric.advance(1_000)
+    }
+    fabric.partition([0], [1], [2])
+    await fabric.advance(30_000)
+    await force(2)
+    await submit(2, 'forced')
+    await fabric.advance(70_000)
+    fabric.heal()
+    await fabric.advance(60_000)
+    expect(holders()).toEqual([2])
+  })
+})
+
 describe('queues that two nodes declare before they are linked', () => {
-  async function linkedAfter(apartMs: number, { isUsed = true, isStored = true } = {}) {
+  async function linkedAfter(
+    apartMs: number,
+    { isUsed = true, isStored = true, hasDependent = false } = {},
+  ) {
     const world = await setUp({ isStored })
     const { fabric, submit } = world
     fabric.partition([0], [1], [2])
@@ -171,6 +232,12 @@ describe('queues that two nodes declare before they are linked', () => {
       await fabric.settle(fabric.node(index).declareQueue(NAME))
       if (isUsed || index === 0) await submit(index, `at ${index}`)
       await fabric.advance(100)
+    }
+    if (hasDependent) {
+      const node = fabric.node(1)
+      await fabric.settle(node.declareQueue('next'))
+      const after = [node.job(NAME, 'at-1')]
+      await fabric.settle(node.submit('next', null, { messageId: 'dependent', after }))
     }
     await fabric.advance(apartMs)
     fabric.heal()
@@ -185,7 +252,7 @@ describe('queues that two nodes declare before they are linked', () => {
 
   it('become one queue if the newer one is empty', async () => {
     const { call } = await linkedAfter(70_000, { isUsed: false })
-    expect(await call(1, 'discard')).toEqual({ discarded: [] })
+    expect(await call(1, 'discard')).toMatchObject({ discarded: [] })
   })
 
   it('otherwise leave the newer one aside until it is merged', async () => {
@@ -194,6 +261,41 @@ describe('queues that two nodes declare before they are linked', () => {
     await call(0, 'merge')
     await fabric.advance(5_000)
     expect(await waiting(1)).toEqual(['at 0', 'at 1'])
+  })
+
+  it.for([
+    ['merge', 'waiting', 'blocked'],
+    ['discard', 'unknown', 'failed'],
+  ] as const)('keep the jobs of the newer one waiting until a %s', async ([verb, own, next]) => {
+    const { call, fabric, restart, states } = await linkedAfter(70_000, { hasDependent: true })
+    const dependent = () => fabric.settle(fabric.call(2, 'queue_job_status', 'next', ['dependent']))
+    expect(await states(2, 'at-1', 'never')).toEqual(['waiting', 'unknown'])
+    fabric.crash(1)
+    await restart(0)
+    expect(await states(0, 'at-1')).toEqual(['waiting'])
+    await fabric.start(1)
+    await fabric.advance(30_000)
+    expect(await dependent()).toMatchObject([{ state: 'blocked' }])
+    await call(2, verb)
+    await fabric.advance(60_000)
+    expect(await states(2, 'at-1', 'never')).toEqual([own, 'unknown'])
+    expect(await dependent()).toMatchObject([{ state: next }])
+  })
+
+  it('give up the jobs of the newer one ten minutes after its node is lost', async () => {
+    const { fabric, states } = await linkedAfter(70_000)
+    for (const index of [1, 2]) fabric.crash(index)
+    await fabric.advance(570_000)
+    expect(await states(0, 'at-1')).toEqual(['waiting'])
+    await fabric.advance(60_000)
+    expect(await states(0, 'at-1')).toEqual(['unknown'])
+  })
+
+  it('in memory leave the newer one aside if a separate queue is asked for', async () => {
+    const { call, holders } = await linkedAfter(70_000, { isStored: false })
+    const answer = await call(1, 'create', null, null, true)
+    expect(answer).toMatchObject({ error_message: expect.stringContaining('set aside') })
+    expect(holders()).toEqual([0])
   })
 
   it('in memory still have an owner when the node of the older one has gone', async () => {

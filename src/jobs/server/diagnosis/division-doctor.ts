@@ -162,7 +162,7 @@ export const divisionRules = [
       `${node}: ${waiting} messages wait in the copy, and it has ${has_open_jobs ? '' : 'no '}unfinished jobs`,
     ],
     remedy: ({ name, node }) =>
-      `Merge the copy into the queue. If you have already sent its work again, delete it with ${commands.queueDiscard(name, node)}.`,
+      `Merge the copy into the queue. If you have already sent its work again, delete it with ${commands.queueDiscard(name, node)}. If the owner is lost for good, run ${commands.queueForce(name, node)}.`,
     command: ({ name, node }) => commands.queueMerge(name, node),
   }),
 ]

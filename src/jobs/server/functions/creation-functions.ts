@@ -47,8 +47,11 @@ export class QueueCreation {
     const access = this.#access
     const other = isApart ? undefined : this.#ownerElsewhere(queue, isForced)
     if (other !== undefined) return access.onceKnown(other)
+    const merging = access.joined?.merging
+    const isAside = merging?.aside.has(queue) === true
+    if (isForced && isAside && !isApart) return this.#forceExisting(queue)
     const answer = await this.#create(queue, config, isApart)
-    if (isForced) await access.joined?.merging?.force(queue)
+    if (isForced && !isAside) await merging?.force(queue)
     return this.#afterMerging(queue, await access.onceKnown(answer))
   }
 
@@ -71,6 +74,11 @@ export class QueueCreation {
       const kwargs = { queue_name: queue, config, target_cluster: access.clusterId, force: true }
       return access.askNode(node, call, kwargs)
     }
+    return this.#forceExisting(queue)
+  }
+
+  async #forceExisting(queue: string): Promise<QueueCreated> {
+    const access = this.#access
     await access.joined?.merging?.force(queue)
     return access.onceKnown({ created: false, ...access.here(), error_message: null })
   }
@@ -102,17 +110,24 @@ export class QueueCreation {
   }
 
   /** Deletes the queues of this name that are set aside, and returns their nodes. */
-  async discard(call: Call, queue: string, isLocal: boolean): Promise<{ discarded: string[] }> {
+  async discard(call: Call, queue: string, isLocal: boolean): Promise<object> {
     const access = this.#access
     const wasHere = await access.joined?.merging?.aside.discard(queue)
     const discarded = wasHere ? [access.here().node_id] : []
     const kwargs = { queue_name: queue, target_cluster: access.clusterId, local_only: true }
+    const failed: { readonly node_id: string; readonly problem: string }[] = []
     for (const node of isLocal ? [] : this.#nodesThatSetAside()) {
-      const answer = await access.askNode(node, call, kwargs)
-      const there = (answer instanceof RawJson ? answer.parse() : answer) as { discarded: string[] }
-      discarded.push(...there.discarded)
+      try {
+        const answer = await access.askNode(node, call, kwargs)
+        const there = (answer instanceof RawJson ? answer.parse() : answer) as {
+          discarded: string[]
+        }
+        discarded.push(...there.discarded)
+      } catch (error) {
+        failed.push({ node_id: node, problem: errorLine(error) })
+      }
     }
-    return { discarded }
+    return { discarded, not_discarded: failed }
   }
 
   /** A queue that is set aside is not announced, so each node that may have one must be asked. */
@@ -173,7 +188,7 @@ export class QueueCreation {
     config: Partial<QueueConfig> | null,
     isApart: boolean,
   ): Promise<QueueCreated> {
-    const obstacle = this.#access.joined?.merging?.makeWayFor(queue)
+    const obstacle = this.#access.joined?.merging?.makeWayFor(queue, { isApart })
     if (obstacle !== undefined) return this.#madeBy(this.#access.here().node_id, obstacle)
     const isNew = this.#deps.queues.get(queue) === undefined
     // Claim the name before the queue is announced.

@@ -7,6 +7,7 @@ import { forNodes } from '../../../core/rpc/index.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
+import type { SetAsideRequest } from '../remote/merging/set-aside-jobs.ts'
 import type { Operation } from '../service/operation.ts'
 import { operation } from '../service/operation.ts'
 import type { FabricAccess } from '../serving/fabric-access.ts'
@@ -15,10 +16,20 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
   return operation(
     EXCHANGE_FUNCTION,
     ({ payloads, request: text }) => {
-      const request = JSON.parse(text) as MoveRequest | { readonly kind: 'absent' }
+      const request = JSON.parse(text) as
+        | MoveRequest
+        | SetAsideRequest
+        | { readonly kind: 'absent' }
       if (request.kind === 'absent')
         return { ...access.joined?.absent.report(), storage_id: claims?.storageId }
-      return access.joined?.merging?.serve(request, payloads) ?? 'no_queue'
+      const merging = access.joined?.merging
+      if (request.kind === 'set_aside_jobs')
+        return merging?.aside.jobsAmong(request.name, request.source, request.ids) ?? 'busy'
+      if (request.kind === 'set_aside') {
+        merging?.asideJobs.note(request.name, request.source, request.node)
+        return 'done'
+      }
+      return merging?.serve(request, payloads) ?? 'no_queue'
     },
     {
       raw: true,

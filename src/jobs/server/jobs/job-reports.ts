@@ -93,12 +93,19 @@ export class JobReports {
 
   /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */
   async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
-    const reports = await queue.jobs.reports(ids)
-    if (!reports.some(({ state }) => state === 'unknown') || !this.#access.isMerging(queue))
-      return reports
+    let reports = await queue.jobs.reports(ids)
+    const unknown = reports.filter(({ state }) => state === 'unknown').map(({ job_id }) => job_id)
+    if (unknown.length === 0) return reports
+    const asking = this.#access.jobsSetAside(queue.name, unknown)
+    const aside = asking && (await asking)
+    // A merge may have brought the jobs here while the other node was being asked.
+    if (aside !== undefined) reports = await queue.jobs.reports(ids)
     // During a merge, an unknown job may be in transit between the two nodes.
+    const isMerging = this.#access.isMerging(queue)
     return reports.map((report) =>
-      report.state === 'unknown' ? jobReport(report.job_id, 'waiting') : report,
+      report.state === 'unknown' && (isMerging || aside?.has(report.job_id))
+        ? jobReport(report.job_id, 'waiting')
+        : report,
     )
   }
 

@@ -179,6 +179,11 @@ export class QueueAccess {
     return false
   }
 
+  /** Finds those of the jobs that may be in a copy that is set aside, if the queue has any copy. */
+  jobsSetAside(_name: string, _ids: readonly string[]): Promise<ReadonlySet<string>> | undefined {
+    return undefined
+  }
+
   /** Returns whether another queue of this name exists, so that a merge may still bring jobs. */
   isDivided(_queue: Queue): boolean {
     return false

@@ -261,8 +261,17 @@ export class FabricAccess extends QueueAccess {
     return this.announced(name).some((entry) => targetOf(entry) !== undefined)
   }
 
+  override jobsSetAside(
+    name: string,
+    ids: readonly string[],
+  ): Promise<ReadonlySet<string>> | undefined {
+    const jobs = this.joined?.merging?.asideJobs
+    return jobs?.hasCopy(name) ? jobs.among(name, ids) : undefined
+  }
+
   override isDivided(queue: Queue): boolean {
     if (queue.moves === undefined) return false
+    if (this.joined?.merging?.asideJobs.hasCopy(queue.name)) return true
     const others = [...this.announced(queue.name), ...(this.joined?.absent.of(queue.name) ?? [])]
     return others.length > 0 || this.isMerging(queue)
   }

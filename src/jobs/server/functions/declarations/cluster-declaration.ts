@@ -18,7 +18,7 @@ import { claimOf, isStored, ownerAmong, targetOf } from '../../remote/merging/ow
 import type { FabricAccess, QueueFunctionsDeps } from '../../serving/fabric-access.ts'
 import type { QueueCreation } from '../creation-functions.ts'
 import type { CreatorChoice } from './creator-choice.ts'
-import { askToDeclare, declaringNodes, queueNodes } from './queue-nodes.ts'
+import { askToDeclare, type DeclaringPeer, declaringNodes, queueNodes } from './queue-nodes.ts'
 
 export interface Declaration {
   readonly call: Call
@@ -76,7 +76,7 @@ export class ClusterDeclaration {
   }
 
   async #applyOnce(declaration: Declaration): Promise<QueueDeclared> {
-    const { call, creators, fabric, isPassedOn, name } = declaration
+    const { name } = declaration
     const own = this.#deps.queues.get(name)
     if (own !== undefined) return this.#update(declaration, own)
     const entries = this.#reachable(name).filter((entry) => !this.#isInOwnDatabase(entry))
@@ -91,8 +91,25 @@ export class ClusterDeclaration {
         `${away.entry.node_id} has the queue and is unreachable: ${away.problem}`,
       )
     if (this.#deps.claims === undefined) return this.#create(declaration)
-    const better = isPassedOn ? undefined : this.#nodeWithStorage(fabric)
-    const creator = better ?? (await creators.ask(fabric, name, call))
+    return this.#createSomewhere(declaration)
+  }
+
+  /** A node that keeps a stored queue of this name aside cannot create one, and is no candidate. */
+  async #createSomewhere(declaration: Declaration): Promise<QueueDeclared> {
+    const { call, creators, fabric, isPassedOn, name } = declaration
+    const obstacle = this.#access.joined?.merging?.obstacleTo(name)
+    if (obstacle !== undefined && isPassedOn)
+      return { ...this.#deferred(obstacle), is_set_aside: true }
+    const better =
+      obstacle === undefined
+        ? this.#nodesWithStorage(fabric)
+        : queueNodes(fabric, this.#access.clusterId)
+    for (const { id } of isPassedOn ? [] : better) {
+      const answer = await this.#passOn(declaration, id)
+      if (answer.is_set_aside !== true) return answer
+    }
+    if (obstacle !== undefined) return this.#deferred(obstacle)
+    const creator = await creators.ask(fabric, name, call)
     return creator === fabric.nodeId
       ? this.#create(declaration)
       : this.#passOn(declaration, creator)
@@ -174,10 +191,10 @@ export class ClusterDeclaration {
   }
 
   /** A node without storage leaves a new queue to one that can store it. */
-  #nodeWithStorage(fabric: FabricHost): string | undefined {
+  #nodesWithStorage(fabric: FabricHost): DeclaringPeer[] {
     const storage = this.#deps.host.storage()
-    if ((storage?.cluster ?? storage)?.isDurable === true) return undefined
-    return queueNodes(fabric, this.#access.clusterId).find(({ hasStorage }) => hasStorage)?.id
+    if ((storage?.cluster ?? storage)?.isDurable === true) return []
+    return queueNodes(fabric, this.#access.clusterId).filter(({ hasStorage }) => hasStorage)
   }
 
   #answer(

@@ -4,7 +4,13 @@
  */
 import type { Env } from '../../../../core/base/index.ts'
 import { intactEntries, type NodeStorage } from '../../../../core/storage/index.ts'
-import { APART, type OwnershipMetadata } from './ownership.ts'
+import {
+  type Announced,
+  APART,
+  forcedMsOf,
+  identityOf,
+  type OwnershipMetadata,
+} from './ownership.ts'
 
 /** A claim in its stored form. */
 interface OwnClaim {
@@ -20,6 +26,10 @@ interface OwnClaim {
   readonly isForced?: true
   /** See {@link OwnershipMetadata.replaces}. */
   readonly replaces?: string
+  /** See {@link OwnershipMetadata.forced_ms}. */
+  readonly forcedMs?: number
+  /** The nodes that have set aside a copy of this queue, by the claims of the copies. */
+  readonly copies?: Readonly<Record<string, string>>
   /** When the queue was deleted while its node was unreachable, in Unix milliseconds. */
   readonly deletedMs?: number
   /** Set while the queue is set aside or being imported: the node that took its name. */
@@ -150,6 +160,16 @@ export class MergeClaims {
       this.#set(queue, { ...claim, owner }).catch(() => {})
   }
 
+  /** @param node The node that has set the copy aside, or undefined if it no longer counts. */
+  setCopy(queue: string, source: string, node: string | undefined): void {
+    const claim = this.#claims.get(queue)
+    const { [source]: known, ...others } = claim?.copies ?? {}
+    if (claim === undefined || known === node) return
+    const copies = node === undefined ? others : { ...others, [source]: node }
+    // If this write fails, the copy's node reports it again after the next start.
+    this.#set(queue, { ...claim, copies }).catch(() => {})
+  }
+
   /** Marks a new queue that has no claim as intentionally separate from those of other nodes. */
   noteMade(queue: string): void {
     // If this write fails, the queue counts as being of unknown origin after a restart.
@@ -168,15 +188,24 @@ export class MergeClaims {
     if (claim !== undefined) await this.#set(queue, { ...claim, from })
   }
 
+  /** Makes a queue ignore the queues of unreachable nodes, until one of those nodes returns. */
+  async ignoreAbsent(queue: string): Promise<void> {
+    const claim = this.#claims.get(queue)
+    if (claim !== undefined) await this.#set(queue, { ...claim, isForced: true })
+  }
+
   /**
-   * Makes a queue ignore the queues of unreachable nodes, until one of those nodes returns.
+   * Like {@link ignoreAbsent}, at the request of an operator, which also raises the queue's rank.
    * @param replaced The absent queues that an operator has given up. Their jobs count as unknown.
    */
-  async force(queue: string, replaced: readonly string[] = []): Promise<void> {
+  async force(queue: string, replaced: readonly Announced[]): Promise<void> {
     const claim = this.#claims.get(queue)
     if (claim === undefined) return
-    const replaces = replaced.length > 0 && { replaces: replaced.join(' ') }
-    await this.#set(queue, { ...claim, isForced: true, ...replaces })
+    const replaces = replaced.length > 0 && { replaces: replaced.map(identityOf).join(' ') }
+    // The queue must outrank those that it replaces, even if this node's clock is behind.
+    const nowMs = Math.round(this.#env.clock.wall() * 1000)
+    const forcedMs = Math.max(nowMs, ...replaced.map((one) => forcedMsOf(one) + 1))
+    await this.#set(queue, { ...claim, isForced: true, forcedMs, ...replaces })
   }
 
   /**
@@ -201,6 +230,8 @@ export class MergeClaims {
       ...(this.mergesOnRequest && { merges: 'on_request' as const }),
       ...(target !== undefined && { moves_to: target }),
       ...(claim?.replaces !== undefined && { replaces: claim.replaces }),
+      ...(this.mergesOnRequest &&
+        claim?.forcedMs !== undefined && { forced_ms: String(claim.forcedMs) }),
       ...(this.#storage() && { stored: 'yes' as const }),
       ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
     }

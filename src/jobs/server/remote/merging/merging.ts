@@ -24,7 +24,6 @@ import {
   AWAY_MS_MAX,
   claimOf,
   compareClaims,
-  identityOf,
   isOfUnknownOrigin,
   isReplacedBy,
   isStored,
@@ -39,6 +38,7 @@ import {
   QueueTransfer,
   type QueueTransferDeps,
 } from './queue-transfer.ts'
+import { SetAsideJobs } from './set-aside-jobs.ts'
 import { SetAsideQueues } from './set-aside-queues.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
@@ -56,6 +56,7 @@ const FORWARDED_MS = 30_000
 
 export class QueueMerging {
   readonly aside: SetAsideQueues
+  readonly asideJobs: SetAsideJobs
   readonly #deps: MergingDeps
   readonly #clusterId: string
   readonly #taken: TransferredMessages
@@ -98,6 +99,7 @@ export class QueueMerging {
     this.#absent = absent
     this.#log = deps.env.log.scope('queue.manager')
     this.aside = new SetAsideQueues(deps)
+    this.asideJobs = new SetAsideJobs(deps)
     this.#stops = new MergeStops(deps)
     this.#stopObserving = deps.fabric.catalog.observe((change) => this.#changed(change))
     // Also review periodically. A returning node may have stayed in the catalog with its queues,
@@ -170,8 +172,26 @@ export class QueueMerging {
       return this.#moveTo(queue, owner)
     // While the owner is unreachable, this queue is the only one that can serve its side.
     if (this.#reached(name).some(({ node_id }) => node_id === owner.node_id))
-      this.aside.add(queue, owner.node_id)
+      this.#setAside(queue, owner.node_id)
     return undefined
+  }
+
+  #setAside(queue: Queue, owner: string): void {
+    this.#remindOwner(queue.name)
+    this.aside.add(queue, owner)
+  }
+
+  /** See set-aside-jobs.ts. The jobs of a queue that an operator has replaced stay unknown. */
+  #remindOwner(name: string): void {
+    const { ask, claims, fabric } = this.#deps
+    const owner = this.#reachableOwner(name)
+    if (owner === undefined || isReplacedBy(this.#ownEntry(name), owner)) return
+    const source = claims.idOf(name)
+    void ask(owner.node_id, { kind: 'set_aside', name, source, node: fabric.nodeId })
+  }
+
+  #reachableOwner(name: string): QueueEntry | undefined {
+    return ownerAmong(this.#candidates(name, { withAbsent: false }))
   }
 
   /**
@@ -182,8 +202,7 @@ export class QueueMerging {
     const running = this.review(name)
     if (!this.aside.has(name)) return running
     const owner =
-      ownerAmong(this.#candidates(name, { withAbsent: false })) ??
-      ownerAmong(this.#candidates(name, { withAbsent: true }))
+      this.#reachableOwner(name) ?? ownerAmong(this.#candidates(name, { withAbsent: true }))
     if (owner === undefined) return void this.aside.reinstate(name)
     return this.#moveTo(this.aside.takeOut(name) as Queue, owner)
   }
@@ -191,12 +210,20 @@ export class QueueMerging {
   /**
    * Call it before this node creates a queue, because it cannot have two of one name. Queues in
    * memory are declared again whenever their node has gone, which must need no operator. One that
-   * is set aside therefore takes the name back.
-   * @returns Why the queue cannot be created, if a stored one is set aside.
+   * is set aside therefore takes the name back if it has no reachable owner.
+   * @returns Why the queue cannot be created, if one stays aside.
    */
-  makeWayFor(name: string): string | undefined {
+  makeWayFor(name: string, { isApart = false } = {}): string | undefined {
+    const obstacle = this.obstacleTo(name, { isApart })
+    if (obstacle === undefined && this.aside.has(name)) this.aside.reinstate(name)
+    return obstacle
+  }
+
+  /** Returns what {@link makeWayFor} would, and changes nothing. */
+  obstacleTo(name: string, { isApart = false } = {}): string | undefined {
     if (!this.aside.has(name)) return undefined
-    if (!isStored(this.#ownEntry(name))) return void this.aside.reinstate(name)
+    const isFree = !isApart && this.#reachableOwner(name) === undefined
+    if (isFree && !isStored(this.#ownEntry(name))) return undefined
     return `this node has set aside a queue of that name. ${this.aside.adviceFor(name)}`
   }
 
@@ -232,13 +259,14 @@ export class QueueMerging {
 
   /**
    * Makes this node's queue deliver from now on, even while the node of an older queue is
-   * unreachable.
+   * unreachable. A queue that is set aside serves again, unless its owner is reachable.
    */
   async force(name: string): Promise<void> {
     const { announce, claims, queues } = this.#deps
-    const replaced = this.#absent.of(name).map(({ entry }) => identityOf(entry))
-    if (this.aside.has(name)) return
+    const replaced = this.#absent.of(name).map(({ entry }) => entry)
+    if (this.aside.has(name) && this.#reachableOwner(name) !== undefined) return
     await claims.force(name, replaced)
+    if (this.aside.has(name)) this.aside.reinstate(name)
     const queue = queues.get(name)
     if (queue !== undefined) announce(queue)
     const move = this.#moves.get(name)
@@ -259,6 +287,8 @@ export class QueueMerging {
       if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)
     for (const name of this.#dividedMs.keys()) if (!names.has(name)) this.#dividedMs.delete(name)
     this.#noteSiblings()
+    for (const name of this.aside.names()) this.#remindOwner(name)
+    this.asideJobs.forgetSilent(names)
     this.#stops.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
     for (const name of names) {
       this.review(name)
@@ -367,6 +397,7 @@ export class QueueMerging {
     if (request.kind === 'end') {
       if (queue !== undefined) this.#stops.release(queue, source)
       this.#endPart(name, source)
+      this.asideJobs.forget(name, source)
       await this.#taken.forget(source)
       return 'done'
     }
@@ -565,7 +596,7 @@ export class QueueMerging {
     const owner = claims.ownerOf(queue.name)
     // A node that has lost its flag forgets the owner, because its queue now serves or merges.
     if (owner === undefined) claims.setOwner(queue.name, undefined)
-    else this.aside.add(queue, owner)
+    else this.#setAside(queue, owner)
   }
 }
 

@@ -5,8 +5,8 @@
  * creation time. Its node announces the claim, so all nodes reach the same decision. A durable
  * queue wins over an in-memory one. Otherwise the older queue wins.
  *
- * Between two nodes that merge only on request, a queue that an operator has replaced or is
- * importing loses, whatever its age.
+ * Between two nodes that merge only on request, two rules come first: a queue that is being moved
+ * loses, and then the queue that an operator has forced last wins.
  */
 import type { QueueEntry } from '../../../../core/wire/index.ts'
 
@@ -41,6 +41,8 @@ export interface OwnershipMetadata {
    * spaces.
    */
   readonly replaces?: string
+  /** When an operator has forced the queue, in Unix milliseconds. */
+  readonly forced_ms?: string
   /** Present if its node has the flag `mergesQueuesOnRequest`. */
   readonly merges?: 'on_request'
 }
@@ -97,6 +99,14 @@ export function identityOf(entry: Pick<QueueEntry, 'metadata'>): string {
   return claimOf(entry) ?? String(entry.metadata.storage_id ?? APART)
 }
 
+/**
+ * Returns when an operator has forced a queue, or else 0. Release 0.6.0 stored only what the queue
+ * replaces, which counts as the earliest time.
+ */
+export function forcedMsOf({ metadata }: Pick<QueueEntry, 'metadata'>): number {
+  return Number(metadata.forced_ms) || Number(metadata.replaces !== undefined)
+}
+
 /** Both nodes must have the flag. A node without it would begin to merge by itself. */
 export function mergeOnRequest(a: Announced, b: Announced): boolean {
   return a.metadata.merges === 'on_request' && b.metadata.merges === 'on_request'
@@ -110,7 +120,7 @@ export function compareClaims(a: Announced, b: Announced): number {
   if (mergeOnRequest(a, b)) {
     const order =
       Number(targetOf(a) !== undefined) - Number(targetOf(b) !== undefined) ||
-      Number(isReplacedBy(a, b)) - Number(isReplacedBy(b, a))
+      forcedMsOf(b) - forcedMsOf(a)
     if (order !== 0) return order
   }
   const stored = Number(isStored(b)) - Number(isStored(a))

@@ -20,7 +20,7 @@ const YEARLY = {
 /** A queue with one message, or none, that moves to a node which answers as it is told. */
 async function setUp(
   answer: (kind: string, tries: number) => unknown,
-  { isEmpty = false, isResumed = false } = {},
+  { isEmpty = false, isResumed = false, isImport = false } = {},
 ) {
   const env = createVirtualEnv({ seed: 1 })
   const exchange = new TopicExchange(env, {
@@ -28,9 +28,10 @@ async function setUp(
     subscriptionsPerOwnerMax: 2,
   })
   const queues = createQueues({ env, exchange }, QUEUES_PRESETS.reliable)
-  const claims = new MergeClaims(env, () => undefined)
+  const claims = new MergeClaims(env, () => undefined, { mergesQueuesOnRequest: isImport })
   queues.create('jobs')
   await claims.claim('jobs')
+  if (isImport) claims.setOwner('jobs', 'a')
   if (!isEmpty) queues.send('jobs', 't', 1)
   queues.local.schedule('jobs', YEARLY)
   const asked: string[] = []
@@ -57,7 +58,7 @@ async function setUp(
     isResumed,
     new AbortController().signal,
   )
-  return { asked, env, move, queues, requests }
+  return { asked, claims, env, move, queues, requests }
 }
 
 describe('a queue that moves to another node', () => {
@@ -70,6 +71,14 @@ describe('a queue that moves to another node', () => {
     await move.done
     expect(asked).toEqual(['begin', 'begin', 'messages', 'messages', 'end'])
     expect(queues.get('jobs')).toBeUndefined()
+  })
+
+  it('delivers nothing when the import of a queue that was set aside is abandoned', async () => {
+    const { claims, env, move, queues } = await setUp(() => undefined, { isImport: true })
+    await env.advance(130_000)
+    await move.done
+    expect(await queues.get('jobs')?.receive({ subscriberId: 'w' })).toEqual([])
+    expect(claims.of('jobs')?.isForced).toBeUndefined()
   })
 
   it('loses no message that it accepts while its last jobs leave', async () => {

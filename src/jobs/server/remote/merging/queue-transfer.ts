@@ -385,9 +385,11 @@ export class QueueTransfer {
     if (!this.#isForced && nowMs - this.#silentSinceMs >= AWAY_MS_MAX) {
       const { name } = this.#queue
       this.#log.warn(
-        `queue ${name} delivers although ${this.target} has an older queue of this name and is unreachable; the two are merged when that node returns`,
+        this.#isImport
+          ? `queue ${name} could not be merged, because ${this.target} is unreachable`
+          : `queue ${name} delivers although ${this.target} has an older queue of this name and is unreachable; the two are merged when that node returns`,
       )
-      await claims.force(name)
+      if (!this.#isImport) await claims.ignoreAbsent(name)
       this.#isForced = true
     }
     return this.#isForced
@@ -398,13 +400,19 @@ export class QueueTransfer {
     return !this.#deps.queues.has(this.#queue)
   }
 
-  /** Abandons the transfer, so that the queue delivers to its consumers again. */
+  /** Whether the queue was set aside, and goes aside again if the transfer is abandoned. */
+  get #isImport(): boolean {
+    return this.#deps.claims.ownerOf(this.#queue.name) !== undefined
+  }
+
+  /** Abandons the transfer. The queue delivers to its consumers again, unless it was set aside. */
   async #stay(): Promise<void> {
     const { announce, claims, queues } = this.#deps
     const { name } = this.#queue
     await claims.setTarget(name, undefined)
     queues.takeBack(this.#queue)
     for (const sources of this.#taken) queues.addSources(name, sources)
+    if (this.#isImport) return
     this.#moves.cancel()
     announce(this.#queue)
     this.#log.info(`queue stays name=${name}`)
@@ -412,8 +420,9 @@ export class QueueTransfer {
 
   async #failed(error: unknown): Promise<void> {
     if (this.#stopping.aborted) return
+    const retry = this.#isImport ? '' : '; the merge will be retried'
     this.#log.error(
-      `queue ${this.#queue.name} could not be merged into the queue of ${this.target}; the merge will be retried`,
+      `queue ${this.#queue.name} could not be merged into the queue of ${this.target}${retry}`,
       error,
     )
     await this.#stay().catch(() => {})

@@ -28,6 +28,25 @@ export class SetAsideQueues {
     return this.#queues.has(name)
   }
 
+  names(): Iterable<string> {
+    return this.#queues.keys()
+  }
+
+  /** Returns those of the jobs that the copy with this claim has. Rejects with `StorageError`. */
+  async jobsAmong(
+    name: string,
+    source: string,
+    ids: readonly string[],
+  ): Promise<readonly string[] | 'no_queue'> {
+    const { claims } = this.#deps
+    if (claims.idOf(name) !== source) return 'no_queue'
+    const reports = await this.#queues.get(name)?.queue.jobs.reports(ids)
+    if (reports !== undefined)
+      return reports.flatMap(({ job_id, state }) => (state === 'unknown' ? [] : job_id))
+    // During an import, any job may be in transit.
+    return claims.ownerOf(name) === undefined ? 'no_queue' : ids
+  }
+
   list(): SetAsideQueue[] {
     return [...this.#queues].map(([name, { queue }]) => ({
       name,
@@ -37,10 +56,10 @@ export class SetAsideQueues {
     }))
   }
 
-  /** Returns a sentence with the commands that end the wait. */
+  /** Returns the advice with the commands that end the wait. */
   adviceFor(name: string): string {
     const { nodeId } = this.#deps.fabric
-    return `Keep its contents with ${commands.queueMerge(name, nodeId)}, or delete them with ${commands.queueDiscard(name, nodeId)}`
+    return `Keep its contents with ${commands.queueMerge(name, nodeId)}, or delete them with ${commands.queueDiscard(name, nodeId)}. If the owner is lost for good, let it serve again with ${commands.queueForce(name, nodeId)}`
   }
 
   /** @param owner The node that has the cluster's queue. */
