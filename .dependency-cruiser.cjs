@@ -36,8 +36,10 @@ const faces = [
   legacyQueues,
   '^src/jobs/(?:storage|server)/for-(?:clients|workers)\\.ts$',
   callsWithoutExecutor,
+  // A process loads only the database that it uses.
+  '^src/node/storage/(?:postgres|sqlite)/storage\\.ts$',
   // The worker that needs only PostgreSQL loads these without the rest of their modules.
-  '^src/node/(?:storage/postgres/storage|management/work/worker-history)\\.ts$',
+  '^src/node/management/work/worker-history\\.ts$',
   '^src/observe/recording/(?:dependency-meters|drivers/watch-drivers)\\.ts$',
   // Every command line reads this table.
   '^src/tools/debug/tools\\.ts$',

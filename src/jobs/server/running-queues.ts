@@ -12,6 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
+import { type EngineSettings, isEngineLoaded, loadEngine } from './engine-choice.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreatorChoice } from './functions/declarations/creator-choice.ts'
 import { type DeclaringNode, declareFunction } from './functions/declarations/declare-function.ts'
@@ -29,7 +30,8 @@ const NO_FACTS = { queues: [], divided_queues: [], held_queues: [], returned_que
 let loaded: typeof ServedQueues | undefined
 
 /** Loads the code of a node's own queues. */
-export async function loadOwnQueues(): Promise<typeof ServedQueues> {
+export async function loadOwnQueues(settings?: EngineSettings): Promise<typeof ServedQueues> {
+  await loadEngine(settings)
   loaded ??= (await import('./served-queues.ts')).ServedQueues
   return loaded
 }
@@ -126,7 +128,8 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
   /** Runs the node's queues through the startup steps that the node has already completed. */
   async #serve(): Promise<ServedQueues> {
     const { host } = this
-    const served = new (loaded ?? (await loadOwnQueues()))(host)
+    const ready = isEngineLoaded(host.settings) ? loaded : undefined
+    const served = new (ready ?? (await loadOwnQueues(host.settings)))(host)
     await served.claims?.restore()
     if (this.fabric !== undefined && served.claims !== undefined)
       await served.storage()?.keys.put(...TURNED_ON, 'true', null)

@@ -8,14 +8,14 @@ import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
 import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
-import type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
+import type { PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
 import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
 import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
-import { QUEUES_PRESETS } from './front/config.ts'
+import { createCatalog } from './engine-choice.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
@@ -30,9 +30,7 @@ import { queueFunctions } from './functions/queue-functions.ts'
 import type { NodeJobs } from './jobs/node-jobs.ts'
 import { StoredWaits } from './jobs/stored-waits.ts'
 import type { NodeLimits } from './limits/node-limits.ts'
-import { LocalCatalog } from './registry/local-catalog.ts'
-import { PostgresCatalog } from './registry/postgres-catalog.ts'
-import type { QueueCatalog } from './registry/queue-catalog.ts'
+import type { LocalCatalog } from './registry/local-catalog.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { FabricQueues } from './remote/fabric-queues.ts'
 import { MergeClaims } from './remote/merging/claims.ts'
@@ -99,7 +97,7 @@ export class ServedQueues implements QueueApi {
     const catalog = createCatalog(host, this.meter)
     const queues = new QueueRegistry(catalog)
     this.registry = queues
-    this.local = catalog instanceof LocalCatalog ? catalog : undefined
+    this.local = isShared ? undefined : (catalog as LocalCatalog)
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
@@ -272,32 +270,6 @@ export class ServedQueues implements QueueApi {
     if (this.#joined?.fabric.links.isConnected(id) === true) return { node: id, address: '' }
     return { node: this.#host.nodeId(), address: id === '' ? '' : remote.replace(/:\d+$/, '') }
   }
-}
-
-function createCatalog(host: SystemHost, observer: QueueObserver | undefined): QueueCatalog {
-  const { claimOnMachine, coordination, env, exchange, nodeId, settings, storage } = host
-  const outcomes = {
-    seconds: settings.jobOutcomeSeconds,
-    countMax: settings.jobOutcomesMax,
-    unreadCharactersMax: settings.jobUnreadCharactersMax,
-  }
-  const preset = { ...QUEUES_PRESETS[settings.queuePreset], outcomes }
-  const messageBytesMax = roomWithin(
-    Math.min(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
-  )
-  const { clusterId } = settings
-  const deps = { clusterId, env, exchange, observer, messageBytesMax }
-  if (settings.persistenceConfig?.mode === 'postgres')
-    return new PostgresCatalog(
-      { ...deps, nodeId, storage: () => storage() as PostgresQueueStorage },
-      preset,
-    )
-  const durable = (): LocalQueueStorage | undefined => {
-    const found = storage() as LocalQueueStorage | undefined
-    return found?.isDurable === true ? found : undefined
-  }
-  const arbiter = { claimOnMachine, coordination }
-  return new LocalCatalog({ ...deps, arbiter, storage: durable }, preset)
 }
 
 function capacityOf(queue: Queue): ResourceReading[] {

@@ -108,7 +108,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   // The system is loaded even on a node without queues, which forwards the messages of other nodes.
   async load(settings) {
     const { loadOwnQueues, RunningQueues } = await import('./running-queues.ts')
-    if (settings?.enableDefaultQueue !== false) await loadOwnQueues()
+    if (settings?.enableDefaultQueue !== false) await loadOwnQueues(settings)
     // The simulator gives no settings, and cannot load code later.
     if (settings === undefined)
       await (await import('./remote/on-demand-sends.ts')).loadClusterSends()

@@ -6,6 +6,7 @@ export {
   DUE_SOON_MS,
   hasEnded,
   INTERRUPTED_NOTE,
+  JOB_BODY_START,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
   JOB_POSTPONED_SECONDS,
@@ -37,7 +38,6 @@ export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
-export { JOB_BODY_START } from './postgres/jobs.ts'
 export type { OpenRows } from './postgres/open-work.ts'
 export type {
   PostgresClaim,

@@ -320,3 +320,9 @@ export function firstParts(
   }
   return first
 }
+
+/**
+ * The prefix that marks a stored message body as a job. A JSON parser treats it like the plain `[`
+ * with which other messages begin.
+ */
+export const JOB_BODY_START = '[ '

@@ -1,7 +1,7 @@
 /** What a node on PostgreSQL loads. loaded-features.test.ts checks the other storages. */
 import { expect, it, onTestFinished } from 'vitest'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
-import { runningCode } from './loaded-features.ts'
+import { loadedEngines, runningCode } from './loaded-features.ts'
 
 /** The locks and shared settings in PostgreSQL, which every node with a database serves. */
 const IN_DATABASE = [
@@ -10,12 +10,16 @@ const IN_DATABASE = [
 ]
 
 it.runIf(isPostgresNeeded)(
-  'a node that only runs jobs on PostgreSQL loads no cache, Raft, federation or extras',
+  'a node that only runs jobs on PostgreSQL loads no cache, Raft, federation, extras or local engine',
   async () => {
     const server = await createPostgresServer()
     onTestFinished(() => server.dispose())
     await server.start()
     const loaded = await runningCode({ databaseUrl: server.url })
     expect(loaded.filter((file) => !IN_DATABASE.some((pattern) => pattern.test(file)))).toEqual([])
+    expect(await loadedEngines({ databaseUrl: server.url })).toEqual([
+      'jobs/server/engines/postgres',
+      'jobs/storage/postgres',
+    ])
   },
 )

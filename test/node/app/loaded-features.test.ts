@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { runningCode } from './loaded-features.ts'
+import { loadedEngines, runningCode } from './loaded-features.ts'
 
 describe('a node that only runs jobs', () => {
   it('loads no running code of the cache, Raft, federation or the extras', async () => {
@@ -20,6 +20,14 @@ describe('a node that only runs jobs', () => {
     const dataDir = await mkdtemp(path.join(tmpdir(), 'mpreg-loaded-'))
     onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
     expect(await runningCode({ persistenceConfig: { mode: 'sqlite', dataDir } })).toEqual([])
+  })
+
+  it('loads nothing of the engine for PostgreSQL', async () => {
+    const dataDir = await mkdtemp(path.join(tmpdir(), 'mpreg-loaded-'))
+    onTestFinished(() => rm(dataDir, { recursive: true, force: true }))
+    expect(await loadedEngines({ persistenceConfig: { mode: 'sqlite', dataDir } })).toEqual([
+      'jobs/server/engines/local',
+    ])
   })
 
   it('loads none when another node of its cluster links to it', async () => {

@@ -1,4 +1,4 @@
-/** Lists the code of the cache, coordination, federation and the extras that a program loads. */
+/** Lists the code that a program loads. */
 import { execFile } from 'node:child_process'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
@@ -6,7 +6,7 @@ import { root } from '../../../scripts/bootstrap.mjs'
 
 const run = promisify(execFile)
 
-/** The files that a node loads from these features whatever it does. */
+/** The files that a node loads from the optional features whatever it does. */
 const ALWAYS_LOADED = [
   // What systems declare, and the parts that load the rest on first use.
   /\/(system|doctor|metrics|page|on-demand|function-names)\.ts$/,
@@ -28,9 +28,9 @@ const ALWAYS_LOADED = [
 /**
  * Runs a job on a node in a new process, scrapes its metrics, and runs the statements in `use`. The
  * node's periodic work runs too, because its timers are a hundred times as fast.
- * @returns The other files that the process has loaded from these features.
+ * @returns The source files that the process has loaded.
  */
-export async function runningCode(settings: object, use = ''): Promise<string[]> {
+async function loadedFiles(settings: object, use = ''): Promise<string[]> {
   const sources = `${pathToFileURL(root).href}/src`
   const program = `
 import { registerHooks } from 'node:module'
@@ -55,7 +55,24 @@ await node.stop()
 console.log(JSON.stringify([...loaded].flatMap((url) => url.split('${sources}/')[1] ?? [])))
 `
   const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', program])
-  return (JSON.parse(stdout) as string[])
+  return JSON.parse(stdout)
+}
+
+/**
+ * Returns the folders of the queue engines, and of their tables, from which a node has loaded code.
+ */
+export async function loadedEngines(settings: object): Promise<string[]> {
+  const folders = (await loadedFiles(settings)).flatMap(
+    (file) => /^jobs\/(?:server\/engines\/\w+|storage\/postgres)(?=\/)/.exec(file) ?? [],
+  )
+  return [...new Set(folders)].sort()
+}
+
+/**
+ * Returns the further files that a node loads of the cache, coordination, federation and extras.
+ */
+export async function runningCode(settings: object, use = ''): Promise<string[]> {
+  return (await loadedFiles(settings, use))
     .filter((file) => /^(cache|coordination|federation|extras)\//.test(file))
     .filter((file) => !ALWAYS_LOADED.some((pattern) => pattern.test(file)))
 }

@@ -21,12 +21,6 @@ import * as sql from './job-statements.ts'
 import { PostgresJobSteps } from './job-steps.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 
-/**
- * The prefix that marks a stored message body as a job. A JSON parser treats it like the plain `[`
- * with which other messages begin.
- */
-export const JOB_BODY_START = '[ '
-
 /** `unchanged` means that the job still has the version that the caller named. */
 export type PostgresJobReading = sql.PostgresJob | 'unchanged' | undefined
 

@@ -14,8 +14,10 @@ let loaded: typeof import('./open-storage.ts') | undefined
 /**
  * Loads the storage code if the settings configure a storage. Call this before creating the node.
  */
-export async function loadStorage({ persistenceConfig }: StorageSettings): Promise<void> {
-  if (persistenceConfig !== null) loaded ??= await import('./open-storage.ts')
+export async function loadStorage(settings: StorageSettings): Promise<void> {
+  if (settings.persistenceConfig === null) return
+  loaded ??= await import('./open-storage.ts')
+  await loaded.loadDatabase(settings)
 }
 
 /**

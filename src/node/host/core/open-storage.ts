@@ -3,18 +3,26 @@
  * file.
  */
 
-import { storageDirectory } from '../../../cluster/persistence/index.ts'
+import { type StorageSettings, storageDirectory } from '../../../cluster/persistence/index.ts'
 import { hasLastingName, type Settings } from '../../../core/settings/index.ts'
 import { openMemoryStorage, type QueueStorage } from '../../../jobs/storage/index.ts'
-import { openPostgresStorage, openSqliteStorage } from '../../storage/index.ts'
 import type { DatabaseWait } from './database-wait.ts'
 
+let postgres: typeof import('../../storage/postgres/storage.ts')
+let sqlite: typeof import('../../storage/sqlite/storage.ts')
+
+export async function loadDatabase({ persistenceConfig: config }: StorageSettings): Promise<void> {
+  if (config?.mode === 'postgres') postgres ??= await import('../../storage/postgres/storage.ts')
+  if (config?.mode === 'sqlite') sqlite ??= await import('../../storage/sqlite/storage.ts')
+}
+
+/** The code of its database must have been loaded. */
 export function openStorage(settings: Settings, wait: DatabaseWait): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
   if (config.mode === 'postgres') {
     const place = { url: config.postgresUrl ?? '', cluster: clusterId, node: name }
-    return openPostgresStorage({
+    return postgres.openPostgresStorage({
       ...place,
       wait,
       isReplica: databaseUrl !== null,
@@ -23,7 +31,7 @@ export function openStorage(settings: Settings, wait: DatabaseWait): QueueStorag
     })
   }
   if (config.mode !== 'sqlite') return openMemoryStorage()
-  return openSqliteStorage({
+  return sqlite.openSqliteStorage({
     directory: storageDirectory({ clusterId, name, persistenceConfig: config }),
     filename: config.sqliteFilename,
     node: name,
