@@ -205,11 +205,17 @@ describe('the packed package', () => {
       })
       .toContain('The report has 600 words.')
     app.write({ '.env': 'DATABASE_URL=postgres://127.0.0.1:1/app' })
-    await expect(app.run(['workflows/worker.mjs'])).rejects.toThrow('127.0.0.1:1/app')
+    await using _app = await app.start(
+      ['workflows/worker.mjs'],
+      /waits for its database.*127.0.0.1:1\/app/,
+    )
     app.write({
       '.env': `\ufeffEMPTY= \nDATABASE_URL=postgres://127.0.0.1:1/\${UNSET:-live}`,
     })
-    await expect(app.run(['workflows/worker.mjs'])).rejects.toThrow('127.0.0.1:1/live')
+    await using _live = await app.start(
+      ['workflows/worker.mjs'],
+      /waits for its database.*127.0.0.1:1\/live/,
+    )
   })
 
   it('serves its manual to a coding agent, with the SDK that it contains', async () => {

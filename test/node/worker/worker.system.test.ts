@@ -88,7 +88,7 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     // Nodes of 0.6.0 take the runs of all clusters, so each of them must get its turn.
     const pool = poolOf(server.url)
     const take = async () =>
-      (await pool.query('SELECT job_id FROM mpreg.take_overdue(200, 0)')).rows
+      (await pool.query<{ job_id: string }>('SELECT job_id FROM mpreg.take_overdue(200, 0)')).rows
     expect(new Set([...(await take()), ...(await take())].map((row) => row.job_id)).size).toBe(250)
   })
 
