@@ -44,6 +44,15 @@ const ADDITIONS: readonly string[] = ['ai', 'ai-client', 'env']
  */
 const COMMAND_BYTES_MAX = [250_000, 650_000, Number.POSITIVE_INFINITY]
 
+/** Parsing this much costs less than opening a further file. */
+const TINY_BYTES_MAX = 3_000
+
+interface Group {
+  readonly name: string
+  readonly programs: readonly string[]
+  readonly chunks: Set<OutputChunk>
+}
+
 /**
  * Assigns modules to groups, each of which becomes one file.
  *
@@ -79,15 +88,46 @@ export function loadGroups(dist: string, chunks: readonly OutputChunk[]): Map<st
     loadedBy(commands.filter((command) => bytesOf(loadedBy([command])) <= bytesMax)),
   )
 
-  const groups = new Map<string, string>()
-  const groupNames = new Map<string, string>()
+  const groups = new Map<string, Group>()
   for (const chunk of chunks) {
     const names = [...programs].filter(([, loaded]) => loaded.has(chunk)).map(([name]) => name)
     if (names.length === 0 || chunk.isEntry) continue
-    const key = [...names, ofCommands.findIndex((loaded) => loaded.has(chunk))].join()
-    const group = groupNames.get(key) ?? `${path.basename(names[0] as string)}-${groupNames.size}`
-    groupNames.set(key, group)
-    for (const id of chunk.moduleIds) groups.set(id, group)
+    const classes = ofCommands.flatMap((loaded, at) => (loaded.has(chunk) ? `commands ${at}` : []))
+    const key = [...names, ...classes].join()
+    const group = groups.get(key) ?? {
+      name: `${path.basename(names[0] as string)}-${groups.size}`,
+      programs: [...names, ...classes],
+      chunks: new Set<OutputChunk>(),
+    }
+    groups.set(key, group)
+    group.chunks.add(chunk)
+  }
+  const names = new Map<string, string>()
+  for (const { chunks, name } of withoutTinyGroups([...groups.values()]))
+    for (const { moduleIds } of chunks) for (const id of moduleIds) names.set(id, name)
+  return names
+}
+
+/**
+ * Moves each tiny group into one that all its programs load. The further programs of that one must
+ * already load all that the tiny group imports, so they gain only its own bytes.
+ */
+function withoutTinyGroups(all: readonly Group[]): Group[] {
+  let groups = all.toSorted((a, b) => a.programs.length - b.programs.length)
+  const covers = (wide: Group | undefined, narrow: Group): boolean =>
+    narrow.programs.every((name) => wide?.programs.includes(name))
+  const groupOf = (file: string): Group | undefined =>
+    groups.find(({ chunks }) => [...chunks].some(({ fileName }) => fileName === file))
+  for (const tiny of groups.toReversed()) {
+    if (bytesOf(tiny.chunks) > TINY_BYTES_MAX) continue
+    const imported = [...tiny.chunks].flatMap(({ imports }) => imports.map(groupOf))
+    const others = groups.filter((group) => group !== tiny)
+    const target = others.find(
+      (group) => covers(group, tiny) && imported.every((one) => one === tiny || covers(one, group)),
+    )
+    if (target === undefined) continue
+    for (const chunk of tiny.chunks) target.chunks.add(chunk)
+    groups = others
   }
   return groups
 }
