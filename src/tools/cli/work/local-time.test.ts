@@ -11,6 +11,7 @@ it.each([
   ['2026-03-01', new Date(2026, 2, 1)],
   ['2026-03-01 03:12', new Date(2026, 2, 1, 3, 12)],
   ['2026-03-01T03:12Z', new Date(Date.UTC(2026, 2, 1, 3, 12))],
+  ['2026-03-01T03:12:00.250Z', new Date(Date.UTC(2026, 2, 1, 3, 12))],
   ['20m ago', new Date(2026, 2, 14, 9, 10)],
   ['now', now],
 ])('reads %s in local time', (text, expected) => {

@@ -5,7 +5,7 @@ import { UsageError } from '../output/outcome.ts'
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 }
 const SPAN = /^([1-9]\d{0,8}) ?([smhd])$/
 const CLOCK =
-  /^(?:(yesterday|\d{4}-\d\d-\d\d)[ T])?([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?(Z|[+-]\d\d:\d\d)?$/
+  /^(?:(yesterday|\d{4}-\d\d-\d\d)[ T])?([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d)(?:\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)?$/
 
 /**
  * Returns Unix seconds. A time without a day means its latest occurrence, so `23:50` typed just
