@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
-import { appendFileSync, existsSync } from 'node:fs'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Step } from '../../../src/index.ts'
 import { createNextNode } from '../../../src/next.ts'
@@ -44,7 +44,8 @@ const mpreg = createNextNode({
         await run.waitFor('approve')
         const shipped = await run.child('ship', 'ship', null)
         const printed = await run.step('print-label', async (step) => {
-          await sleep(existsSync(`${EFFECTS}.slow`) ? 600 : 10)
+          const slow = `${EFFECTS}.slow`
+          await sleep(existsSync(slow) ? Number(readFileSync(slow, 'utf8')) : 10)
           return effect(step)
         })
         return [charged, shipped, printed]

@@ -92,8 +92,8 @@ export class ServerlessHost {
     if (this.#find('busy')?.kill('SIGKILL')) this.kills.atRandom++
   }
 
-  slowDownLabels(): void {
-    writeFileSync(`${this.#effects}.slow`, '')
+  slowDownLabels(ms: number): void {
+    writeFileSync(`${this.#effects}.slow`, `${ms}`)
   }
 
   /**

@@ -17,7 +17,8 @@ describe('an application on a serverless host, behind PgBouncer', () => {
     let slowSinceMs = 0
     for (let round = 0; round < 20; round++) {
       if (round === 12) {
-        host.slowDownLabels()
+        // The other waits of an order vary by about a second, which would hide a smaller delay.
+        host.slowDownLabels(3_000)
         slowSinceMs = Date.now()
       }
       await Promise.all([host.runOrders(idsOf(round, 50)), sleep(10_000)])
@@ -46,7 +47,7 @@ describe('an application on a serverless host, behind PgBouncer', () => {
     await using database = await rentPostgres(POOLED)
     await using host = new ServerlessHost(database.url)
     const rounds: Promise<void>[] = []
-    host.slowDownLabels()
+    host.slowDownLabels(600)
     await host.call('shop.open')
     while (host.kills.atRandom < 30) {
       if (rounds.length <= host.kills.atRandom)
