@@ -67,7 +67,7 @@ export interface SlotStore {
    */
   nextSuspects(): Promise<readonly string[] | undefined>
   /** Whether the latest suspects were not the last page. Only PostgreSQL says so. */
-  readonly hasMoreSuspects?: boolean
+  readonly hasMoreSuspects?: boolean | undefined
   /**
    * Returns up to {@link SUSPECTS_AT_ONCE} borrowers that may keep a child of another run out of
    * their slot. They have not yielded, and no later run uses the slot. Some may not be suspended.
