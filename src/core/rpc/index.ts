@@ -72,7 +72,7 @@ export { DEFAULT_VERSION } from './functions/function.ts'
 export * from './functions/mismatches.ts'
 export type { Absence, Candidate, NotFoundExplanation } from './functions/not-found.ts'
 export * from './functions/object-parameter.ts'
-export { type ParameterInit } from './functions/parameters.ts'
+export type { ParameterInit } from './functions/parameters.ts'
 export {
   type RegisteredFunction,
   RegistrationError,

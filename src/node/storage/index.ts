@@ -3,8 +3,10 @@
  * reading at sqlite/storage.ts or postgres/storage.ts.
  */
 export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'
+/** @internal A node imports only the file of its own database. */
 export { openPostgresStorage } from './postgres/storage.ts'
 export type { StorageReport } from './sqlite/maintenance.ts'
+/** @internal */
 export { openSqliteStorage, type SqliteOptions } from './sqlite/storage.ts'
 
 /**

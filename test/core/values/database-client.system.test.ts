@@ -1,7 +1,7 @@
 /** The client of `mpreg/postgres` and a node on PostgreSQL copy the values that they are given. */
 import { afterAll, beforeAll, describe } from 'vitest'
 import type { Node } from '../../../src/index.ts'
-import { connect, type DatabaseClient } from '../../../src/postgres.ts'
+import { connect, type DatabaseWorker } from '../../../src/postgres.ts'
 import { startNode, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { addReceivers, SLOW_CONTRACT } from './receivers.ts'
@@ -24,11 +24,16 @@ describe.runIf(isPostgresNeeded)('on PostgreSQL', { timeout: 120_000 }, () => {
     { kind: 'without a contract', contract: undefined },
     { kind: 'with asynchronous schemas', contract: SLOW_CONTRACT },
   ])('the database client $kind', ({ contract }) => {
-    let api: Pick<DatabaseClient, 'close'>
+    let api: Pick<DatabaseWorker, 'close'>
+    let working: Promise<unknown>
     beforeAll(async () => {
-      api = await connect({ databaseUrl: url, contract })
+      const worker = (await connect({ databaseUrl: url, contract })) as unknown as DatabaseWorker
+      api = worker
+      // A worker refuses to work without a definition, and the cases add theirs later.
+      worker.consume('idle', () => {})
+      working = worker.work()
     })
-    afterAll(() => api.close())
+    afterAll(() => api.close().then(() => working))
     walkMethods(() => ({ api, node }), /^(callWith|queues\.(peek|deadLetters))$/)
   })
 })

@@ -173,7 +173,10 @@ function forServerless({ kind }: Project, template: Template): Template[] {
   if (kind === 'nextjs' || file !== 'workflows/report.ts') return [template]
   // A worker that has only the database registers no functions.
   const workflow = `${text.slice(0, text.indexOf('\n  // The option `user`'))}}\n`
-    .replace(/import type \{[^{}]*\} from 'mpreg'/, "import type { DatabaseWorker } from 'mpreg/postgres'")
+    .replace(
+      /import type \{[^{}]*\} from 'mpreg'/,
+      "import type { DatabaseWorker } from 'mpreg/postgres'",
+    )
     .replace(/TypedNode<[^<>]*>/, "Pick<DatabaseWorker<typeof contract>, 'workflow'>")
   return [
     { ...template, text: workflow },
