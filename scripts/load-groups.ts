@@ -44,7 +44,7 @@ const ADDITIONS: readonly string[] = ['ai', 'ai-client', 'env']
  */
 const COMMAND_BYTES_MAX = [250_000, 650_000, Number.POSITIVE_INFINITY]
 
-/** Parsing this much costs less than opening a further file. */
+/** A group up to this size joins a neighbour if it can, which saves a file at each start. */
 const TINY_BYTES_MAX = 3_000
 
 interface Group {

@@ -12,7 +12,7 @@ export type EngineSettings = Pick<SystemHost['settings'], 'persistenceConfig'>
 let local: typeof import('./registry/local-catalog.ts')
 let postgres: typeof import('./registry/postgres-catalog.ts')
 
-const isShared = (settings: EngineSettings): boolean =>
+export const isShared = (settings: EngineSettings): boolean =>
   settings.persistenceConfig?.mode === 'postgres'
 
 export function isEngineLoaded(settings: EngineSettings): boolean {

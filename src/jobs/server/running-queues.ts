@@ -12,7 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
-import { type EngineSettings, isEngineLoaded, loadEngine } from './engine-choice.ts'
+import { type EngineSettings, isEngineLoaded, isShared, loadEngine } from './engine-choice.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreatorChoice } from './functions/declarations/creator-choice.ts'
 import { type DeclaringNode, declareFunction } from './functions/declarations/declare-function.ts'
@@ -85,8 +85,7 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
 
   restore(): void | Promise<void> {
     if (this.#served !== undefined) return this.#served.claims?.restore()
-    const isShared = this.host.settings.persistenceConfig?.mode === 'postgres'
-    if (isShared || this.#declareFunctions.length === 0) return undefined
+    if (isShared(this.host.settings) || this.#declareFunctions.length === 0) return undefined
     return this.host.storage()?.isDurable === true ? this.#resume() : undefined
   }
 

@@ -15,7 +15,7 @@ import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
-import { createCatalog } from './engine-choice.ts'
+import { createCatalog, isShared } from './engine-choice.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
@@ -75,9 +75,10 @@ export class ServedQueues implements QueueApi {
 
   constructor(host: SystemHost) {
     const { env, events, settings, work } = host
-    const isShared = settings.persistenceConfig?.mode === 'postgres'
     const flags = defaultFlagsOf(settings.defaults)
-    const claims = isShared ? undefined : new MergeClaims(env, () => this.storage(), flags)
+    const claims = isShared(settings)
+      ? undefined
+      : new MergeClaims(env, () => this.storage(), flags)
     this.#host = host
     this.claims = claims
     this.#blockedRuns = new BlockedRuns(env.clock)
@@ -97,7 +98,7 @@ export class ServedQueues implements QueueApi {
     const catalog = createCatalog(host, this.meter)
     const queues = new QueueRegistry(catalog)
     this.registry = queues
-    this.local = isShared ? undefined : (catalog as LocalCatalog)
+    this.local = isShared(settings) ? undefined : (catalog as LocalCatalog)
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
