@@ -124,29 +124,30 @@ BEGIN
   RETURN json_build_object('id', message_id, 'outcome', outcome);
 END $$;
 
--- Takes the first message of a fair key, unless a limit holds it back, and returns its id or null.
--- The argument "node" is the id of the node's run, a space, and the mark of the fetch. Timers fire
--- late, so a rate may catch up by 20 ms.
-CREATE OR REPLACE FUNCTION mpreg.take_of_key(
-  of_queue integer, of_key text, taker text, topics text[], lifetime float8, node text,
+-- Takes up to "most" of the first messages of a fair key, as far as its limits allow, and returns
+-- their ids. The argument "node" is the id of the node's run, a space, and the mark of the fetch.
+-- Timers fire late, so a rate may catch up by 20 ms.
+CREATE OR REPLACE FUNCTION mpreg.take_from_key(
+  of_queue integer, of_key text, most bigint, takers text[], topics text[], lifetime float8, node text,
   key_per_second float8, key_in_flight integer
-) RETURNS bigint LANGUAGE plpgsql AS $$
+) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
   c record;
-  chosen bigint;
+  chosen bigint[] := '{}';
 BEGIN
-  IF key_per_second IS NOT NULL AND EXISTS (
-    SELECT FROM mpreg.key_pace
-    WHERE queue = of_queue AND key = of_key AND paced > clock_timestamp()
-  ) THEN
-    RETURN NULL;
+  IF key_per_second IS NOT NULL THEN
+    most := CASE WHEN EXISTS (
+      SELECT FROM mpreg.key_pace
+      WHERE queue = of_queue AND key = of_key AND paced > clock_timestamp()) THEN 0 ELSE 1 END;
   END IF;
-  IF key_in_flight IS NOT NULL AND key_in_flight <= (
-    SELECT count(*) FROM mpreg.message
-    WHERE queue + 0 = of_queue AND fair_key = of_key
-      AND fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL
-  ) THEN
-    RETURN NULL;
+  IF key_in_flight IS NOT NULL AND most > 0 THEN
+    most := least(most, key_in_flight - (
+      SELECT count(*) FROM mpreg.message
+      WHERE queue + 0 = of_queue AND fair_key = of_key
+        AND fair_key IS NOT NULL AND consumers IS NOT NULL AND died IS NULL));
+  END IF;
+  IF most <= 0 THEN
+    RETURN chosen;
   END IF;
 
   FOR c IN
@@ -176,18 +177,21 @@ BEGIN
         LIMIT 1
       );
     END IF;
-    SELECT id INTO chosen FROM mpreg.message
+    PERFORM FROM mpreg.message
     WHERE id = c.id AND coalesce(due, died) IS NULL
     FOR UPDATE SKIP LOCKED;
-    EXIT WHEN FOUND;
+    CONTINUE WHEN NOT FOUND;
+    chosen := chosen || c.id;
+    EXIT WHEN cardinality(chosen) = most;
   END LOOP;
-  IF chosen IS NULL THEN
-    RETURN NULL;
+  IF chosen = '{}' THEN
+    RETURN chosen;
   END IF;
 
   ${EVENTS.deliver(`(
-    SELECT chosen AS id, array_remove(ARRAY[taker], NULL) AS consumers, taker IS NULL AS is_pushed,
-      split_part(node, ' ', 1) AS owner, nullif(split_part(node, ' ', 2), '') AS token)`)};
+    SELECT id, array_remove(ARRAY[takers[place]], NULL) AS consumers, takers[place] IS NULL AS is_pushed,
+      split_part(node, ' ', 1) AS owner, nullif(split_part(node, ' ', 2), '') AS token
+    FROM unnest(chosen) WITH ORDINALITY AS given (id, place))`)};
   IF key_per_second IS NOT NULL THEN
     INSERT INTO mpreg.key_pace AS p
     VALUES (of_queue, of_key, clock_timestamp() - interval '20 ms' + interval '1 s' / key_per_second)
@@ -196,6 +200,15 @@ BEGIN
   END IF;
   RETURN chosen;
 END $$;
+
+-- A fetch that began before the upgrade from release 0.6.0 or earlier calls this one.
+CREATE OR REPLACE FUNCTION mpreg.take_of_key(
+  of_queue integer, of_key text, taker text, topics text[], lifetime float8, node text,
+  key_per_second float8, key_in_flight integer
+) RETURNS bigint LANGUAGE sql AS $$
+  SELECT (mpreg.take_from_key(
+    of_queue, of_key, 1, ARRAY[taker], topics, lifetime, node, key_per_second, key_in_flight))[1]
+$$;
 
 -- Takes messages from a fair queue, one from each key in turn. The function first locks the queue's
 -- row, so limits are exact for any number of nodes. One call examines up to 1,000 keys. If limits
@@ -212,7 +225,8 @@ DECLARE
   latest_key text;
   this_key text;
   looked_at integer := 0;
-  chosen bigint;
+  turn bigint;
+  chosen bigint[];
   taken bigint[] := '{}';
   rotation text[] := '{}';
 BEGIN
@@ -270,12 +284,12 @@ BEGIN
   LOOP
     EXIT WHEN cardinality(taken) >= most;
     looked_at := looked_at + 1;
-    chosen := mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics,
+    chosen := mpreg.take_from_key(of_queue, this_key, 1, ARRAY[takers[cardinality(taken) + 1]], topics,
       lifetime, node, key_per_second, key_in_flight);
-    IF chosen IS NOT NULL OR looked_at = 1000 THEN
+    IF chosen <> '{}' OR looked_at = 1000 THEN
       latest_key := this_key;
     END IF;
-    CONTINUE WHEN chosen IS NULL;
+    CONTINUE WHEN chosen = '{}';
     taken := taken || chosen;
     rotation := rotation || this_key;
   END LOOP;
@@ -284,9 +298,12 @@ BEGIN
   WHILE looked_at < 1000 AND cardinality(taken) < most AND cardinality(rotation) > 0 LOOP
     this_key := rotation[1];
     rotation := rotation[2:];
-    chosen := mpreg.take_of_key(of_queue, this_key, takers[cardinality(taken) + 1], topics,
+    -- The last key that has messages takes all its turns in one statement.
+    turn := CASE WHEN rotation = '{}' THEN most - cardinality(taken) ELSE 1 END;
+    chosen := mpreg.take_from_key(of_queue, this_key, turn,
+      takers[cardinality(taken) + 1 : cardinality(taken) + turn], topics,
       lifetime, node, key_per_second, key_in_flight);
-    CONTINUE WHEN chosen IS NULL;
+    CONTINUE WHEN chosen = '{}';
     latest_key := this_key;
     taken := taken || chosen;
     rotation := rotation || this_key;
