@@ -48,7 +48,8 @@ export function createUlidFactory(next32: () => number): (nowMs: number) => stri
     digits[5] = (b >>> 20) & 1023
     digits[6] = c & 1023
     last = (c >>> 10) & 1023
-    prefix = time + randomPrefix()
+    // `+` would keep the pieces apart, and V8 would have to join them again for every id.
+    prefix = [time, randomPrefix()].join('')
   }
 
   const randomPrefix = (): string => {

@@ -22,7 +22,8 @@ interface OwnerStorage {
 
 interface NodeProcess extends EmittingProcess {
   getBuiltinModule?(name: 'async_hooks'): {
-    AsyncLocalStorage: { new (): OwnerStorage; snapshot(): InContext }
+    AsyncLocalStorage: new () => OwnerStorage
+    AsyncResource: new (type: string) => { runInAsyncScope: InContext }
   }
   listenerCount?(event: string): number
 }
@@ -51,7 +52,9 @@ export function currentOwner(): RejectionOwner | undefined {
 }
 
 export function currentContext(): InContext {
-  return hooks?.AsyncLocalStorage.snapshot() ?? ((work) => work())
+  // `AsyncLocalStorage.snapshot` does the same, but takes several times as long.
+  const resource = hooks && new hooks.AsyncResource('mpreg')
+  return (work) => (resource ? resource.runInAsyncScope(work) : work())
 }
 
 function intercept(target: NodeProcess, storage: OwnerStorage): OwnerStorage {

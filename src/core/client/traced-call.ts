@@ -104,7 +104,7 @@ export function processTraced(
   messages: readonly { readonly headers: Readonly<Record<string, unknown>> }[],
   handle: () => unknown,
 ): unknown {
-  const senders = messages.flatMap(({ headers }) => traceContextOf(headers) ?? [])
+  const senders = messages.map(({ headers }) => traceContextOf(headers)).filter((one) => !!one)
   if (senders.length === 0 && !tracer.begins()) return handle()
   const isBatch = messages.length > 1
   const span = tracer.start(isBatch ? undefined : senders[0], {

@@ -82,3 +82,8 @@ export function nothingToReplace(): StorageError {
 export function isNothingToReplace(error: unknown): boolean {
   return error instanceof StorageError && error.message === NOTHING_TO_REPLACE
 }
+
+/** Whether the server has rejected a statement for its data, which one call may have caused. */
+export function isOfOneCall(error: unknown): boolean {
+  return !(error instanceof StorageError) || error.code === 'storage_unfit'
+}

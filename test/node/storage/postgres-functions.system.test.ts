@@ -15,7 +15,7 @@ type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([122, true, '5f5d85024188'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([122, true, 'e478892d5a1d'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {
@@ -61,6 +61,19 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
     const { id } = await node.submit('checked', null)
     const update = pool.query(`UPDATE mpreg.job SET ${change} WHERE name = $1`, [id])
     await expect(update).rejects.toMatchObject({ constraint })
+  })
+
+  it('acknowledges the rest of a batch in which the server rejects one id', async () => {
+    await node.declareQueue('batch')
+    const ids = await Promise.all([1, 2, 3].map((payload) => node.send('batch', payload)))
+    const ask = (fun: string, more: object) =>
+      node.callWith({ kwargs: { queue_name: 'batch', subscriber_id: 'w', ...more } }, fun)
+    expect(await ask('queue_receive', { max_messages: 3 })).toHaveLength(3)
+    const messages = [ids[0], '\0', ids[1]].map((id) => [id, 1])
+    await expect(ask('queue_ack_many', { messages })).rejects.toThrow()
+    const left = `SELECT m.name FROM mpreg.message m JOIN mpreg.queue q ON q.number = m.queue
+      WHERE q.name = 'batch'`
+    await expect.poll(() => names(left), { timeout: 20_000 }).toEqual([ids[2]])
   })
 
   it('does not queue a blocked job that another node purges during its release', async () => {

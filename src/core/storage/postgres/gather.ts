@@ -3,7 +3,7 @@
  * next one. The server handles a statement for a hundred messages nearly as fast as one for a
  * single message.
  */
-import { StorageError } from '../errors.ts'
+import { isOfOneCall } from '../errors.ts'
 import { wasRolledBack } from './postgres-error.ts'
 
 export interface Gathering<Call, Answer> {
@@ -105,11 +105,6 @@ export class Line<Call, Answer> {
       else for (const { reject } of batch) reject(error)
     }
   }
-}
-
-/** Whether the server has rejected a statement for its data, which one call may have caused. */
-export function isOfOneCall(error: unknown): boolean {
-  return !(error instanceof StorageError) || error.code === 'storage_unfit'
 }
 
 async function answer<Call, Answer>(

@@ -39,7 +39,8 @@ function headEnd(options: ConcreteQueueOptions): string {
 
 function headIn(line: string): Head {
   const { end, options } = read
-  if (options !== null && line.endsWith(end)) {
+  // V8 compares two strings many times faster than `endsWith` does with a slice of a longer one.
+  if (options !== null && line.slice(-end.length) === end) {
     const head = JSON.parse(`${line.slice(0, -end.length)},null]`) as Head
     head[4] = options
     return head

@@ -55,11 +55,19 @@ export function jobOperations(
         const wanted = `a list of [job_id, attempt, result], each result as JSON text of at most ${JOB_RESULT_CHARACTERS_MAX} characters`
         throw new JobArgumentError(queue.name, 'messages', wanted)
       }
-      const areCompleted = await Promise.all(
-        messages.map(([id, attempt, result, token]) =>
-          queue.jobs.complete(id, by, attempt, result, token ?? undefined),
-        ),
-      )
+      const all = messages.map(([id, attempt, result, token]) => ({
+        id,
+        consumer: by,
+        attempt,
+        token: token ?? undefined,
+        result,
+      }))
+      const areCompleted = await (queue.jobs.completeAll?.(all) ??
+        Promise.all(
+          all.map(({ attempt, id, result, token }) =>
+            queue.jobs.complete(id, by, attempt, result, token),
+          ),
+        ))
       return { not_acknowledged: messages.filter((_, at) => !areCompleted[at]).map(([id]) => id) }
     }),
     statusOperation(access, jobs),
@@ -180,6 +188,7 @@ function isCompletion(given: unknown): boolean {
 
 /** @throws {JobArgumentError} If `given` is not a valid list of job references. */
 function referencesIn(queue: string, given: readonly unknown[]): JobReference[] {
+  if (given.length === 0) return []
   const wanted = `a list of at most ${JOBS_PER_CALL_MAX} jobs, each as {"queue_name": …, "job_id": …}`
   if (given.length > JOBS_PER_CALL_MAX) throw new JobArgumentError(queue, 'after', wanted)
   return given.map((one) => {

@@ -15,12 +15,12 @@ import {
 } from './statements/acknowledge.ts'
 import { column, jsonTexts } from './statements/batches.ts'
 
-type Call = readonly [queue: number, claim: PostgresClaim]
-type Answer = PostgresRemoved | undefined
+type Call = readonly [queue: number, claims: readonly PostgresClaim[]]
+type Answer = (PostgresRemoved | undefined)[]
 
 const CHARACTERS_AT_ONCE = 4_000_000
-/** What a call weighs besides its result, so that a statement has at most 1,000 calls. */
-const CALL_CHARACTERS = 4_000
+/** What a claim weighs besides its result, so that calls are joined up to 1,000 claims. */
+const CLAIM_CHARACTERS = 4_000
 
 export class AcknowledgementBatches {
   readonly #owner: string
@@ -31,7 +31,8 @@ export class AcknowledgementBatches {
     const lineOf = (settling: Settling) =>
       new Line<Call, Answer>({
         weightMax: CHARACTERS_AT_ONCE,
-        weightOf: ([, { result = '' }]) => CALL_CHARACTERS + result.length,
+        weightOf: ([, claims]) =>
+          claims.reduce((sum, { result = '' }) => sum + CLAIM_CHARACTERS + result.length, 0),
         defer: setImmediate,
         run: (calls) =>
           this.#run(
@@ -43,9 +44,13 @@ export class AcknowledgementBatches {
     this.#lines = { acknowledge: lineOf('acknowledge'), complete: lineOf('complete') }
   }
 
-  /** Resolves with undefined if the consumer no longer has the message. */
-  add(queue: number, claim: PostgresClaim): Promise<Answer> {
-    return this.#lines[claim.result === undefined ? 'acknowledge' : 'complete'].add([queue, claim])
+  /**
+   * Answers with undefined for each message that the consumer no longer has.
+   * @param claims Either all of them have a result, or none has.
+   */
+  add(queue: number, claims: readonly PostgresClaim[]): Promise<Answer> {
+    const settling = claims[0]?.result === undefined ? 'acknowledge' : 'complete'
+    return this.#lines[settling].add([queue, claims])
   }
 
   /**
@@ -66,10 +71,16 @@ export class AcknowledgementBatches {
     calls: readonly Call[],
     run: (claims: ClaimColumns) => Promise<string>,
   ): Promise<Answer[]> {
-    const claims = calls.map(([, claim]) => claim)
+    const claims: PostgresClaim[] = []
+    const queues: number[] = []
+    for (const [queue, own] of calls)
+      for (const claim of own) {
+        claims.push(claim)
+        queues.push(queue)
+      }
     const hasResults = claims[0]?.result !== undefined
     const settled = await run({
-      queues: column(calls, ([queue]) => queue),
+      queues: column(queues, (queue) => queue),
       ids: claims.map(({ id }) => id),
       attempts: column(claims, ({ attempt }) => attempt),
       tokens: column(claims, ({ token }) => token),
@@ -78,19 +89,19 @@ export class AcknowledgementBatches {
       owner: this.#owner,
     })
     const [removed, completed] = JSON.parse(settled) as Settled
-    const jobs = new Map(completed?.map((job) => [`${job[0]} ${job[1]}`, job]))
-    const answers = new Array<Answer>(calls.length).fill(undefined)
+    const jobs = new Array<CompletedJob | undefined>(claims.length + 1)
+    for (const job of completed ?? []) jobs[job[0]] = job
+    const answers: Answer = new Array(claims.length).fill(undefined)
     for (const [place, hasKey, us, attempts] of removed ?? []) {
-      const [queue, { id }] = calls[place - 1] as Call
-      const job = hasResults ? jobs.get(`${queue} ${id}`) : undefined
+      const job = jobs[place]
       answers[place - 1] = { hasKey, ms: us / 1000, job: job && jobOf(job, attempts) }
     }
-    return answers
+    return calls.map(([, own]) => answers.splice(0, own.length))
   }
 }
 
 function jobOf(
-  [, , progress, progressCount, us, signals]: CompletedJob,
+  [, progress, progressCount, us, signals]: CompletedJob,
   attempts: number,
 ): PostgresRemoved['job'] {
   return { attempts, progress, progressCount, ms: us / 1000, signals }

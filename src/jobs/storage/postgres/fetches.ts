@@ -8,7 +8,8 @@
 
 import { randomBytes } from 'node:crypto'
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
-import { gathered, isOfOneCall } from '../../../core/storage/postgres/gather.ts'
+import { isOfOneCall } from '../../../core/storage/errors.ts'
+import { gathered } from '../../../core/storage/postgres/gather.ts'
 import { wasRolledBack } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import type { Statement } from '../../../core/storage/postgres/statement.ts'
@@ -220,7 +221,7 @@ export class Fetches {
       return found
     }
     const delivered = inTurn.slice(0, room.attempt)
-    offers.stored(taken, new Set(delivered))
+    offers.stored(taken, delivered)
     for (const { message } of delivered) {
       const place = found.length + 1
       const { body } = message

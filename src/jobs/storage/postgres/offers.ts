@@ -106,10 +106,11 @@ export class Offers {
   }
 
   /** @param delivered The offers that were inserted as delivered. */
-  stored(taken: readonly MessageOffer[], delivered: ReadonlySet<MessageOffer>): void {
-    this.#left += taken.length - delivered.size
+  stored(taken: readonly MessageOffer[], delivered: readonly MessageOffer[]): void {
+    this.#left += taken.length - delivered.length
+    const some = delivered.length < taken.length ? new Set(delivered) : undefined
     for (const offer of taken)
-      offer.resolve({ id: offer.message.id, isNew: true, isDelivered: delivered.has(offer) })
+      offer.resolve({ id: offer.message.id, isNew: true, isDelivered: some?.has(offer) ?? true })
     this.#endTaking()
   }
 
@@ -176,8 +177,8 @@ export class Offers {
     const waiting = this.#waiting
     if (this.#isMixed || waiting.length > TAKEN_MAX) return false
     if (this.#characters > TAKEN_CHARACTERS_MAX) return false
-    const chosen = waiting.flatMap(({ message }) => message.repeatKey?.text ?? [])
-    return new Set(chosen).size === chosen.length
+    const chosen = waiting.filter(({ message }) => message.repeatKey !== undefined)
+    return new Set(chosen.map(({ message }) => message.repeatKey?.text)).size === chosen.length
   }
 
   #removeAll(): MessageOffer[] {

@@ -318,7 +318,15 @@ export class PostgresQueueTables {
 
   /** Acknowledges a message. Resolves with undefined if the consumer no longer has it. */
   remove(queue: number, claim: PostgresClaim): Promise<PostgresRemoved | undefined> {
-    return this.#acknowledgements.add(queue, claim)
+    return this.removeAll(queue, [claim]).then(([removed]) => removed)
+  }
+
+  /** Like {@link remove}, in one statement. Either all claims have a result, or none has. */
+  removeAll(
+    queue: number,
+    claims: readonly PostgresClaim[],
+  ): Promise<(PostgresRemoved | undefined)[]> {
+    return this.#acknowledgements.add(queue, claims)
   }
 
   /**

@@ -34,6 +34,7 @@ import {
   type BlockedListener,
   type CopiedHistory,
   type FailedParent,
+  type JobCompletion,
   type JobStore,
   type JobWatcher,
   jobReport,
@@ -56,6 +57,7 @@ export interface PostgresJobsQueue extends PostgresStepsQueue {
   acknowledge(id: string, consumer: string, attempt: number | undefined): boolean | Promise<boolean>
   /** Acknowledges a message that a consumer has received, with the result in its claim. */
   complete(claim: PostgresClaim): Promise<boolean>
+  completeAll(claims: readonly PostgresClaim[]): Promise<boolean[]>
   readonly wakes: PostgresQueueStore['wakes']
   readonly recent: RecentJobs
   readonly slots: SlotStore
@@ -123,7 +125,17 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     token?: string,
   ): Promise<boolean> {
     const claim = { id, consumer, attempt, token, result }
-    if (await this.#queue.complete(claim)) return true
+    return (await this.#queue.complete(claim)) || this.#completeRefused(claim)
+  }
+
+  async completeAll(claims: readonly JobCompletion[]): Promise<boolean[]> {
+    const outcomes = await this.#queue.completeAll(claims)
+    if (outcomes.every(Boolean)) return outcomes
+    return Promise.all(claims.map((claim, at) => outcomes[at] || this.#completeRefused(claim)))
+  }
+
+  async #completeRefused(claim: JobCompletion): Promise<boolean> {
+    const { attempt, consumer, id, result, token } = claim
     if (token !== undefined) {
       if (attempt === undefined) return false
       // A run that has been cancelled just now keeps its key until its delivery is settled.

@@ -2,7 +2,8 @@
  * Stores in PostgreSQL what consumers report about their messages. A consumer that received a
  * message may report to any node. A subscriber reports to the node that pushed the message to it.
  */
-import type { PostgresClaim, PostgresOutcome } from '../../../storage/index.ts'
+import { isOfOneCall } from '../../../../core/storage/index.ts'
+import type { PostgresClaim, PostgresOutcome, PostgresRemoved } from '../../../storage/index.ts'
 import type { DeadLetterReason } from '../../../wire/index.ts'
 import { errorOf, GIVEN_BACK, isPostponed, isUnseen, TIMED_OUT } from '../../front/dead-letters.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -46,7 +47,8 @@ export class PostgresSettlements implements Settlements {
       number,
       acknowledge: (...args) => this.acknowledge(...args),
       complete: (claim) => this.#complete(claim),
-      suspended: (claim, ms) => this.#acknowledged(claim, { hasKey: true, ms }),
+      completeAll: (claims) => this.#completeAll(claims),
+      suspended: (claim, ms) => this.#acknowledged(claim, { hasKey: true, ms }, clock.monotonic()),
       changed: () => wakeUps.wakeAllNodes(),
       wakes: store.wakes,
       recent: recentJobs,
@@ -66,9 +68,13 @@ export class PostgresSettlements implements Settlements {
   }
 
   async acknowledgeMany(messages: readonly MessageAttempt[], consumer: string): Promise<string[]> {
-    const outcomes = await Promise.all(
-      messages.map(([id, attempt, token]) => this.acknowledge(id, consumer, attempt, token)),
-    )
+    const outcomes = await (this.pushed.size > 0
+      ? Promise.all(
+          messages.map(([id, attempt, token]) => this.acknowledge(id, consumer, attempt, token)),
+        )
+      : this.#completeAll(
+          messages.map(([id, attempt, token]) => ({ id, consumer, attempt, token })),
+        ))
     return messages.filter((_, index) => !outcomes[index]).map(([id]) => id)
   }
 
@@ -126,22 +132,46 @@ export class PostgresSettlements implements Settlements {
 
   #complete(claim: PostgresClaim): Promise<boolean> {
     const { number, state, store } = this.#rows
-    return retried(state, async () => {
-      const removed = await store.remove(number, claim)
-      if (removed === undefined) return false
-      this.#acknowledged(claim, removed)
-      this.jobs.completed(claim, removed)
-      this.#rows.slots.look()
-      return true
-    })
+    return retried(state, async () =>
+      this.#removed(claim, await store.remove(number, claim), state.env.clock.monotonic()),
+    )
   }
 
-  #acknowledged(claim: PostgresClaim, { hasKey, ms }: { hasKey: boolean; ms: number }): void {
+  async #completeAll(claims: readonly PostgresClaim[]): Promise<boolean[]> {
+    const { number, state, store } = this.#rows
+    const apart = () => Promise.all(claims.map((claim) => this.#complete(claim)))
+    if (claims.length < 2) return apart()
+    try {
+      return await retried(state, async () => {
+        const removed = await store.removeAll(number, claims)
+        const nowMs = state.env.clock.monotonic()
+        return claims.map((claim, at) => this.#removed(claim, removed[at], nowMs))
+      })
+    } catch (error) {
+      // A claim that the server rejects must not keep the others open.
+      if (isOfOneCall(error)) return apart()
+      throw error
+    }
+  }
+
+  #removed(claim: PostgresClaim, removed: PostgresRemoved | undefined, nowMs: number): boolean {
+    if (removed === undefined) return false
+    this.#acknowledged(claim, removed, nowMs)
+    this.jobs.completed(claim, removed)
+    this.#rows.slots.look()
+    return true
+  }
+
+  #acknowledged(
+    claim: PostgresClaim,
+    { hasKey, ms }: { hasKey: boolean; ms: number },
+    nowMs: number,
+  ): void {
     const { counts, state, wakeUps } = this.#rows
     counts.add('inFlight', -1)
     this.#onLeftFlight?.()
     if (hasKey || (state.config.max_in_flight_per_key ?? null) !== null) wakeUps.wakeAllNodes()
-    this.taken?.handled(claim.id, claim.consumer, ms)
+    this.taken?.handled(claim.id, claim.consumer, ms, nowMs)
     state.tally.acknowledged({ message_id: claim.id }, ms)
   }
 

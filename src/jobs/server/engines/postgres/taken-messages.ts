@@ -41,11 +41,11 @@ export class TakenMessages {
     }
   }
 
-  handled(id: string, consumer: string | undefined, ms: number): void {
-    const nowMs = this.#clock.monotonic()
+  handled(id: string, consumer: string | undefined, ms: number, nowMs: number): void {
     const times = this.#acknowledgedMs
-    if (times.has(consumer ?? '')) times.set(consumer ?? '', nowMs)
-    else times.set(copiedText(consumer ?? ''), nowMs)
+    const latestMs = times.get(consumer ?? '')
+    if (latestMs !== nowMs)
+      times.set(latestMs === undefined ? copiedText(consumer ?? '') : (consumer ?? ''), nowMs)
     if (times.size > CONSUMERS_MAX) times.delete(times.keys().next().value as string)
     this.#meters.handled(this.#queue, this.#take(id, consumer), ms, nowMs)
   }

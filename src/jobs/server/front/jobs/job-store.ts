@@ -75,6 +75,8 @@ export interface JobStore {
     result: string,
     token?: string,
   ): Promise<boolean>
+  /** Like {@link complete}, for a store that is faster with a whole batch. */
+  completeAll?(completions: readonly JobCompletion[]): Promise<boolean[]>
   /**
    * Ends an open job. Returns false if it had ended, or is unknown.
    * @param claim If given, the job is cancelled only while that delivery is in flight.
@@ -254,4 +256,13 @@ export function jobReport(id: string, state: JobState, facts: JobFacts = {}): Jo
     error: state === 'unknown' ? whyUnknown(id, error) : errorOfJob(state, error),
     waits_for: waitsFor,
   }
+}
+
+/** The arguments of {@link JobStore.complete}. */
+export interface JobCompletion {
+  readonly id: string
+  readonly consumer: string
+  readonly attempt: number | undefined
+  readonly result: string
+  readonly token: string | undefined
 }

@@ -33,8 +33,7 @@ export type Settled = readonly [
 ]
 
 export type CompletedJob = readonly [
-  queue: number,
-  id: string,
+  place: number,
   progress: readonly string[],
   progressCount: number,
   us: number,
@@ -92,10 +91,10 @@ export const SETTLING = {
       AND ${APPLIES_EVENTS}
     RETURNING ${DELIVERY}, c.result),
   completed AS (${EVENTS.complete(jobsIn('removed'))}
-    RETURNING job.queue, job.name, progress, progress_count, submitted, signals),
+    RETURNING e.place, progress, progress_count, submitted, signals),
   settled AS (
     SELECT json_build_array(${REMOVED}, (
-      SELECT json_agg(json_build_array(queue, name, progress, progress_count,
+      SELECT json_agg(json_build_array(place, progress, progress_count,
         (1e6::float8 * date_part('epoch', now() - submitted))::bigint, signals))
       FROM completed))::text AS body)`,
 } as const

@@ -19,8 +19,11 @@ export function column<Row, Value>(
   rows: readonly Row[],
   read: (row: Row) => Value | undefined,
 ): (Value | null)[] {
-  const values = rows.map((row) => read(row) ?? null)
-  return values.every((value) => value === values[0]) ? values.slice(0, 1) : values
+  if (rows.length === 0) return []
+  const first = read(rows[0] as Row) ?? null
+  for (const row of rows)
+    if ((read(row) ?? null) !== first) return rows.map((one) => read(one) ?? null)
+  return [first]
 }
 
 /**
