@@ -95,7 +95,7 @@ export const DEFAULT_FLAGS = {
     since: '0.7',
     subject: 'A cancellation or a deadline that a function misses, because it is returning',
     on: 'The function is replayed, its last step rejects, and the run is cancelled.',
-    off: 'A run that unwinds and has steps completes, even if `cancel` has resolved with `true`.',
+    off: 'A run that unwinds completes, even if `cancel` has resolved with `true`.',
   },
   mergesQueuesOnRequest: {
     since: '0.7',

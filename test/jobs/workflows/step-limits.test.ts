@@ -131,6 +131,7 @@ describe('a step with a limit', () => {
     ['crashes without storage', {}, 'crash'],
     ['crashes with storage', STORED, 'crash'],
     ['stops with storage', STORED, 'stop'],
+    ['crashes, and merges only on request', { ...STORED, defaults: '0.7' as const }, 'crash'],
   ])('goes on under one limit if the node that has it %s', async (_, settings, end) => {
     const { fabric, node, pause, start } = await setUp(settings, 3)
     await fabric.settle(node.declareQueue('mpreg.limits'))
@@ -153,6 +154,9 @@ describe('a step with a limit', () => {
     await fabric.start(0)
     await fabric.advance(60_000)
     await expectService(3_000)
+    if (!('defaults' in settings)) return
+    const discarding = fabric.node(1).call('queue_discard', 'mpreg.limits')
+    expect(await fabric.settle(discarding)).toMatchObject({ discarded: [] })
   })
 
   it.each([false, true])(

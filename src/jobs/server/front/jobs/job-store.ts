@@ -118,9 +118,9 @@ export interface JobStore {
   followBlocked(listener: BlockedListener): void
 
   /**
-   * Calls the listener with each open run whose deadline has passed, and again every few seconds
-   * until it has ended or is cleaning up. A worker's read of such a run waits for the listener,
-   * which must not reject. A store has one listener.
+   * Calls the listener with each open run whose deadline has passed, and again from time to time
+   * until it has ended or is cleaning up. A worker's read of such a run waits for the listener, and
+   * fails if that rejects. A store has one listener.
    */
   followOverdue(listener: (id: string) => Promise<void>): Cancel
 

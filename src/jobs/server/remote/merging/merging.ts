@@ -12,6 +12,7 @@ import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { CatalogChange } from '../../../../cluster/fabric/index.ts'
 import type { Cancel, LogScope } from '../../../../core/base/index.ts'
 import { encodeJson, errorLine, type QueueEntry, RawJson } from '../../../../core/wire/index.ts'
+import { LIMITS_QUEUE } from '../../../wire/index.ts'
 import type { DividedQueue, HeldQueue } from '../../diagnosis/division-doctor.ts'
 import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
@@ -157,6 +158,8 @@ export class QueueMerging {
     const successor = others.find(
       (one) => mergeOnRequest(own, one) && isReplacedBy(own, one) && compareClaims(one, own) < 0,
     )
+    // Nodes force the queue of limits by themselves, so no operator would expect to deal with it.
+    if (successor !== undefined && name === LIMITS_QUEUE) return this.#moveTo(queue, successor)
     if (successor !== undefined) return void this.aside.add(queue, successor.node_id)
     const owner = ownerAmong(others)
     if (owner === undefined || compareClaims(own, owner) < 0) {
