@@ -63,8 +63,10 @@ const stored = Promise.withResolvers()
 worker.workflow('cold', (run) => run.step('first', () => 1).then(stored.resolve))
 const working = worker.work({ forMs: 10_000 })
 await worker.workflows.start('cold', null)
+// The first call may find nothing to do, and end before the run is stored.
+const again = worker.work({ forMs: 10_000 })
 await stored.promise`,
-    'await working',
+    'await Promise.all([working, again])',
   ),
   dbosWorker: timed(
     `const { DBOS } = await import('@dbos-inc/dbos-sdk')`,

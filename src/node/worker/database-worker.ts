@@ -57,6 +57,8 @@ export class PostgresWorker extends PostgresClient {
   readonly #options: SessionOptions
   readonly #definitions = new Set<Definition>()
   #invocation: Invocation | undefined
+  /** A call of `work` has its invocation as soon as this has resolved. */
+  #loading: Promise<typeof import('./invocation.ts')> | undefined
   /** Sessions for declarations run one at a time, to save connections. It never rejects. */
   #declaring: Promise<unknown> = Promise.resolve()
   #settingUp: Promise<void> | undefined
@@ -125,7 +127,8 @@ export class PostgresWorker extends PostgresClient {
     if (!this.hasDefinitions)
       throw new InvalidOptionError('work has nothing to do: call workflow or consume first')
     const beganMs = env.clock.monotonic()
-    const { Invocation } = await import('./invocation.ts')
+    this.#loading = import('./invocation.ts')
+    const { Invocation } = await this.#loading
     budget.loadingMs = env.clock.monotonic() - beganMs
     let result: WorkResult = { nextDueAt: new Date() }
     for (let isFirst = true; !this.#isClosing; isFirst = false) {
@@ -152,12 +155,26 @@ export class PostgresWorker extends PostgresClient {
 
   protected override async beforeCall(): Promise<void> {
     await (this.#settingUp ?? this.#declaring)
-    while ([...this.#definitions].some(({ declared }) => declared === undefined)) {
-      this.#settingUp ??= this.#declareAll().finally(() => {
+    while (this.#hasUndeclared) {
+      this.#settingUp ??= this.#declareMissing().finally(() => {
         this.#settingUp = undefined
       })
       await this.#settingUp
     }
+  }
+
+  get #hasUndeclared(): boolean {
+    return [...this.#definitions].some(({ declared }) => declared === undefined)
+  }
+
+  /** A call of `work` that is connecting will declare everything, which saves a second session. */
+  async #declareMissing(): Promise<void> {
+    if (this.#loading !== undefined) {
+      await this.#loading.catch(() => {})
+      const declared = async () => this.#invocation?.declared
+      await withTimeLimit(this.#env.timers, DECLARING_MS, declared, noAnswer)
+    }
+    if (this.#hasUndeclared) await this.#declareAll()
   }
 
   #declareAll(): Promise<void> {

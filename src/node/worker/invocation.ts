@@ -38,6 +38,7 @@ export class Invocation implements TimeLimit {
   readonly #started = new Set<Definition>()
   readonly #watched = new Set<Watched>()
   readonly #stopRequest = Promise.withResolvers<true>()
+  readonly #declared = Promise.withResolvers<void>()
   readonly #result: Promise<WorkResult>
   /** It is that of the call with the most time, which keeps the process from being frozen. */
   #budget: TimeBudget
@@ -62,6 +63,11 @@ export class Invocation implements TimeLimit {
 
   get isOver(): boolean {
     return this.#state === 'over'
+  }
+
+  /** Resolves when it has declared its first definitions, or has ended without doing so. */
+  get declared(): Promise<void> {
+    return this.#declared.promise
   }
 
   /** Resolves when the invocation or the time of this call is over. */
@@ -106,6 +112,7 @@ export class Invocation implements TimeLimit {
       while (!isDone && this.#budget.beginsForMs > 0)
       return await this.#finish()
     } finally {
+      this.#declared.resolve()
       this.#state = 'finishing'
       for (const definition of this.#started) definition.forget(this.#session)
       await this.#within(this.#budget.leftMs, this.#session.close())
@@ -123,6 +130,7 @@ export class Invocation implements TimeLimit {
     this.#state = 'working'
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))
+    this.#declared.resolve()
     this.#openingMs = clock.monotonic() - beganMs
     for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs); ) {
       await session.pause(pauseMs)

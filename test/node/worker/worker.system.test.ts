@@ -202,6 +202,24 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(await Promise.all(requests)).toEqual([...requests.keys()])
   })
 
+  it('opens no second session for a run that is started while it connects', async () => {
+    const name = newName()
+    const worker = await newWorker({ name })
+    await (await newWorker()).setUp()
+    const pool = poolOf(server.url)
+    await pool.query(`
+      CREATE TABLE public.session_seen (id text, node text);
+      CREATE FUNCTION see_session() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO public.session_seen VALUES (NEW.id, NEW.node); RETURN NULL; END';
+      CREATE TRIGGER seen AFTER INSERT ON mpreg.owner FOR EACH ROW EXECUTE FUNCTION see_session()`)
+    onTestFinished(async () => void (await pool.query('DROP FUNCTION see_session CASCADE')))
+    worker.workflow('one', (run) => run.step('first', () => 1))
+    void worker.work()
+    expect(await (await worker.workflows.start('one', null)).result()).toBe(1)
+    const { rows } = await pool.query('SELECT FROM session_seen WHERE node = $1', [name])
+    expect(rows).toHaveLength(1)
+  })
+
   it('gives a step the time of a later call that overlaps', async () => {
     const worker = await newWorker()
     worker.workflow('slow', (run) => run.step('slow', ({ attempt }) => sleep(3_500, attempt)))
