@@ -25,7 +25,7 @@ import { pathToFileURL } from 'node:url'
 import type { PluginContext } from 'rolldown'
 import { compileCache, pinnedNode, root, typeboxFile } from './bootstrap.mjs'
 import { inAscii } from './in-ascii.ts'
-import { NODE_MODULES } from './load-groups.ts'
+import { MONITORING_MODULES, NODE_MODULES } from './load-groups.ts'
 import { loadingFromBundle } from './loaded-now.ts'
 
 const CACHE = path.join(root, 'node_modules', '.cache')
@@ -44,9 +44,12 @@ const LOADED_TOGETHER: Readonly<Record<string, readonly string[]>> = {
   thread: ['src/node/storage/sqlite/worker.ts'],
   client: ['src/client-node.ts'],
   command: ['src/cli/main.ts'],
-  node: ['node/app/index', 'node/management/monitoring/node-monitoring', ...NODE_MODULES].map(
-    (name) => `src/${name}.ts`,
-  ),
+  node: [
+    'node/app/index',
+    'observe/http-api/monitor-app',
+    ...MONITORING_MODULES,
+    ...NODE_MODULES,
+  ].map((name) => `src/${name}.ts`),
   http: ['node_modules/fastify/fastify.js'],
 }
 

@@ -10,14 +10,18 @@ import path from 'node:path'
 import type { OutputChunk } from 'rolldown'
 
 const NODE = 'node/app/lifecycle/create-node'
+const SELF_DIAGNOSIS = 'node/diagnosis/fabric-problems/self-diagnosis'
 
 /**
- * The modules that a node with default settings loads before it starts listening. A module that is
+ * The modules that a node with default settings loads while it starts. A module that is
  * missing from this list still works, but is loaded from separate files.
  */
 export const NODE_MODULES: readonly string[] = [
   NODE,
   'observe/recording/meters',
+  'observe/recording/drivers/watch-drivers',
+  'node/management/monitoring/monitoring-loader',
+  'cluster/users/node-users',
   'cluster/persistence/running-persistence',
   'cluster/presence/node-presence',
   'observe/silences/silences',
@@ -26,10 +30,22 @@ export const NODE_MODULES: readonly string[] = [
   'jobs/server/running-queues',
 ]
 
+/** The modules that a node may load after its first work. */
+export const MONITORING_MODULES: readonly string[] = [
+  SELF_DIAGNOSIS,
+  'node/management/monitoring/node-monitoring',
+]
+
+const JOBS = [...NODE_MODULES, 'jobs/server/served-queues']
+
 /** The kinds of programs to group modules for, in addition to the package's entry points. */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   node: NODE_MODULES,
-  monitoring: [...NODE_MODULES, 'node/management/monitoring/node-monitoring'],
+  application: ['index', ...NODE_MODULES],
+  jobs: [...JOBS, 'jobs/server/registry/local-catalog'],
+  replica: [...JOBS, 'jobs/server/registry/postgres-catalog', 'node/storage/postgres/storage'],
+  diagnosis: [...NODE_MODULES, SELF_DIAGNOSIS],
+  monitoring: [...NODE_MODULES, ...MONITORING_MODULES],
   server: [...NODE_MODULES, 'tools/cli/server'],
   worker: ['node/worker/database-worker', 'node/worker/invocation'],
   call: ['tools/cli/client'],

@@ -21,6 +21,7 @@ import { PAGES, samplesOf } from '../support/guide-samples.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { startProgram } from '../support/run-mpreg.ts'
 import { commonJsProject } from './commonjs-types.ts'
+import { describeFirstJob } from './first-job.ts'
 import { type PackedProject, packCheckout } from './packed.ts'
 import { describeRuntimes } from './runtimes/runtime-checks.ts'
 import { describeCheckoutTools } from './tools/checkout-tools.ts'
@@ -306,6 +307,7 @@ describe('the packed package', () => {
     )
   })
 
+  describeFirstJob(() => project.folder)
   describeCheckoutTools(() => project.folder)
   describeRuntimes(() => project.folder)
 

@@ -115,6 +115,12 @@ export const DEFAULT_FLAGS = {
     on: '`start` logs a warning, and tries again every two seconds until it succeeds or the node is stopped. A wrong password, database, host name or certificate still fails at once.',
     off: '`start` rejects with `StorageError`.',
   },
+  loadsMonitoringLate: {
+    since: '0.7',
+    subject: 'The diagnosis and the alerts of a node without storage',
+    on: 'They are loaded a second after the start, or for the first monitoring request or link to another node. The port is open, and work is measured, from the start.',
+    off: '`start` loads them.',
+  },
   checksOutputOffsets: {
     since: '0.7',
     subject: 'The [offsets](jobs.md#output) that a node gives to a new reader of output',

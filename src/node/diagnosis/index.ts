@@ -3,18 +3,14 @@
  * other nodes. Start reading at fabric-problems/node-problems.ts.
  */
 export { NodeDegradations } from './degradations/node-degradations.ts'
-export { createExplainer, type Explainer } from './explain/explainer.ts'
+export type { Explainer } from './explain/explainer.ts'
 export type { CaseCollector, CaseSupplier } from './fabric-problems/case-exchange.ts'
 export { NodeProblems } from './fabric-problems/node-problems.ts'
 export { problemsFunction } from './fabric-problems/problem-exchange.ts'
-export { createSelfExamination, type SelfExamination } from './fabric-problems/self-examination.ts'
-export {
-  type FactSources,
-  type FactsWanted,
-  type NodeFacts,
-  nodeFacts,
-} from './facts/node-facts.ts'
-export { BrokenRoutes } from './routes/broken-routes.ts'
+export type { SelfDiagnosis } from './fabric-problems/self-diagnosis.ts'
+export type { SelfExamination } from './fabric-problems/self-examination.ts'
+export type { NodeFacts } from './facts/node-facts.ts'
+export { loadSelfDiagnosis } from './on-demand.ts'
 export { answerHop } from './routes/hop-questions.ts'
 export type { HopQuestion } from './routes/hop-report.ts'
 export { GroupedAlerts } from './thresholds/grouped-alerts.ts'

@@ -3,14 +3,14 @@
  * whole fabric. It implements the views that `http-api` serves. Only a node with monitoring loads
  * it.
  *
- * Start reading at monitoring/node-monitoring.ts.
+ * Start reading at monitoring/monitoring-loader.ts, and then monitoring/node-monitoring.ts.
  */
 
-export type { MonitoredNode } from './common/monitored-node.ts'
 export {
   type AcknowledgementAnswers,
   /** @internal */
   createSharedAcknowledgements,
 } from './common/shared-acknowledgements.ts'
 export type { MonitoringServer } from './monitoring/monitoring.ts'
+export type { MonitoringLoader, MonitoringLoaderDeps } from './monitoring/monitoring-loader.ts'
 export type { NodeMonitoring } from './monitoring/node-monitoring.ts'

@@ -19,7 +19,7 @@ export type {
   ReaderRights,
 } from './management/investigation-views.ts'
 export type { JobViews, QueueAddress } from './management/job-views.ts'
-export { type MountedDashboard, type MountPlace, mountDashboard } from './management/mounted.ts'
+export type { MountedDashboard, MountPlace } from './management/mounted.ts'
 export type { ProfileViews } from './management/profile-views.ts'
 export { systemRowKey } from './management/routes/catalog.ts'
 export type { SharedSession, SharedSessions } from './management/sessions.ts'
@@ -47,10 +47,10 @@ export { renderMetricsGuide } from './prometheus/guide.ts'
 export { bearerOf } from './secret.ts'
 export {
   createMonitorService,
-  type ManagementServing,
   type MonitorService,
-  type MonitorServiceOptions,
+  mountDashboard,
 } from './service.ts'
+export type { ManagementServing, MonitorServiceOptions } from './service-options.ts'
 export type {
   AlertViews,
   ConfigurationView,

@@ -7,6 +7,7 @@
 export async function loadMonitoring(): Promise<void> {
   await Promise.all([
     import('../../../observe/recording/meters.ts'),
+    import('../../management/monitoring/monitoring-loader.ts'),
     import('../../management/monitoring/node-monitoring.ts'),
   ])
 }

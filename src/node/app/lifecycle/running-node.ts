@@ -20,6 +20,7 @@ import {
   type Env,
   hostForUrl,
   type Member,
+  OnDemand,
   type PresenceEvent,
   type PresenceWatch,
   SOFTWARE_VERSION,
@@ -59,16 +60,11 @@ import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/in
 import type { Anywhere } from '../../client/anywhere.ts'
 import type { InProcessClient } from '../../client/in-process-client.ts'
 import {
-  BrokenRoutes,
-  createExplainer,
-  createSelfExamination,
   type Explainer,
-  type FactSources,
-  type FactsWanted,
+  loadSelfDiagnosis,
   type NodeFacts,
-  nodeFacts,
   problemsFunction,
-  type SelfExamination,
+  type SelfDiagnosis,
 } from '../../diagnosis/index.ts'
 import type { PeerExplanation, RouteTrace } from '../../host/index.ts'
 import {
@@ -114,7 +110,11 @@ import {
   workerFile,
 } from '../../host/index.ts'
 import type { NamedSystems } from '../../host/systems/definitions.ts'
-import type { MonitoredNode, NodeMonitoring } from '../../management/index.ts'
+import type {
+  MonitoringLoader,
+  MonitoringLoaderDeps,
+  NodeMonitoring,
+} from '../../management/index.ts'
 import type { SupervisedProcess } from '../multiprocess/supervised-process.ts'
 import {
   withIncomingArguments,
@@ -172,10 +172,17 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   #queues: NodeQueues | undefined
   /** Undefined until the node has started. */
   #fabric: RunningFabric | undefined
-  #brokenRoutes: BrokenRoutes | undefined
-  #examine: SelfExamination | undefined
+  readonly #diagnosis: OnDemand<SelfDiagnosis> = new OnDemand(() =>
+    loadSelfDiagnosis(this.#running(), () => ({
+      instanceId: this.instanceId,
+      uptimeSeconds: this.#uptimeSeconds(),
+      monitoringUrl: this.#monitoringUrl,
+      certificates: (this.#init.machine ?? this.#listeners).certificates,
+      telemetry: this.#monitoring?.ifLoaded?.telemetry,
+    })),
+  )
   /** Set only if the node runs in real time and monitoring is enabled. */
-  #monitoring: NodeMonitoring | undefined
+  #monitoring: MonitoringLoader | undefined
   #monitoringUrl: string | null = null
   readonly #inForce: SettingsInForce
   #startedMs: number | undefined
@@ -244,7 +251,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     const report = host.meters
       ? [
           reportFunction(
-            () => this.#monitoring?.answers,
+            async () => (await this.#monitoring?.load())?.answers,
             labelsOf(settings.name, SOFTWARE_VERSION, host),
             authorize,
           ),
@@ -252,8 +259,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       : []
     const problems = problemsFunction({
       clock: env.clock,
-      examined: () => this.#monitoring?.problems.own() ?? this.#examine?.(),
-      cases: () => this.#monitoring?.compared,
+      examined: () =>
+        this.#monitoring?.ifLoaded?.problems.own() ??
+        (this.#fabric && this.#diagnosis.get().examine()),
+      cases: () => this.#monitoring?.ifLoaded?.compared,
       authorize,
     })
     this.#addBuiltins([...own, ...report, problems, ...host.systems.functions])
@@ -492,24 +501,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   get explain(): Explainer {
-    return createExplainer(this.#running())
+    return this.#diagnosis.get().explain
   }
 
   diagnosis(): NodeFacts {
-    return this.#facts()
-  }
-
-  #facts(wanted?: FactsWanted): NodeFacts {
-    const sources: FactSources = {
-      running: this.#running(),
-      instanceId: this.instanceId,
-      uptimeSeconds: this.#uptimeSeconds(),
-      monitoringUrl: this.#monitoringUrl,
-      certificates: (this.#init.machine ?? this.#listeners).certificates,
-      brokenRoutes: this.#brokenRoutes?.facts() ?? [],
-      telemetry: this.#monitoring?.telemetry,
-    }
-    return nodeFacts(sources, wanted)
+    return this.#diagnosis.get().facts()
   }
 
   get monitoringUrl(): string | null {
@@ -552,11 +548,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   debugProblems(): readonly Problem[] | undefined {
-    return this.#monitoring?.problems.present()
+    return this.#monitoring?.ifLoaded?.problems.present()
   }
 
   debugManagement(): NodeMonitoring['managementViews'] | undefined {
-    return this.#monitoring?.managementViews
+    return this.#monitoring?.ifLoaded?.managementViews
   }
 
   debugWork(): WorkFeed {
@@ -620,12 +616,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         loopIdleMs: isReal ? loopIdleClock() : undefined,
       })
       this.#fabric = running
-      this.#brokenRoutes = new BrokenRoutes(running)
-      this.#examine = createSelfExamination(
-        running,
-        (wanted) => this.#facts(wanted),
-        this.#brokenRoutes,
-      )
       // Restore the route keys before any neighbour sends routes that must be verified with them.
       const restoringKeys = running.fabric.routingOnDemand.ifCreated?.restore()
       if (restoringKeys !== undefined) await restoringKeys
@@ -667,12 +657,11 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
    */
   async #startMonitoring(running: RunningFabric): Promise<void> {
     const { meters } = this.#host
-    const examine = this.#examine
-    if (meters === undefined || examine === undefined) return
-    const { NodeMonitoring } = await import('../../management/monitoring/node-monitoring.ts')
-    const node: MonitoredNode = {
+    // A node that is asked for its problems may have no file descriptor left for loading code.
+    if (meters === undefined) return void this.#diagnosis.get()
+    const { MonitoringLoader } = await import('../../management/monitoring/monitoring-loader.ts')
+    const node: MonitoringLoaderDeps['node'] = {
       version: SOFTWARE_VERSION,
-      explain: this.explain,
       workers: this.#workers,
       settings: this.#inForce,
       restart: new Restart({
@@ -686,7 +675,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       isRunning: () => this.#state === 'running' && this.isApplicationReady,
       monitoringUrl: () => this.#monitoringUrl,
       snapshot: () => this.#measuredSnapshot(),
-      diagnosis: () => this.diagnosis(),
       endpoints: () => this.#listeners.endpoints,
       network: () =>
         'snapshot' in this.#network ? (this.#network as SocketNetwork).snapshot() : undefined,
@@ -696,15 +684,15 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         fixedHolder: (headers) => this.#listeners.holderOf(headers),
       }),
     }
-    this.#monitoring = new NodeMonitoring({
+    this.#monitoring = new MonitoringLoader({
       node,
       running,
       meters,
       log: this.#init.log,
-      examine,
+      diagnosis: this.#diagnosis,
     })
     await this.#monitoring.start()
-    this.announceMonitoring(this.#monitoring.url)
+    this.announceMonitoring(this.#monitoring.server?.url ?? null)
   }
 
   stop(): Promise<void> {
@@ -790,15 +778,15 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
     for (const cleanUp of this.cleanUps) await cleanUp()
-    const handedOver = this.#monitoring?.degradations.leave()
+    const handedOver = this.#monitoring?.ifLoaded?.degradations.leave()
     if (handedOver) await handedOver
     this.#client.drain()
     this.#state = 'stopping'
-    this.#monitoring?.telemetry.stopping()
+    this.#monitoring?.ifLoaded?.telemetry.stopping()
     executor.refuseMore()
     // Pending receives return no messages, so that they do not delay the shutdown.
     systems.drain()
-    if (wasRunning) await this.#monitoring?.handOver()
+    if (wasRunning) await this.#monitoring?.ifLoaded?.handOver()
     await drained(this.#env, executor)
     // Fail the remaining requests while the links are still open to carry the replies.
     executor.close()

@@ -177,10 +177,9 @@ export class NodeTelemetry {
       this.#linkOpened(id, sender.clusterOf(id) ?? host.settings.clusterId)
     this.#stops.push(
       connections.observe((event) => {
-        if (event.type === 'connection_established') {
+        if (event.type === 'connection_established')
           this.#linkOpened(event.node_url, event.cluster_id)
-          this.#reportDial(event.node_url)
-        } else if (event.type === 'connection_lost') this.#linkLost(event)
+        else if (event.type === 'connection_lost') this.#linkLost(event)
       }),
       this.#watchLinks(),
     )
@@ -191,6 +190,7 @@ export class NodeTelemetry {
     if (cluster !== host.settings.clusterId)
       this.#meters.decided(fabric.peers.federationAllows(cluster, id).verdict)
     this.#meters.links.opened(id, cluster)
+    this.#reportDial(id)
   }
 
   #linkLost({ node_url: id, why }: LostConnection): void {

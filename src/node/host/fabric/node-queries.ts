@@ -148,11 +148,11 @@ export function askingInBatches<A extends Answers>(asking: Asking<A>): Asking<A>
 
 /**
  * Returns the function through which other nodes query this one.
- * @param answers Returns the query handlers, or undefined while the node has no monitoring.
+ * @param answers Resolves with the query handlers, or with undefined before the node has started.
  * @param about Tags that describe the node to the nodes that list it.
  */
 export function reportFunction(
-  answers: () => Answers | undefined,
+  answers: () => Promise<Answers | undefined>,
   about: readonly string[],
   authorize: NonNullable<FunctionOptions['authorize']>,
 ): SystemFunction {
@@ -167,7 +167,7 @@ export function reportFunction(
   return {
     name: REPORT_FUNCTION,
     async run({ caller }: Call, name: string, question: string): Promise<string> {
-      const known = answers()
+      const known = await answers()
       const answer =
         known !== undefined && Object.hasOwn(known, name) ? (known[name] as Answer) : undefined
       const text = JSON.stringify(

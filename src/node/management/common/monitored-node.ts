@@ -7,6 +7,8 @@ import type { MeasuredSnapshot, Restart, SettingsInForce, WorkerPool } from '../
 export interface MonitoredNode {
   /** The software version. */
   readonly version: string
+  /** When the node began to measure, in Unix seconds. */
+  readonly startedAt: number
   readonly explain: Explainer
   readonly workers: Pick<WorkerPool, 'hasRoom' | 'queueMax' | 'snapshot'>
   readonly settings: SettingsInForce

@@ -139,8 +139,8 @@ export class NodeManagement {
     }
     this.answers = selfAnswers(running, meters, this.#records, orders)
 
-    const known = { details, table, self: this.answers, problems, systems, startedAt: clock.wall() }
-    const sources = { ...known, asking, others }
+    const known = { details, table, self: this.answers, problems, systems }
+    const sources = { ...known, asking, others, startedAt: node.startedAt }
     const shown = systemViews(sources)
     this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })

@@ -14,29 +14,30 @@ import { errorLine } from '../../../core/wire/index.ts'
 import {
   createMonitorService,
   type FindHolder,
-  type ManagementViews,
   type MonitorService,
-  type MonitorViews,
   type MountedDashboard,
   type MountPlace,
   mountDashboard,
 } from '../../../observe/http-api/index.ts'
-import { claimPort, machineViews, type NodeHost, releasePort, tlsFiles } from '../../host/index.ts'
+import {
+  claimPort,
+  machineViews,
+  type NodeHost,
+  type RunningFabric,
+  releasePort,
+  tlsFiles,
+} from '../../host/index.ts'
 import { pageFolder } from '../common/page-folder.ts'
 import { sessionsInDatabase, sessionsInFiles } from '../common/session-stores.ts'
 import { createSharedSessions } from '../common/shared-sessions.ts'
+import type { NodeMonitoring } from './node-monitoring.ts'
 
 export type MonitoringServer = ReturnType<typeof createMonitoringServer>
 
-/**
- * @param nodeId The node's id. Its host replaces a wildcard address in the server's URL, because
- *   others cannot connect to a wildcard.
- */
+/** @param load Resolves with what the routes serve. It is not called before they are needed. */
 export function createMonitoringServer(
-  node: NodeHost,
-  nodeId: string,
-  views: () => MonitorViews,
-  management: ManagementViews,
+  { host: node, nodeId }: RunningFabric,
+  load: () => Promise<Pick<NodeMonitoring, 'managementViews' | 'views'>>,
   findHolder: FindHolder | undefined,
 ) {
   const { env, settings } = node
@@ -53,16 +54,18 @@ export function createMonitoringServer(
     /** The server's URL, or null while it is not listening. */
     get url() {
       if (service === undefined) return null
+      // Others cannot connect to a wildcard address, so the host of the node's id replaces it.
       const reachable = isWildcardHost(host) ? new URL(nodeId).hostname : hostForUrl(host)
       return `${settings.monitoringTls ? 'https' : 'http'}://${reachable}:${service.port}`
     },
 
     /** Mounts another instance of the dashboard and its API on the application's web server. */
-    mount(place: MountPlace): Promise<MountedDashboard> {
+    async mount(place: MountPlace): Promise<MountedDashboard> {
+      const { managementViews, views } = await load()
       return mountDashboard(place, {
         sharedSessions: sessionsOf(node, machineViews.get(settings)?.directory),
         env,
-        views: management,
+        views: managementViews,
         pageFolder,
         identity: views().identity,
         token: settings.monitoringToken,
@@ -79,7 +82,7 @@ export function createMonitoringServer(
     async start() {
       if (settings.monitoringPort === null) claimed = await claimPort(env.log, 'monitoring')
       const tls = settings.monitoringTls ? await loadHttpsTls(env, tlsFiles(settings)) : undefined
-      const opening = createMonitorService(views(), {
+      const opening = createMonitorService(async () => (await load()).views(), {
         env,
         host,
         port: settings.monitoringPort ?? claimed ?? 0,
@@ -96,7 +99,7 @@ export function createMonitoringServer(
         ...(tls && { certificateName: (socket) => clientCertificateName(socket as TLSSocket) }),
         management: {
           sharedSessions: sessionsOf(node),
-          views: management,
+          views: async () => (await load()).managementViews,
           pageFolder,
           changesEnabled: settings.mgmtEnabled,
           allowInsecure: settings.mgmtAllowInsecure,

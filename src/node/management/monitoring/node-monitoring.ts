@@ -1,11 +1,11 @@
 /**
- * The monitoring of a running node: the evaluation of its measurements, and the service that shows
- * the results.
+ * The monitoring of a running node: the evaluation of its measurements, and the views that show
+ * the results. monitoring-loader.ts loads and starts it.
  */
 
 import { replicasSystem } from '../../../cluster/replicas/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../../core/base/index.ts'
-import type { Finding, Log } from '../../../core/telemetry/index.ts'
+import type { Finding, Log, ProcessProbe } from '../../../core/telemetry/index.ts'
 import { type AlertHistoryRecord, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
@@ -31,7 +31,7 @@ import {
   QuietAlerts,
 } from '../../diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { createProcessProbe, standardOutput } from '../../host/index.ts'
+import { standardOutput } from '../../host/index.ts'
 import type { SelfAnswers } from '../answers/own-answers.ts'
 import { SurgeFindings } from '../answers/surge-findings.ts'
 import { LogSwitches } from '../common/log-switches.ts'
@@ -40,10 +40,9 @@ import { ProfiledFindings } from '../profiles/profiled-findings.ts'
 import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
-import { NodeWork } from '../work/node-work.ts'
+import type { NodeWork } from '../work/node-work.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement } from './management.ts'
-import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
 import { nodeViews } from './views.ts'
 
 /**
@@ -60,6 +59,8 @@ export interface NodeMonitoringDeps {
   readonly meters: Meters
   readonly log: Log
   readonly examine: SelfExamination
+  readonly probe: ProcessProbe
+  readonly work: NodeWork
 }
 
 export class NodeMonitoring {
@@ -81,19 +82,16 @@ export class NodeMonitoring {
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
   readonly #groupedAlerts: GroupedAlerts | undefined
-  /** Undefined on a simulated machine, which has no HTTP service. */
-  readonly #server: MonitoringServer | undefined
   #stops: readonly Cancel[] = []
   #isStored = false
 
-  constructor({ examine, log, meters, node, running }: NodeMonitoringDeps) {
+  constructor({ examine, log, meters, node, probe, running, work }: NodeMonitoringDeps) {
     const { fabric, host, nodeId, remote } = running
-    const { env, machine, settings, systems } = host
+    const { env, settings, systems } = host
     this.#running = running
-    const probe = machine?.probe ?? createProcessProbe()
     this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
     const { telemetry } = this
-    this.#work = new NodeWork(running, node, probe)
+    this.#work = work
     this.degradations = new NodeDegradations(running)
     this.#silences = systems.of(silencesSystem).api as Silences
     this.problems = new NodeProblems(
@@ -140,14 +138,6 @@ export class NodeMonitoring {
     this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
     this.views = () => nodeViews({ ...given, management })
     this.managementViews = management.views
-    if (machine === undefined)
-      this.#server = createMonitoringServer(
-        running.host,
-        nodeId,
-        this.views,
-        this.managementViews,
-        node.findHolder,
-      )
   }
 
   /** The handlers for the queries that other nodes can send to this node. */
@@ -155,17 +145,6 @@ export class NodeMonitoring {
     return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
   }
 
-  /** The monitoring URL, or null while the server is not listening. */
-  get url(): string | null {
-    return this.#server?.url ?? null
-  }
-
-  /** Undefined on a simulated machine. */
-  get server(): Pick<MonitoringServer, 'mount'> | undefined {
-    return this.#server
-  }
-
-  /** Rejects with `MonitorListenError` if the server cannot listen. */
   async start(): Promise<void> {
     const { env, storage } = this.#running.host
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
@@ -203,9 +182,7 @@ export class NodeMonitoring {
     await this.#management.start(opened)
     const replicas = this.#running.host.systems.of(replicasSystem).api
     if (replicas !== undefined) replicas.ended.work = this.#management.history
-    await this.#work.start(this.#isStored ? opened?.keys : undefined)
     await this.degradations.start(this.problems, opened)
-    await this.#server?.start()
   }
 
   /** Gives another node what would be lost with this one. It needs the node's links. */
@@ -213,13 +190,13 @@ export class NodeMonitoring {
     return this.#management.handOver()
   }
 
-  async stop(): Promise<void> {
-    // The server would wait for a request that is taking a profile.
+  stopProfiles(): void {
     this.#management.profiles.stop()
-    await this.#server?.stop()
+  }
+
+  async stop(): Promise<void> {
     this.#followed.stop()
     this.degradations.stop()
-    this.#work.stop()
     this.#management.stop()
     await this.problems.stop()
     for (const stop of this.#stops) stop()

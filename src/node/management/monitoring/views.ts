@@ -50,7 +50,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
   const { clusterId, name, federationConfig } = settings
   const { api: discovery } = systems.of(discoverySystem)
   const { clock } = env
-  const startedAt = clock.wall()
+  const { startedAt } = node
 
   return {
     identity: () => ({

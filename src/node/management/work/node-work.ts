@@ -27,7 +27,7 @@ const DIFFERENCES_MAX = 5
 export class NodeWork {
   readonly answers: WorkAnswers
   readonly #running: RunningFabric
-  readonly #node: MonitoredNode
+  readonly #node: Pick<MonitoredNode, 'workers'>
   readonly #probe: ProcessProbe
   readonly #changes: ChangeSources
   readonly #reports: AnnouncedReports
@@ -38,7 +38,11 @@ export class NodeWork {
   /** Unix seconds. */
   #startedAt = 0
 
-  constructor(running: RunningFabric, node: MonitoredNode, probe: ProcessProbe) {
+  constructor(
+    running: RunningFabric,
+    node: Pick<MonitoredNode, 'settings' | 'workers'>,
+    probe: ProcessProbe,
+  ) {
     const { fabric, host, remote } = running
     const { clusterId } = host.settings
     const { catalog } = fabric

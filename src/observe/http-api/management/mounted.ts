@@ -34,7 +34,7 @@ type MountOptions = Omit<
 
 const PUBLIC = { host: '0.0.0.0', tokenRequired: true, localAccess: false } as const
 
-export async function mountDashboard(
+export async function createMountedDashboard(
   { port, prefix }: MountPlace,
   options: MountOptions,
 ): Promise<MountedDashboard> {

@@ -1,0 +1,133 @@
+/**
+ * Starts the monitoring of a node in two stages. The first binds the port and records what could
+ * not be found out later. The second, node-monitoring.ts, evaluates the records, and is a fifth of
+ * a node's code. The table of measurements ends no interval before it has an observer, so the
+ * second stage sees all earlier work.
+ *
+ * A node may put off the second stage until its first request, its first link to another node, or
+ * a second after its start.
+ */
+import { type Cancel, defaultFlagsOf, type OnDemand } from '../../../core/base/index.ts'
+import type { Log, ProcessProbe } from '../../../core/telemetry/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
+import type { Meters } from '../../../observe/recording/index.ts'
+import type { SelfDiagnosis } from '../../diagnosis/index.ts'
+import { createProcessProbe, type RunningFabric } from '../../host/index.ts'
+import type { MonitoredNode } from '../common/monitored-node.ts'
+import { NodeWork } from '../work/node-work.ts'
+import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
+import type { NodeMonitoring } from './node-monitoring.ts'
+
+const LOAD_AFTER_MS = 1_000
+const RETRY_MS = 10_000
+
+export interface MonitoringLoaderDeps {
+  readonly node: Omit<MonitoredNode, 'diagnosis' | 'explain' | 'startedAt'>
+  readonly running: RunningFabric
+  readonly meters: Meters
+  readonly log: Log
+  readonly diagnosis: OnDemand<SelfDiagnosis>
+}
+
+export class MonitoringLoader {
+  /** Undefined on a simulated machine, which has no HTTP service. */
+  readonly server: MonitoringServer | undefined
+  readonly #deps: MonitoringLoaderDeps
+  readonly #probe: ProcessProbe
+  readonly #work: NodeWork
+  readonly #startedAt: number
+  /** Cancels the timers and the observer that would begin the load. */
+  readonly #triggers: Cancel[] = []
+  #loading: Promise<NodeMonitoring> | undefined
+  #loaded: NodeMonitoring | undefined
+  #isStopped = false
+
+  constructor(deps: MonitoringLoaderDeps) {
+    const { node, running } = deps
+    const { env, machine } = running.host
+    this.#deps = deps
+    this.#startedAt = env.clock.wall()
+    this.#probe = machine?.probe ?? createProcessProbe()
+    this.#work = new NodeWork(running, node, this.#probe)
+    if (machine === undefined)
+      this.server = createMonitoringServer(running, () => this.load(), node.findHolder)
+  }
+
+  get ifLoaded(): NodeMonitoring | undefined {
+    return this.#loaded
+  }
+
+  /** Rejects with `MonitorListenError` if the server cannot listen. */
+  async start(): Promise<void> {
+    const { env, machine, settings, storage } = this.#deps.running.host
+    const opened = storage.open()
+    await this.#work.start(opened?.isDurable === true ? opened.keys : undefined)
+    // A stored job may end the process at once, after every start. So a node with storage first
+    // stores its start, reads why it crashed, and finishes the interrupted actions of operators.
+    const canWait = opened === undefined && machine === undefined
+    if (canWait && defaultFlagsOf(settings.defaults).loadsMonitoringLate) {
+      const load = () => this.#loadInBackground()
+      this.#probe.start()
+      this.#triggers.push(
+        env.timers.after(LOAD_AFTER_MS, load),
+        env.timers.every(RETRY_MS, load),
+        this.#deps.running.fabric.peers.events.observe(({ type }) => {
+          if (type === 'connection_established') load()
+        }),
+      )
+    } else await this.load()
+    await this.server?.start()
+  }
+
+  /** Resolves when the second stage runs. If its code cannot be read, the next call tries again. */
+  load(): Promise<NodeMonitoring> {
+    this.#loading ??= this.#load().catch((error: unknown) => {
+      if (this.#loaded === undefined) this.#loading = undefined
+      throw error
+    })
+    return this.#loading
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#cancelTriggers()
+    await this.#loading?.catch(() => {})
+    // The server would wait for a request that is taking a profile.
+    this.#loaded?.stopProfiles()
+    await this.server?.stop()
+    this.#work.stop()
+    if (this.#loaded === undefined) this.#probe.stop()
+    else await this.#loaded.stop()
+  }
+
+  async #load(): Promise<NodeMonitoring> {
+    if (this.#isStopped) throw new Error('the node has stopped')
+    const { diagnosis, node } = this.#deps
+    const { examine, explain, facts } = diagnosis.get()
+    const { NodeMonitoring } = await import('./node-monitoring.ts')
+    this.#loaded = new NodeMonitoring({
+      ...this.#deps,
+      node: { ...node, explain, diagnosis: () => facts(), startedAt: this.#startedAt },
+      examine,
+      probe: this.#probe,
+      work: this.#work,
+    })
+    this.#cancelTriggers()
+    await this.#loaded.start()
+    return this.#loaded
+  }
+
+  #loadInBackground(): void {
+    const log = this.#deps.running.host.env.log.scope('fabric.monitoring')
+    this.load().catch((error: unknown) =>
+      log.error(
+        `monitoring could not be loaded, so this node raises no alerts: ${errorLine(error)}`,
+        error,
+      ),
+    )
+  }
+
+  #cancelTriggers(): void {
+    for (const cancel of this.#triggers.splice(0)) cancel()
+  }
+}
