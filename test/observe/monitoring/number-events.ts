@@ -251,10 +251,11 @@ export async function createScene(): Promise<Scene> {
         const { metrics } = (await node.json('/metrics/federation')).body
         const { p95_latency_ms: ms } = (await node.json('/performance')).body.performance_summary
         const slowerMs = 2 * Math.max(ms, metrics.p95_latency_ms ?? 0) + 5
-        const length = CALLS / 8 + Math.ceil(metrics.total_operations / 16)
-        for (let i = 0; i < CALLS / 2; i++)
-          for (const name of ['b', 'c', 'd']) await client.call(`${name}.good`)
-        await Promise.all(Array.from({ length }, () => client.call('c.slow', slowerMs)))
+        // For the median, the slow calls must outnumber all earlier ones. The surplus goes to 'c',
+        // because the later events need exact shares of failures at the other two.
+        const toC = Math.max(CALLS / 2, metrics.total_operations - CALLS / 2)
+        for (const [name, length] of Object.entries({ b: CALLS / 2, c: toC, d: CALLS / 2 }))
+          await Promise.all(Array.from({ length }, () => client.call(`${name}.slow`, slowerMs)))
       },
       async 'calls under way'() {
         const times = { 'b.hang': HANGING_NEAR, 'c.hang': HANGING_FAR, 'd.hang': HANGING_SELDOM }
