@@ -11,10 +11,13 @@
  */
 import './core/platform/node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync, RegisterOptions } from 'fastify'
+import { consoleLogWith, createLiteEnv, defaultFlagsOf, withTimeLimit } from './core/base/index.ts'
+import { errorLine } from './core/wire/index.ts'
 import {
   attachOptionsOf,
   type HostedNodeOptions,
   hostedNode,
+  lifecycleOf,
   type Node,
   serveInFastify,
   startUnlessRunning,
@@ -40,6 +43,9 @@ declare module 'fastify' {
     readonly mpreg: FastifyMpregTypes extends { readonly node: infer N } ? N : Node
   }
 }
+
+/** The plugin's own time limit ends this much earlier than that of Fastify. */
+const TIMEOUT_MARGIN_MS = 50
 
 /** The node's log level for each of Fastify's. */
 const LOG_LEVELS = {
@@ -78,6 +84,7 @@ function withRegisterOptions(given: FastifyMpregOptions & RegisterOptions): Fast
 }
 
 async function plugin(app: FastifyInstance, given: FastifyMpregOptions): Promise<void> {
+  const beganMs = performance.now()
   const options = withRegisterOptions(given)
   const node = await hostedNode(options)
   const attachOptions = { ...attachOptionsOf(options), closeServer: () => app.close() }
@@ -86,7 +93,36 @@ async function plugin(app: FastifyInstance, given: FastifyMpregOptions): Promise
   // The node stops after Fastify has closed its server, and before it closes the plugins that were
   // registered earlier.
   app.addHook('onClose', () => node.stop())
-  await startUnlessRunning(node)
+  const { pluginTimeout = 0 } = app.initialConfig
+  if (pluginTimeout > 0) await startWithin(node, pluginTimeout, performance.now() - beganMs)
+  else await startUnlessRunning(node)
+}
+
+/**
+ * A plugin cannot extend its time limit, and Fastify's error blames a promise that never resolves.
+ * This fails first, with the cause and the remedy. The wait for the database gets only half of the
+ * time, because a parent plugin may have used an unknown part of it.
+ */
+async function startWithin(node: Node, limitMs: number, usedMs: number): Promise<void> {
+  const advice = `the node has not started within Fastify's pluginTimeout of ${limitMs} ms. To let it wait for its storage, create the application with fastify({ pluginTimeout: 0 })`
+  const { timers } = createLiteEnv({ log: consoleLogWith() })
+  let isWaitOver = false
+  const cancel = timers.after(Math.max(0, limitMs / 2 - usedMs), () => {
+    isWaitOver = defaultFlagsOf(node.settings.defaults).waitsForDatabase
+    lifecycleOf(node).skipDatabaseWait()
+  })
+  const late = () => Object.assign(new Error(advice), { code: 'FST_ERR_PLUGIN_TIMEOUT' })
+  const leftMs = Math.max(0, limitMs - usedMs - TIMEOUT_MARGIN_MS)
+  try {
+    await withTimeLimit(timers, leftMs, () => startUnlessRunning(node), late)
+  } catch (cause) {
+    if (!isWaitOver || Object(cause).code !== 'storage_unavailable') throw cause
+    throw Object.assign(new Error(`${advice}. ${errorLine(cause)}`, { cause }), {
+      code: 'storage_unavailable',
+    })
+  } finally {
+    cancel()
+  }
 }
 
 export const fastifyMpreg: FastifyPluginAsync<FastifyMpregOptions> = Object.assign(plugin, {

@@ -30,8 +30,8 @@ const cache = { ttlSeconds: 60, tags: (item: string) => [`price-${item}`] }
 if (SHOP_ROLES.includes('prices')) node.register('prices.quote', database.quote, { cache })
 if (SHOP_ROLES.includes('stock')) node.register('stock.reserve', database.reserve)
 
-// The plugin starts the node. Browsers connect at /mpreg.
-const app = fastify()
+// The plugin starts the node, which may have much to restore. Browsers connect at /mpreg.
+const app = fastify({ pluginTimeout: 0 })
 await app.register(fastifyMpreg, { node, dashboard: '/admin' })
 
 // A queue in SQLite is unavailable while its process restarts, so each process has its own queue of

@@ -2,7 +2,8 @@
 import { fastify } from 'fastify'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { fastifyMpreg } from '../../../src/fastify.ts'
-import type { Node } from '../../../src/node/app/index.ts'
+import { createNode, type Node } from '../../../src/node/app/index.ts'
+import { freePort } from '../storage/postgres-server.ts'
 import { connected, createQuietNode, QUIET } from './web-world.ts'
 
 function createApp() {
@@ -29,6 +30,24 @@ describe('the Fastify plugin', () => {
     expect(await page.call('add', 5, 6)).toBe(11)
     await app.close()
     expect(app.mpreg.endpoints).toEqual([])
+  })
+
+  it('names the database that it has waited for, also inside a slow plugin', async () => {
+    const databaseUrl = `postgres://a@127.0.0.1:${await freePort()}/a`
+    const node = await createNode({ ...QUIET, databaseUrl, defaults: '0.7' })
+    onTestFinished(() => node.stop())
+    const app = fastify({ pluginTimeout: 16_000 }).register(async (parent) => {
+      await new Promise((resolve) => setTimeout(resolve, 300))
+      await parent.register(fastifyMpreg, { node })
+    })
+    await expect(app.ready()).rejects.toThrow(/pluginTimeout: 0.*ECONNREFUSED/)
+  })
+
+  it('says what to do if any other start outlasts the time that Fastify allows', async () => {
+    const node = await createQuietNode()
+    node.start = () => new Promise(() => {})
+    const app = fastify({ pluginTimeout: 500 }).register(fastifyMpreg, { node })
+    await expect(app.ready()).rejects.toThrow('pluginTimeout: 0')
   })
 
   it('starts a node that the application supplies, unless it is already running', async () => {
