@@ -17,12 +17,11 @@ import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
 import { FailureHandler } from './failure-handler.ts'
 import type { FailedJob } from './job-api.ts'
-import { WorkTimeLimitError } from './job-errors.ts'
 import { JobFollowers } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { OutputPublisher } from './output/output-publisher.ts'
 import { HandledMessage, type MessageFields, type QueuedMessage } from './queued-message.ts'
-import { needsWatching, runHandler } from './run-handler.ts'
+import { type HandlerEnv, needsWatching, runHandler } from './run-handler.ts'
 import { Settler } from './settler.ts'
 import { countedFailures, isStorageFailure } from './storage-failures.ts'
 import {
@@ -293,8 +292,9 @@ export class QueueConsumer<T> implements Consumer {
     if (job !== undefined) await job.end()
     const isOver = job?.isOver === true
     if (!isOver) void this.#calls.report(error, message)
-    if (!isOver && error instanceof WorkTimeLimitError && error.beganLate)
-      return this.#settler.giveBack(work).then(() => this.#end(work))
+    const { timeLimit }: HandlerEnv = this.#deps.env
+    if (!isOver && timeLimit && (await timeLimit.excuse(error, this.#calls, work)))
+      return this.#settler.giveBack(work, (error as Error).message).then(() => this.#end(work))
     const isFinal = job?.fate === 'hopeless' || isNonRetryable(error)
     const settle = () =>
       isOver ? this.#settler.letGo(work, hasKey) : this.#settler.fail(message, work, error, isFinal)

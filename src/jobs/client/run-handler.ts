@@ -26,6 +26,12 @@ export type HandlerEnv = Pick<Env, 'timers' | 'uncaught'> & { readonly timeLimit
 export interface TimeLimit {
   /** Calls `onEnd` if the work that begins now has not been cancelled by then. */
   watch(onEnd: (error: WorkTimeLimitError) => void, isRun: boolean): Cancel
+  /** Resolves with true if the delivery has only begun too late, and its failure uses no retry. */
+  excuse(
+    error: unknown,
+    consumer: { readonly queue: string; readonly subscriberId: string },
+    delivery: { readonly messageId: string; readonly attempt: number },
+  ): Promise<boolean>
 }
 
 /** Whether {@link runHandler} has anything to watch. If not, the handler can be called directly. */

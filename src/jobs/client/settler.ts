@@ -78,14 +78,17 @@ export class Settler<T> {
     this.#sendCompletions()
   }
 
-  /** Returns a message that no handler has seen. The queue does not count this attempt. */
-  giveBack({ attempt, messageId, token }: DeliveryClaim): Promise<void> {
+  /** Returns a message at once. Without a detail, the queue does not count this attempt. */
+  giveBack(
+    { attempt, messageId, token }: DeliveryClaim,
+    detail: string = CONSUMER_STOPPED,
+  ): Promise<void> {
     const unseen = {
       message_id: messageId,
       attempt,
       token,
       delay_seconds: 0,
-      detail: CONSUMER_STOPPED,
+      detail,
     }
     return this.#settle('queue_nack', unseen)
   }

@@ -5,13 +5,14 @@
 
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
-import type { PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
+import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import { OUTCOME_LIMITS } from './front/jobs/job-store.ts'
+import { MISSING_MS_MAX } from './jobs/job-dependencies.ts'
 import { NodeLimits } from './limits/node-limits.ts'
 import { isUnchanged, withDeclaredDefaults } from './registry/option-changes.ts'
 import { PostgresCatalog } from './registry/postgres-catalog.ts'
@@ -36,6 +37,8 @@ export interface WorkerQueuesInit {
 
 /** The time limit of a call to the service. It is that of a node with default settings. */
 export const CALL_MS = 30_000
+/** Within this time, a blocked job asks for a missing queue again. */
+const DEPENDENCY_RETRY_MS = 10_000
 /** Nothing is published here, so the topic routes of queues are left to the nodes. */
 const NO_TOPICS = { subscribe: () => ({ ok: true }) as const, unsubscribe: () => true }
 /** Only the HTTP API of a node shows timelines. */
@@ -48,6 +51,9 @@ export class WorkerQueues {
   readonly #queues: QueueRegistry
   readonly #access: QueueAccess
   readonly #limits: NodeLimits
+  readonly #clock: Env['clock']
+  /** The monotonic time from which the missing queues of dependencies count as lost. */
+  #queuesLostMs = Number.NEGATIVE_INFINITY
 
   constructor(init: WorkerQueuesInit) {
     const { clusterId, env, name, work } = init
@@ -72,6 +78,7 @@ export class WorkerQueues {
     }
     const messageBytesMax = roomWithin(FRAME_BYTES_MAX)
     this.#storage = init.storage
+    this.#clock = env.clock
     this.#catalog = new PostgresCatalog(
       { ...host, clusterId, exchange: NO_TOPICS, messageBytesMax, observer, storage },
       { ...QUEUES_PRESETS.standard, outcomes },
@@ -79,7 +86,9 @@ export class WorkerQueues {
     this.#queues = new QueueRegistry(this.#catalog)
     this.#access = new QueueAccess(host, this.#queues)
     const deps = { host, queues: this.#queues, meters: observer.meters }
-    this.service = new JobService(deps, this.#access)
+    this.service = new JobService(deps, this.#access, {
+      isQueueLost: (queue) => this.#isLost(queue),
+    })
     this.#limits = new NodeLimits({
       env,
       work,
@@ -136,13 +145,34 @@ export class WorkerQueues {
       this.#storage.shared.nextDueInMs(served),
       this.#limits.nextRoundInMs(served.consumed),
     ]
-    return Math.min(...(await Promise.all(times)))
+    const inMs = Math.min(...(await Promise.all(times)))
+    const lostInMs = this.#queuesLostMs - this.#clock.monotonic()
+    return lostInMs > -DEPENDENCY_RETRY_MS ? Math.min(inMs, lostInMs) : inMs
+  }
+
+  /** Lets the failure of this delivery use no retry. Resolves with false if that has not worked. */
+  async excuse(name: string, claim: PostgresClaim): Promise<boolean> {
+    const queue = this.#catalog.get(name)
+    return (
+      queue !== undefined && this.#storage.shared.excuse(queue.number, claim).catch(() => false)
+    )
   }
 
   close(): void {
     this.service.jobs.close()
     this.#limits.close()
     this.#queues.close()
+  }
+
+  /**
+   * A node may reach the queue outside the database, so it is left to nodes while there are any.
+   */
+  async #isLost(name: string): Promise<boolean> {
+    await this.#catalog.reload()
+    if (this.#access.isListed(name)) return false
+    const leftMs = MISSING_MS_MAX - (await this.#storage.shared.withoutNodesForMs())
+    this.#queuesLostMs = leftMs > 0 ? this.#clock.monotonic() + leftMs : Number.NEGATIVE_INFINITY
+    return leftMs <= 0
   }
 
   async #declare(name: string, given: Partial<QueueConfig>): Promise<QueueDeclared> {

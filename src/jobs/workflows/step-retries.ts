@@ -13,7 +13,7 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 const RETRIES = 3
 /** A step that keeps beginning too late for `work({ forMs })` uses its retries after all. */
-const LATE_ATTEMPTS_MAX = 5
+export const LATE_ATTEMPTS_MAX = 5
 const RETRY_DELAYS = { initialMs: 1_000, maxMs: 300_000 }
 
 export interface FailedAttempt {

@@ -58,6 +58,10 @@ export interface WorkMethods {
    * worker does that too, but a long migration may not fit into the time limit of a function.
    */
   setUp(): Promise<void>
+  /**
+   * Runs `work`. Inside a step or a handler, it records that as a request to the dependency `name`.
+   */
+  measure<T>(name: string, work: () => T): Promise<Awaited<T>>
 }
 
 /** A client that can also do the work. Its definitions run only during a call of `work`. */

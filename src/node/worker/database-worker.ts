@@ -143,8 +143,21 @@ export class PostgresWorker extends PostgresClient {
     return result
   }
 
-  /** Running handlers may still use the client. */
+  /** Only a call of `work` stores measurements, so this measures only its steps and handlers. */
+  async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
+    checkName('the name of a dependency', name)
+    checkCallback('the work to measure', work)
+    return await (this.#invocation?.isCaller ? this.#invocation.measure(name, work) : work())
+  }
+
+  /** Running handlers may still use the client. One that calls this must not wait for itself. */
   override async close(): Promise<void> {
+    const closing = this.#close()
+    if (this.#invocation?.isCaller) closing.catch(() => {})
+    else await closing
+  }
+
+  async #close(): Promise<void> {
     this.#isClosing = true
     if (this.#invocation !== undefined) await this.#invocation.stop()
     await Promise.all([super.close(), this.#declaring])

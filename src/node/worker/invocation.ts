@@ -4,11 +4,13 @@
  * time. Then it lets the running steps finish, interrupts those that do not, and hands their runs
  * back.
  */
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
 import { WorkTimeLimitError } from '../../jobs/client/job-errors.ts'
 import type { TimeLimit } from '../../jobs/client/run-handler.ts'
 import { callError } from '../../jobs/database-client/index.ts'
+import { LATE_ATTEMPTS_MAX } from '../../jobs/workflows/step-retries.ts'
 import type { WorkResult } from './api.ts'
 import type { Definition } from './definition.ts'
 import type { TimeBudget } from './time-budget.ts'
@@ -24,6 +26,9 @@ const STOP_MS = 30_000
  * Work that has had this share of the longest possible time would not fit into another call either.
  */
 const FULL_SHARE = 0.9
+
+/** Handlers and steps inherit it from the start of their consumer. */
+const current = new AsyncLocalStorage<Invocation>()
 
 interface Watched {
   readonly beganMs: number
@@ -64,6 +69,15 @@ export class Invocation implements TimeLimit {
     return this.#state === 'over'
   }
 
+  /** Whether the present code is one of its handlers or steps. */
+  get isCaller(): boolean {
+    return current.getStore() === this && !this.isOver
+  }
+
+  measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
+    return this.#session.dependencies.measure(name, work)
+  }
+
   /** Resolves when the invocation or the time of this call is over. */
   async serve(budget: TimeBudget): Promise<WorkResult> {
     if (this.#state === 'finishing') {
@@ -92,9 +106,17 @@ export class Invocation implements TimeLimit {
     return () => void this.#watched.delete(watched)
   }
 
+  async excuse(
+    ...[error, { queue, subscriberId }, { attempt, messageId }]: Parameters<TimeLimit['excuse']>
+  ): Promise<boolean> {
+    const isLate = error instanceof WorkTimeLimitError && error.beganLate
+    if (!isLate || attempt > LATE_ATTEMPTS_MAX) return false
+    return this.#session.queues.excuse(queue, { id: messageId, attempt, consumer: subscriberId })
+  }
+
   #start(definition: Definition): Promise<void> {
     this.#started.add(definition)
-    return definition.startOn(this.#session)
+    return current.run(this, () => definition.startOn(this.#session))
   }
 
   async #run(): Promise<WorkResult> {

@@ -34,11 +34,12 @@ const QUIET_MS = 20
 export class WorkerSession implements OwnNode {
   readonly client: InProcessClient
   readonly queues: WorkerQueues
+  readonly dependencies: DependencyMeters
   readonly #env: Env
   readonly #timers: SessionTimers
   readonly #storage: PostgresQueueStorage
   readonly #work: WorkTable
-  readonly #dependencies: DependencyMeters | undefined
+  readonly #detectsDependencies: boolean
   readonly #origin: WorkOrigin
   readonly #tracer: ProgramOptions['tracer']
   readonly #consumed = new Set<string>()
@@ -67,8 +68,8 @@ export class WorkerSession implements OwnNode {
     this.#env = env
     this.#storage = storage
     this.#work = work
-    this.#dependencies =
-      options.detectDependencies === false ? undefined : new DependencyMeters(env, work, release)
+    this.#detectsDependencies = options.detectDependencies !== false
+    this.dependencies = new DependencyMeters(env, work, release)
     this.#origin = work.origins.of({ program: program.program, release })
     this.#tracer = options.program.tracer
     this.queues = new WorkerQueues({ ...options, clusterId, env, name, storage, work })
@@ -89,8 +90,10 @@ export class WorkerSession implements OwnNode {
   start(): void {
     for (const { level, text } of this.#storage.remarks)
       this.#env.log.scope('core.persistence')[level](text)
-    this.#dependencies?.watchProcess()
-    this.#stopDrivers = this.#dependencies && watchDrivers(this.#dependencies)
+    if (this.#detectsDependencies) {
+      this.dependencies.watchProcess()
+      this.#stopDrivers = watchDrivers(this.dependencies)
+    }
     this.#work.onInterval((interval) => this.#store(interval))
     this.queues.start()
     this.client.start()
@@ -129,7 +132,7 @@ export class WorkerSession implements OwnNode {
     this.client.close()
     this.queues.close()
     this.#stopDrivers?.()
-    this.#dependencies?.close()
+    this.dependencies.close()
     this.#timers.close()
     this.#store(this.#work.takeUnfinished())
     await Promise.allSettled([this.#storing, ...this.#statements])

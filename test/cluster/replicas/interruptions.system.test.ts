@@ -9,6 +9,7 @@ import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/conf
 import { PostgresSchedules } from '../../../src/jobs/server/registry/postgres-schedules.ts'
 import type { PostgresQueueState } from '../../../src/jobs/storage/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/index.ts'
+import { connect } from '../../../src/postgres.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -106,13 +107,46 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       await pool.query('UPDATE mpreg.message SET due = now() - $1::interval', [by])
       const isAcknowledged = async () =>
         (await own.queue.engine.settlements.acknowledgeMany([['m', 1]], subscriberId)).length === 0
-      return { isAcknowledged, other, own }
+      return { id, isAcknowledged, other, own, subscriberId }
     }
 
     it('keeps it while its lease lasts', async () => {
       const { isAcknowledged, other } = await overdue('kept')
       expect((await other.store.sweep()).failed).toEqual([])
       expect(await isAcknowledged()).toBe(true)
+    })
+
+    it.each([
+      ['loses it to a node that has had the database all along', 1, 1],
+      ['keeps it if the other node has had an outage too', 20, 0],
+    ])('%s', async (_, gapSeconds, count) => {
+      const { other } = await overdue(`gap${gapSeconds}s`)
+      for (let seconds = 90; seconds >= gapSeconds; seconds--)
+        other.store.leases.noteSweep(performance.now() - 1_000 * seconds)
+      expect((await other.store.sweep()).failed).toHaveLength(count)
+    })
+
+    it.each([
+      ['loses it', false, [2]],
+      ['keeps its lease by extending it', true, []],
+    ])('%s in the time that a brief worker allows', async (_, isAlive, attempts) => {
+      const { id, own, subscriberId } = await overdue(`brief${isAlive}`)
+      await using worker = await connect({ databaseUrl: server.url, clusterId: id })
+      const seen: number[] = []
+      worker.consume('q', ({ attempt }) => void seen.push(attempt))
+      const brief = { forMs: 20_000, stepMs: 10_000 }
+      const { nextDueAt } = await worker.work(brief)
+      expect(Number(nextDueAt)).toBeGreaterThan(Date.now())
+      expect(seen).toEqual([])
+      if (isAlive)
+        await own.store.extend(
+          own.queue.number,
+          { id: 'm', attempt: 1, consumer: subscriberId },
+          60,
+        )
+      await pool.query('UPDATE mpreg.message SET due = now()')
+      await worker.work(brief)
+      expect(seen).toEqual(attempts)
     })
 
     it('ends it itself if its consumer could have extended it', async () => {

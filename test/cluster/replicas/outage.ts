@@ -21,7 +21,7 @@ export interface Outcome {
   readonly lateMs: Readonly<Record<string, number>>
 }
 
-/** The timeout of the handlers that run during the outage, which the longer outages outlast. */
+/** The timeout of the handlers that run during an outage of all. Longer outages outlast it. */
 const LEASED = { defaultVisibilityTimeoutSeconds: 15, maxRetries: 0 }
 /** No other may time out, and a message that is delivered in vain stays away for that long. */
 const PATIENT = { defaultVisibilityTimeoutSeconds: 600, maxRetries: 0 }
@@ -39,7 +39,7 @@ export async function suffer(serverUrl: string, outage: Outage): Promise<Outcome
   const other = await startReplica(outage.affects === 'all' ? proxy.url : url)
   try {
     const work = new Work(worker, other)
-    await work.prepare()
+    await work.prepare(outage.affects === 'all' ? LEASED : PATIENT)
     await sleep(WARM_UP_MS)
     await work.begin(outage.seconds)
     proxy[outage.kind]()
@@ -66,11 +66,11 @@ class Work {
     this.#other = other
   }
 
-  async prepare(): Promise<void> {
+  async prepare(ofHeld: typeof LEASED): Promise<void> {
     const worker = this.#worker
     const options = { onError() {}, concurrency: 5 }
     for (const queue of ['held', 'delayed', 'tick', 'steady'])
-      await worker.declareQueue(queue, queue === 'held' ? LEASED : PATIENT)
+      await worker.declareQueue(queue, queue === 'held' ? ofHeld : PATIENT)
     const hold = async (name: string): Promise<string> => {
       this.#ran(name)
       await this.handlersMayEnd.promise
@@ -87,7 +87,7 @@ class Work {
         await run.step('first', () => hold('held step'))
         return run.step('second', () => this.#ran('step'))
       },
-      { ...settings, queue: LEASED },
+      { ...settings, queue: ofHeld },
     )
     worker.workflow(
       'nap',

@@ -282,6 +282,26 @@ describe('queues that two nodes declare before they are linked', () => {
     expect(await dependent()).toMatchObject([{ state: next }])
   })
 
+  it('refuse to change a job of the newer one until the merge, and start no second', async () => {
+    const { call, fabric, waiting } = await linkedAfter(70_000)
+    const ask = (verb: string, more: object, id = 'at-1') => {
+      const kwargs = { queue_name: NAME, job_id: id, ...more }
+      return fabric.settle(fabric.node(2).callWith({ kwargs }, `queue_job_${verb}`))
+    }
+    const signal = { name: 'go', value: 1 }
+    const start = { ...signal, payload: 'second' }
+    const request = { ...signal, request_id: 'r' }
+    const changes = { signal, start_or_signal: start, request, cancel: {}, retry: {} }
+    for (const [verb, more] of Object.entries(changes))
+      await expect.soft(ask(verb, more), verb).rejects.toThrow('mpreg queue merge bills')
+    expect(await waiting(2)).toEqual(['at 0'])
+    expect(await ask('signal', signal, 'at-0')).toEqual({ state: 'waiting' })
+    expect(await ask('start_or_signal', start, 'other')).toMatchObject({ is_new: true })
+    await call(0, 'merge')
+    await fabric.advance(5_000)
+    expect(await ask('start_or_signal', start)).toMatchObject({ is_new: false })
+  })
+
   it('give up the jobs of the newer one ten minutes after its node is lost', async () => {
     const { fabric, states } = await linkedAfter(70_000)
     for (const index of [1, 2]) fabric.crash(index)

@@ -227,6 +227,73 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     expect(seen).toEqual([1, 2])
   })
 
+  it('fails a job whose dependency has lost its queue, once no node can have it', async () => {
+    await poolOf(server.url).query('CREATE DATABASE deleted')
+    const databaseUrl = new URL('/deleted', server.url).href
+    const clusterId = newName()
+    const worker = await newWorker({ clusterId, databaseUrl })
+    const pool = poolOf(databaseUrl)
+    const node = await startNode(databaseUrl, { clusterId })
+    await expect
+      .poll(async () => (await pool.query('SELECT node FROM mpreg.owner')).rows)
+      .toEqual([{ node: node.url }])
+    await node.stop()
+    await worker.declareQueue('first')
+    worker.consume('second', () => {})
+    const job = await worker.submit('second', null, { after: [await worker.submit('first', null)] })
+    await pool.query("DELETE FROM mpreg.queue WHERE name = 'first'")
+    const { nextDueAt } = await worker.work(AMPLE)
+    expect([nextDueAt, (await job.status()).state]).toEqual([expect.any(Date), 'blocked'])
+    await pool.query("UPDATE mpreg.owner SET seen = seen - interval '10 min'")
+    expect(await worker.work(AMPLE)).toEqual({ nextDueAt: null })
+    expect((await job.status()).error).toContain('its queue does not exist')
+  })
+
+  it('excuses only five late starts of a message', async () => {
+    const clusterId = newName()
+    const sender = await newWorker({ clusterId })
+    await sender.declareQueue('unlucky', { maxRetries: 0 })
+    await sender.send('unlucky', null)
+    const job = await sender.submit('unlucky', null)
+    const starts: string[] = []
+    const worker = await newWorker({ clusterId })
+    let late = Promise.withResolvers<void>()
+    worker.consume('other', () => sleep(500).then(late.resolve))
+    for (let isDone = false; !isDone && starts.length <= 12; ) {
+      late = Promise.withResolvers()
+      await worker.send('other', null)
+      // On a busy machine, a brief call may not even connect.
+      const working = worker.work({ forMs: 4_000, stepMs: 0 }).catch(() => {})
+      await Promise.race([late.promise, working])
+      await using _ = worker.consume(
+        'unlucky',
+        ({ messageId }) => starts.push(messageId) && never(),
+        { concurrency: 2, onError() {} },
+      )
+      await working
+      isDone = starts.length === 12 && (await job.status()).state === 'failed'
+    }
+    expect(starts).toHaveLength(12)
+    await expect(job.result()).rejects.toThrow('set stepMs')
+  })
+
+  it.each(['consume', 'consumeBatch', 'workflow'] as const)(
+    'can be closed from a handler of %s, which still completes',
+    async (method) => {
+      const clusterId = newName()
+      const [worker, client] = [await newWorker({ clusterId }), await newWorker({ clusterId })]
+      const close = () => sleep(1).then(() => worker.close())
+      if (method === 'workflow') worker.workflow('last', (run) => run.step('close', close))
+      else worker[method]('last', close)
+      await worker.setUp()
+      const job = await (method === 'workflow'
+        ? client.workflows.start('last', null)
+        : client.submit('last', null))
+      await worker.work()
+      expect((await job.status()).state).toBe('completed')
+    },
+  )
+
   it('breaks a deadlock of slots, although nothing is due', async () => {
     const worker = await newWorker()
     const options = { queue: { maxOpenPerKey: 1 }, onError() {} }

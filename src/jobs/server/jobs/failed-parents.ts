@@ -15,6 +15,11 @@ export interface DependencySource {
   awaitJobs(queue: string, ids: readonly string[], waitMs: number): Promise<readonly JobReport[]>
   /** Returns whether a merge may still bring jobs that this queue does not know. */
   isDivided(queue: Queue): boolean
+  /**
+   * Decides whether a missing queue is gone for good. A worker provides it, because it may not last
+   * long enough to wait for the queue, and cannot see the queues outside its database.
+   */
+  readonly isQueueLost?: ((queue: string) => Promise<boolean>) | undefined
   /** Retries a job, if it is still failed because of `cause`. */
   resume(queue: Queue, id: string, cause: JobReference): Promise<unknown>
 }

@@ -42,7 +42,7 @@ import { type DependencySource, FailedParents } from './failed-parents.ts'
 import type { JobHolds, Waiter } from './job-holds.ts'
 
 /** How long a queue that no node announces is assumed to belong to a node that is restarting. */
-const MISSING_MS_MAX = 10 * 60_000
+export const MISSING_MS_MAX = 10 * 60_000
 /** Results up to this total travel with the message. The consumer reads larger ones on demand. */
 const HEADER_CHARACTERS_MAX = 4 * JOB_RESULT_CHARACTERS_MAX
 /** The refusals that are permanent, so that a retry would not help. */
@@ -391,17 +391,22 @@ export class JobDependencies {
       source.isFailing = false
       return reports
     } catch (error) {
+      if (!(error instanceof QueueNotFoundError)) source.missingSinceMs = undefined
+      else if (await this.#isLost(name, source))
+        return ids.map((id) => jobReport(id, 'unknown', { error: 'its queue does not exist' }))
       if (!source.isFailing && source.polls.size > 0)
         this.#log.warn(
           `blocked jobs could not read the outcomes of their dependencies in queue ${name}, and will retry: ${errorLine(error)}`,
         )
       source.isFailing = true
-      const nowMs = this.#env.clock.monotonic()
-      const sinceMs = source.missingSinceMs ?? nowMs
-      source.missingSinceMs = error instanceof QueueNotFoundError ? sinceMs : undefined
-      if (source.missingSinceMs === undefined || nowMs - sinceMs < MISSING_MS_MAX) throw error
-      return ids.map((id) => jobReport(id, 'unknown', { error: 'its queue does not exist' }))
+      throw error
     }
+  }
+
+  async #isLost(name: string, source: Source): Promise<boolean> {
+    const nowMs = this.#env.clock.monotonic()
+    source.missingSinceMs ??= nowMs
+    return this.#source.isQueueLost?.(name) ?? nowMs - source.missingSinceMs >= MISSING_MS_MAX
   }
 
   #note(dependency: Dependency, report: JobReport | undefined): void {

@@ -36,6 +36,7 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { DeadlockFinder, waitsOf } from './deadlocks.ts'
+import type { DependencySource } from './failed-parents.ts'
 import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.ts'
@@ -71,6 +72,7 @@ export interface QueuesOnDemand {
 
 export interface JobsOptions {
   readonly onDemand?: QueuesOnDemand
+  readonly isQueueLost?: DependencySource['isQueueLost']
   /** A node passes it, to find the jobs of other nodes too. */
   readonly createFinder?: (reports: JobReports) => JobFinder
 }
@@ -107,6 +109,8 @@ export class NodeJobs {
   readonly #lookups = new Map<Queue, Promise<boolean>>()
   /** The ids that are being submitted, each prefixed with its queue's name. */
   readonly #submitting = new Set<string>()
+  /** The searches in queues that are set aside, by the queue's name and the job's id. */
+  readonly #asideChecks = new Map<string, Promise<void>>()
   readonly #warned = new WeakSet<Queue>()
   /** When `start` was called, in monotonic milliseconds. */
   #startedMs = 0
@@ -116,7 +120,7 @@ export class NodeJobs {
     env: Env,
     queues: QueueRegistry,
     access: QueueAccess,
-    { createFinder, onDemand }: JobsOptions = {},
+    { createFinder, isQueueLost, onDemand }: JobsOptions = {},
   ) {
     this.#env = env
     this.#onDemand = onDemand
@@ -141,6 +145,7 @@ export class NodeJobs {
       awaitJobs: (...request) => this.#awaitJobs(...request),
       isDivided: (queue) =>
         env.clock.monotonic() - this.#startedMs < this.#joiningMs || access.isDivided(queue),
+      isQueueLost,
       resume: (queue, id, cause) => this.retry(queue, id, cause),
     })
   }
@@ -276,7 +281,7 @@ export class NodeJobs {
   cancel(address: JobAddress, call: Call, reason: string, force: boolean): Promise<unknown> {
     const { job_id: id, queue_name: queueName } = address
     // Earlier releases refuse an argument that they do not know.
-    return this.at(address, call, { reason, ...(force && { force }) }, async (queue) => {
+    return this.change(address, call, { reason, ...(force && { force }) }, async (queue) => {
       const cancelled = await cancelJob(queue, id, reason, { force })
       const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
       if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
@@ -297,6 +302,32 @@ export class NodeJobs {
   ): Promise<unknown> {
     checkJobId(address.queue_name, address.job_id)
     return this.search.at(address, call, kwargs, run)
+  }
+
+  /**
+   * Like {@link at}, for a call that must not take a job for unknown while it is set aside.
+   * @throws {JobMovingError} If only a queue that is set aside may have the job.
+   */
+  change(...[address, call, kwargs, run]: Parameters<NodeJobs['at']>): Promise<unknown> {
+    return this.at(address, call, kwargs, (queue) =>
+      this.#access.hasCopySetAside(queue.name)
+        ? this.#refuseIfSetAside(queue, address.job_id).then(() => run(queue))
+        : run(queue),
+    )
+  }
+
+  /** Concurrent calls for one job share a check, so that no signal overtakes another. */
+  #refuseIfSetAside(queue: Queue, id: string): Promise<void> {
+    const key = `${queue.name}\n${id}`
+    const check = async () => {
+      if (await isKnown(queue, id)) return
+      if ((await this.#access.jobsSetAside(queue.name, [id]))?.has(id))
+        throw new JobMovingError(queue.name, id, { isSetAside: true })
+    }
+    const checking =
+      this.#asideChecks.get(key) ?? check().finally(() => this.#asideChecks.delete(key))
+    this.#asideChecks.set(key, checking)
+    return checking
   }
 
   /**

@@ -179,6 +179,11 @@ export class QueueAccess {
     return false
   }
 
+  /** Returns whether another node has set aside a queue of this name, whose jobs still count. */
+  hasCopySetAside(_name: string): boolean {
+    return false
+  }
+
   /** Finds those of the jobs that may be in a copy that is set aside, if the queue has any copy. */
   jobsSetAside(_name: string, _ids: readonly string[]): Promise<ReadonlySet<string>> | undefined {
     return undefined

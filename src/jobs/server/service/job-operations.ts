@@ -194,7 +194,7 @@ function referencesIn(queue: string, given: readonly unknown[]): JobReference[] 
 function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServiceDeps): Operation {
   return operation('queue_job_fork', (input, call) => {
     const { job_id: id, local_only: _, queue_name: name, ...kwargs } = input
-    return jobs.at(input, call, kwargs, async (queue) => {
+    return jobs.change(input, call, kwargs, async (queue) => {
       // During a merge, another queue of this name may already have the fork.
       if (access.isMerging(queue)) throw new JobMovingError(name, id)
       const answer = await forkRun(queue, id, {

@@ -56,7 +56,7 @@ export function repairOperations(access: QueueAccess, jobs: NodeJobs, env: Env):
     operation('queue_job_retry', async (input, call) => {
       await checkParentDelivery(env, access, input)
       const { cause, job_id: id, queue_name: name } = input
-      return jobs.at(input, call, { cause }, (queue) =>
+      return jobs.change(input, call, { cause }, (queue) =>
         jobs.retry(queue, id, cause === null ? undefined : referenceIn(name, cause)),
       )
     }),

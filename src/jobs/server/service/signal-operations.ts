@@ -100,7 +100,7 @@ function signalOperation(
       const endMs = Math.min(clock.monotonic() + CLOSED_MS_MAX, call.deadlineMs)
       const run = `${queueName}\n${id}`
       // The run is looked up each time, because its queue may move meanwhile.
-      const attempt = () => jobs.at(input, call, kwargs, add)
+      const attempt = () => jobs.change(input, call, kwargs, add)
       return lines.send(run, attempt, async () => {
         for (let tries = 1; ; tries++) {
           call.signal.throwIfAborted()
@@ -137,7 +137,7 @@ function startOrSignalOperation(
         options,
         is_from_hook: input.is_from_hook,
       }
-      return jobs.at(input, call, kwargs, async (queue) => {
+      return jobs.change(input, call, kwargs, async (queue) => {
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
         const ofRun = parsed(options) ?? {}
         jobs.priorities.check(queue, ofRun)
@@ -233,7 +233,7 @@ function requestOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       if (input.length > JOB_RESULT_CHARACTERS_MAX)
         throw refuse('a request', `at most ${JOB_RESULT_CHARACTERS_MAX} characters as JSON`)
       const kwargs = { name, request_id: id, value: new RawJson(input), is_sent, checks_loss }
-      return jobs.at(given, call, kwargs, async (queue) => {
+      return jobs.change(given, call, kwargs, async (queue) => {
         const request = { run, name: name.toWellFormed(), id, input }
         const wasMerging = access.isMerging(queue)
         const read = checks_loss ? outcomeOrLoss : outcomeOf

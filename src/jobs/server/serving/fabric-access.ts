@@ -261,6 +261,10 @@ export class FabricAccess extends QueueAccess {
     return this.announced(name).some((entry) => targetOf(entry) !== undefined)
   }
 
+  override hasCopySetAside(name: string): boolean {
+    return this.joined?.merging?.asideJobs.hasCopy(name) === true
+  }
+
   override jobsSetAside(
     name: string,
     ids: readonly string[],
@@ -271,7 +275,7 @@ export class FabricAccess extends QueueAccess {
 
   override isDivided(queue: Queue): boolean {
     if (queue.moves === undefined) return false
-    if (this.joined?.merging?.asideJobs.hasCopy(queue.name)) return true
+    if (this.hasCopySetAside(queue.name)) return true
     const others = [...this.announced(queue.name), ...(this.joined?.absent.of(queue.name) ?? [])]
     return others.length > 0 || this.isMerging(queue)
   }

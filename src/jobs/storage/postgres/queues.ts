@@ -47,7 +47,7 @@ import * as backlog from './statements/backlog.ts'
 import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
-import { findNextDue, type ServedQueueNames } from './statements/next-due.ts'
+import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 import type { Wakes } from './wakes.ts'
@@ -66,6 +66,8 @@ export interface QueueTablesDeps {
   /** Wakes the nodes for messages in transactions. By default, the tables are polled for them. */
   readonly commits?: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursorLimits?: CursorLimits
+  /** Set for a worker that is no node. See delivery-leases.ts. */
+  readonly revokesLeases?: boolean
 }
 
 export type PostgresQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
@@ -235,6 +237,12 @@ export class PostgresQueueTables {
     return found?.inMs ?? Number.POSITIVE_INFINITY
   }
 
+  /** See {@link findLastNode}. Resolves with infinity if no node is remembered. */
+  async withoutNodesForMs(): Promise<number> {
+    const [found] = await findLastNode(this.#query, this.#scope)
+    return found?.agoMs ?? Number.POSITIVE_INFINITY
+  }
+
   // --- keys ---
 
   /**
@@ -332,6 +340,11 @@ export class PostgresQueueTables {
     )
   }
 
+  /** See {@link deliveries.excuseDelivery}. */
+  excuse(queue: number, claim: PostgresClaim): Promise<boolean> {
+    return isOne(deliveries.excuseDelivery(this.#query, this.#claimed(queue, claim)))
+  }
+
   inFlightAt(queue: number, consumer: string, max: number): Promise<readonly PostgresInFlight[]> {
     return deliveries.listInFlight(this.#query, { queue, consumer, max })
   }
@@ -380,7 +393,9 @@ export class PostgresQueueTables {
     const returned = await this.#fetches.lost.recover((tokens) =>
       deliveries.returnLost(this.#query, { ...this.#scope, owner, tokens }),
     )
-    const own = { owner, judgedUntilMs: this.leases.judgedUntilMs() }
+    const own = { owner, ...this.leases.noteSweep(performance.now()) }
+    if (this.#deps.revokesLeases && !own.judgesOthers)
+      await deliveries.revokeLeases(this.#query, this.#scope)
     const failed = await deliveries.reclaimOverdue(this.#query, { ...this.#scope, ...own })
     const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
     const resumed = await this.jobs.steps.wakeDue()

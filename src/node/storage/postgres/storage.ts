@@ -92,7 +92,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   const migrations = MIGRATIONS.map(({ number }) => number)
   const epochs = new Epochs({ query: ask, cluster, migrations, migrate: migrateAgain })
   const tables = { query, cluster, owner, wakes, node: () => nodeId }
-  const shared = new PostgresQueueTables(tables)
+  const shared = new PostgresQueueTables({ ...tables, revokesLeases: worker !== undefined })
   heartbeats.onBeat = (nowMs) => {
     shared.leases.heartbeatMs = nowMs
   }

@@ -6,14 +6,16 @@
 import { MpregError } from '../../../../core/wire/index.ts'
 import { isMessageId } from '../config.ts'
 
-/** The job is being moved to another queue or node. */
+/** The job is being moved to another queue or node, or waits for an operator to move it. */
 export class JobMovingError extends MpregError {
   override readonly name = 'JobMovingError'
   readonly code = 'job_moving'
 
-  constructor(queue: string, id: string) {
+  constructor(queue: string, id: string, { isSetAside = false } = {}) {
     super(
-      `job ${id} of queue ${queue} is moving to another node, and was not changed; try again in a moment`,
+      isSetAside
+        ? `job ${id} of queue ${queue} was not changed, because it may be in a second queue of that name that is set aside; try again after mpreg queue merge ${queue}, or ask mpreg doctor`
+        : `job ${id} of queue ${queue} is moving to another node, and was not changed; try again in a moment`,
     )
   }
 }

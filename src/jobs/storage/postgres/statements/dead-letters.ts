@@ -112,7 +112,8 @@ export const redriveLetters = statement<Selection>(`
           WHEN 'priority' THEN coalesce(${optionOf('m', 'priority')}, 0)
           ELSE 0
         END,
-        deliveries_max = CASE WHEN ${isJob('m')} THEN ${OWN_DELIVERIES_MAX} ELSE m.deliveries_max END
+        deliveries_max = CASE WHEN ${isJob('m')} OR m.postponed IS NOT NULL
+          THEN ${OWN_DELIVERIES_MAX} ELSE m.deliveries_max END
     FROM back
     WHERE ${lookedUp('m.id', 'back.id')} AND ${APPLIES_EVENTS}
     RETURNING ${REDRIVEN_COLUMNS}, back.reason_code),

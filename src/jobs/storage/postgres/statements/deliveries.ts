@@ -4,6 +4,7 @@ import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { JOB_PROGRESS_KEPT } from '../../../wire/index.ts'
 import { JOB_PARTS, JOB_POSTPONED_SECONDS } from '../../job-table.ts'
+import { type LeaseVerdict, RECOVERY_SECONDS } from '../delivery-leases.ts'
 import { DELIVERED_AT, HAS_TIME } from '../functions/fragments.ts'
 import { REPLACED_GRACE } from '../key-schema.ts'
 import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn, keepStart } from '../life-cycle.ts'
@@ -99,6 +100,13 @@ export const returnLost = statement<OfFetches & Sweep, LeftFlight>(
 
 export const releaseMessage = statement<Claimed, LeftFlight>(giveBack(CLAIMED))
 
+/** Allows a message one more delivery, so that the failure of the present one uses no retry. */
+export const excuseDelivery = statement<Claimed>(`
+  UPDATE mpreg.message m
+  SET deliveries_max = m.deliveries_max + 1, postponed = coalesce(m.postponed, now())
+  WHERE ${CLAIMED} AND m.deliveries_max > 0 AND ${APPLIES_EVENTS}
+  RETURNING name`)
+
 const TIMEOUT_SECONDS = "CASE WHEN m.consumers = '{}' THEN m.pushed_for ELSE m.pulled_for END"
 const EXTENDED_DUE = `greatest(m.due, now() + coalesce(@seconds::float8, ${TIMEOUT_SECONDS}) * interval '1 s')`
 
@@ -111,7 +119,7 @@ export const MOVED_COLUMNS = `${EVENT_COLUMNS}, lower(m.extended) AS delivered`
 export const extendDeadline = statement<Claimed & { seconds: number | undefined }>(`
   WITH moved AS (
     UPDATE mpreg.message m
-    SET ${movedDeadline(EXTENDED_DUE)}
+    SET ${movedDeadline(EXTENDED_DUE)}, owner = coalesce(m.owner, @owner::text)
     WHERE ${CLAIMED} AND ${APPLIES_EVENTS}
     RETURNING ${MOVED_COLUMNS}),
   kept AS (${keepStart(jobsIn('moved'))})
@@ -233,14 +241,31 @@ const lockOverdue = (condition: string, columns: string): string => `LATERAL (
 /** See delivery-leases.ts. */
 const MAY_TIME_OUT = `consumers IS NOT NULL AND (
             NOT mpreg.is_leased(owner, consumers, due, pulled_for)
-            OR owner = @owner::text AND due <= to_timestamp(@judgedUntilMs::float8 / 1000))`
+            OR (owner = @owner::text OR @judgesOthers::boolean)
+              AND due <= to_timestamp(@judgedUntilMs::float8 / 1000))`
+
+/**
+ * Replaces the leases of overdue deliveries with a last deadline, by which a live replica has
+ * recovered from an outage. A delivery without an owner has no lease, until it is extended.
+ */
+export const revokeLeases = statement<Sweep>(`
+  WITH moved AS (
+    UPDATE mpreg.message m
+    SET ${movedDeadline(`now() + interval '${RECOVERY_SECONDS} s'`)}, owner = NULL
+    WHERE ${APPLIES_EVENTS} AND m.id = ANY (ARRAY(
+      SELECT m.id
+      FROM mpreg.queue q
+      CROSS JOIN ${lockOverdue('consumers IS NOT NULL AND mpreg.is_leased(owner, consumers, due, pulled_for)', 'id')}
+      WHERE q.cluster = @cluster))
+    RETURNING ${MOVED_COLUMNS})
+  ${keepStart(jobsIn('moved'))}`)
 
 /**
  * Fails the deliveries that no consumer acknowledged in time. Deliveries of a dead replica have no
  * owner, and are retried without back-off because they have already waited.
  */
 export const reclaimOverdue = statement<
-  Sweep & { owner: string; judgedUntilMs: number },
+  Sweep & LeaseVerdict & { owner: string },
   PostgresOutcome & LeftFlight
 >(`
   WITH failure AS MATERIALIZED (

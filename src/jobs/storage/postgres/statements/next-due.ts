@@ -39,3 +39,13 @@ export const findNextDue = statement<
   SELECT 1000 * (date_part('epoch', min(due)) - date_part('epoch', now())) AS "inMs"
   FROM times
   WHERE isfinite(due)`)
+
+/**
+ * Finds the time since the last heartbeat of a node that may belong to this cluster. Only replicas
+ * register their cluster. Other nodes differ from workers in that their name is a URL.
+ */
+export const findLastNode = statement<{ cluster: string }, { agoMs: number | null }>(`
+  SELECT 1000 * date_part('epoch', now() - max(o.seen)) AS "agoMs"
+  FROM mpreg.owner o
+  LEFT JOIN mpreg.replica r ON r.owner = o.id
+  WHERE coalesce(r.cluster = @cluster, o.node LIKE '%://%')`)
