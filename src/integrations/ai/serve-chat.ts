@@ -30,6 +30,10 @@ export function serveChat<Tools extends ToolSet = ToolSet>(
   options: ChatOptions<Tools>,
 ): ChatWorker {
   checkSdkVersion()
+  if (typeof node?.untyped?.register !== 'function')
+    throw new InvalidOptionError(
+      'serveChat needs a node, because browsers call its functions. On a serverless host, call it in the setup of createNextNode',
+    )
   return serve(node.untyped, options as unknown as ChatOptions)
 }
 

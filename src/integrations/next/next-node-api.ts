@@ -16,7 +16,7 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
   readonly separateWorkers?: boolean | undefined
   /**
    * Runs the application on a host that freezes it between requests, such as Vercel. Under
-   * `next dev` and in `runWorker`, the option has no effect.
+   * `next dev`, it only refuses the members that such a host lacks. `runWorker` ignores it.
    */
   readonly serverless?: ServerlessOptions | undefined
   /**

@@ -16,6 +16,7 @@ import {
   settingsFromEnvironment,
 } from '../../node/app/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
+import { withoutFabric } from './fabric-members.ts'
 import type { NextNodeOptions } from './next-node-api.ts'
 import { stopWithNext } from './stop-with-next.ts'
 import { isNextBuild, isNextDev, refuseServerless, warnOfOldNext } from './surroundings.ts'
@@ -212,17 +213,22 @@ export class NodeKeeper {
     const handler = (): Handler => createHandler(node, login)
     const handle =
       (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
-    const isSetUp = options === this.#options && (await this.#setUp(node, setup))
-    if (isSetUp) return { kind: 'ready', node, handle }
+    const offered = serverless === undefined || this.#isWorker ? node : withoutFabric(node)
+    const isSetUp = options === this.#options && (await this.#setUp(node, offered, setup))
+    if (isSetUp) return { kind: 'ready', node: offered, handle }
     return unavailable('the server has reloaded or stopped before its setup returned')
   }
 
   /** Resolves with false if `setup` is abandoned. A `setup` that fails leaves nothing defined. */
-  async #setUp(node: Node & ScopeMethods, setup: KeptOptions['setup']): Promise<boolean> {
+  async #setUp(
+    node: Node,
+    offered: Node & ScopeMethods,
+    setup: KeptOptions['setup'],
+  ): Promise<boolean> {
     const abandoned = Promise.withResolvers<boolean>()
     this.#abandonSetup = () => abandoned.resolve(false)
-    const returned = this.#nodeInSetup.run(node, async () => {
-      await setup?.(node, { isWorker: this.#isWorker })
+    const returned = this.#nodeInSetup.run(offered, async () => {
+      await setup?.(offered, { isWorker: this.#isWorker })
       return true
     })
     try {

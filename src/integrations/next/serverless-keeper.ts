@@ -5,10 +5,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { hash, timingSafeEqual } from 'node:crypto'
 import {
+  consoleLogWith,
+  createLiteEnv,
   optionRules as is,
   type OptionRules,
   optionProblem,
   realClock,
+  withTimeLimit,
 } from '../../core/base/index.ts'
 import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
 import {
@@ -168,9 +171,18 @@ class ServerlessKeeper {
       contract,
     )
     try {
-      await this.#nodeInSetup.run(node, () => setup?.(node, { isWorker: false }))
+      await withTimeLimit(
+        createLiteEnv({ log: consoleLogWith() }).timers,
+        serverless.forMs,
+        () => this.#nodeInSetup.run(node, () => setup?.(node, { isWorker: false })),
+        () =>
+          new NodeUnavailableError(
+            `setup has not returned within the ${serverless.forMs} ms of serverless.forMs, and the next request runs it again: let it only define work, and not wait for a run or a job`,
+          ),
+      )
     } catch (error) {
-      await node.stop()
+      // The stop may wait for the same thing as `setup`.
+      node.stop().catch(() => {})
       throw error
     }
     // What `setup` has started is left to the scheduler, whose request may be this very one.

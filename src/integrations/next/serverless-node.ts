@@ -21,6 +21,7 @@ import {
   type SettingsInput,
 } from '../../node/app/index.ts'
 import { connectWorker, type PostgresWorker } from '../../node/worker/index.ts'
+import { withoutFabric } from './fabric-members.ts'
 import { SCOPE } from './node-keeper.ts'
 
 /** What browsers call. The node has checked the user's right to the job before it runs these. */
@@ -36,23 +37,11 @@ const OF_WORKER: readonly PropertyKey[] = [
   'declareQueue',
   'job',
   'jobs',
+  'measure',
   'send',
   'submit',
   'workflow',
   'workflows',
-]
-/** These would seem to work, but would reach only this one instance of the application. */
-const OF_FABRIC: readonly PropertyKey[] = [
-  'anywhere',
-  'attach',
-  'cache',
-  'coordination',
-  'presence',
-  'publish',
-  'queues',
-  'subscribe',
-  'users',
-  'watchPresence',
 ]
 
 /** It opens no port. `upgrades` tells the node that it is not simulated, and may serve requests. */
@@ -111,19 +100,14 @@ export async function createServerlessNode(
   for (const fun of RELAYED) relay(alone, worker, fun)
   await alone.start()
   const node = new Proxy(alone.scope(SCOPE), {
-    get(scope, key, self: unknown) {
-      if (key === 'untyped') return self
+    get(scope, key) {
       if (key === 'stop') return () => worker.close().then(() => alone.stop())
-      if (OF_FABRIC.includes(key))
-        throw new InvalidOptionError(
-          `node.${String(key)} needs a fabric, and a serverless function has only the database: use jobs, workflows and their output, or connect to a node with mpreg/client`,
-        )
       if (!OF_WORKER.includes(key)) return Reflect.get(scope, key)
       const member: unknown = Reflect.get(worker, key)
       return typeof member === 'function' ? member.bind(worker) : member
     },
   })
-  return { node, worker }
+  return { node: withoutFabric(node), worker }
 }
 
 function relay(node: Node, worker: PostgresWorker, fun: (typeof RELAYED)[number]): void {

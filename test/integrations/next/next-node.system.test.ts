@@ -63,10 +63,10 @@ it.for([
   expect(stderr).not.toContain('node started')
 })
 
-function programOnDisk(mode: string) {
+function programOnDisk(mode: string, variables: Record<string, string> = {}) {
   const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-next-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
-  return startProgram(PROGRAM, [mode, dataDir])
+  return startProgram(PROGRAM, [mode, dataDir], variables)
 }
 
 it.for([
@@ -81,6 +81,11 @@ it.for([
     code: 0,
     stderr: expect.stringContaining('node stopped'),
   })
+})
+
+it('next dev refuses what a serverless host would refuse', async () => {
+  const program = programOnDisk('serverless', { NODE_ENV: 'development', __NEXT_DEV_SERVER: '1' })
+  expect((await program.finished).stderr).toContain('node.publish needs a fabric')
 })
 
 it('a setup that fails leaves nothing registered', async () => {

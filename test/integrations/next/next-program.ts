@@ -14,9 +14,11 @@ const mpreg: NextNode = createNextNode({
     ...(dataDir && { persistenceConfig: { mode: 'sqlite', dataDir } }),
   },
   separateWorkers: mode === 'separate' || mode === 'worker',
+  ...(mode === 'serverless' && { serverless: { after() {}, secret: '', forMs: 5_000 } }),
   authenticate: () => undefined,
   async setup(node, { isWorker }) {
     node.workflow('where', () => (isWorker ? 'worker' : 'server'))
+    if (mode === 'serverless') node.untyped.publish('news', 1)
     if (mode === 'nested') await mpreg.node()
     if (mode === 'failing') {
       node.register('left', () => 'behind')
