@@ -2,6 +2,8 @@
  * Collects the facts and measurements of this node for the diagnosis, and exchanges findings with
  * other nodes. Start reading at fabric-problems/node-problems.ts.
  */
+
+export { leaveCrashNote, takeCrashNote } from './degradations/crash-note.ts'
 export { NodeDegradations } from './degradations/node-degradations.ts'
 export type { Explainer } from './explain/explainer.ts'
 export type { CaseCollector, CaseSupplier } from './fabric-problems/case-exchange.ts'

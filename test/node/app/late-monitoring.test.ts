@@ -1,7 +1,7 @@
 /** Real nodes whose timers of a second or more fire only when a test says so. */
 
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -107,12 +107,32 @@ describe('a node that loads its monitoring late', { timeout: 60_000 }, () => {
     expect([...held, ...errors]).toEqual([])
   })
 
-  it('loads it at the start if it has storage, or earlier defaults', async () => {
-    const dataDir = mkdtempSync(path.join(tmpdir(), 'mpreg-late-'))
-    onTestFinished(() => rmSync(dataDir, { recursive: true }))
-    expect((await started({ persistenceConfig: { mode: 'sqlite', dataDir } })).isLoaded()).toBe(
-      true,
-    )
+  it('with storage, does so only after a clean stop with the same release', async () => {
+    const folder = mkdtempSync(path.join(tmpdir(), 'mpreg-late-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const [dataDir, snapshot] = [path.join(folder, 'data'), path.join(folder, 'snapshot')]
+    async function isLate(release: string): Promise<boolean> {
+      const { isLoaded, node } = await started({
+        release,
+        persistenceConfig: { mode: 'sqlite', dataDir },
+      })
+      const wasLoaded = isLoaded()
+      rmSync(snapshot, { force: true, recursive: true })
+      cpSync(dataDir, snapshot, { recursive: true })
+      await node.stop()
+      expect(isLoaded()).toBe(true)
+      return !wasLoaded
+    }
+    const found: boolean[] = []
+    for (const release of ['1', '1', '2', '2']) found.push(await isLate(release))
+    expect(found).toEqual([false, true, false, true])
+    // The files of a running node are what a kill would leave.
+    rmSync(dataDir, { recursive: true })
+    cpSync(snapshot, dataDir, { recursive: true })
+    expect(await isLate('2')).toBe(false)
+  })
+
+  it('loads it at the start with earlier defaults', async () => {
     expect((await started({ defaults: '0.6' })).isLoaded()).toBe(true)
   })
 })

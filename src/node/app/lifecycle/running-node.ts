@@ -778,7 +778,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
     for (const cleanUp of this.cleanUps) await cleanUp()
-    const handedOver = this.#monitoring?.ifLoaded?.degradations.leave()
+    const handedOver = this.#monitoring?.leave()
     if (handedOver) await handedOver
     this.#client.drain()
     this.#state = 'stopping'

@@ -35,7 +35,6 @@ import {
 import { productAt } from '../../../observe/recording/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { type Asking, createAsking } from '../../host/index.ts'
-import { leaveCrashNote, takeCrashNote } from './crash-note.ts'
 import { Handovers, isJudgedLocally, type Parcel } from './handovers.ts'
 import { Judges } from './judges.ts'
 import { changesAt, isHandover, isRowBatch, type RowBatch } from './messages.ts'
@@ -91,8 +90,7 @@ export class NodeDegradations {
   #shortages: readonly Finding[] = []
   #degradations: ReadonlyMap<Finding, Degradation> = new Map()
   /** The error that ended the previous process. */
-  #crash: ProcessCrash | undefined
-  #stopNotingCrashes: Cancel | undefined
+  crash: ProcessCrash | undefined
   #problems: ProblemList | undefined
   #keys: StateStorage['keys'] | undefined
   /**
@@ -126,14 +124,8 @@ export class NodeDegradations {
   /** Returns what the detectors found in the latest interval. */
   findings(): readonly Finding[] {
     const { host, nodeId } = this.#running
-    const crashes = findingsOfCrash(this.#crash, nodeId, host.env.clock.wall())
+    const crashes = findingsOfCrash(this.crash, nodeId, host.env.clock.wall())
     return [...this.#shortages, ...this.#degradations.keys(), ...crashes]
-  }
-
-  /** Learns why the previous process crashed, and lets the next one know if this one does. */
-  noteCrashes(databasePath: string): void {
-    this.#crash = takeCrashNote(databasePath)
-    this.#stopNotingCrashes = leaveCrashNote(databasePath, this.#running.host.env)
   }
 
   async start(
@@ -154,8 +146,8 @@ export class NodeDegradations {
       work.onChange((change) => this.#sender.changed(change)),
       work.onInterval((interval) => this.#endInterval(interval)),
     ]
-    if (this.#crash === undefined) return
-    const summary = `${this.#name} had crashed with an uncaught error: ${this.#crash.error}`
+    if (this.crash === undefined) return
+    const summary = `${this.#name} had crashed with an uncaught error: ${this.crash.error}`
     work.changed({ kind: 'start', summary, labels: {} })
     problems.refresh()
   }
@@ -188,7 +180,6 @@ export class NodeDegradations {
   stop(): void {
     for (const stop of this.#stops) stop()
     this.#stops = []
-    this.#stopNotingCrashes?.()
     this.#cancelJudging?.()
   }
 

@@ -5,16 +5,19 @@
  * second stage sees all earlier work.
  *
  * A node may put off the second stage until its first request, its first link to another node, or
- * a second after its start.
+ * a second after its start. See clean-stop.ts for a node with storage.
  */
+
 import { type Cancel, defaultFlagsOf, type OnDemand } from '../../../core/base/index.ts'
 import type { Log, ProcessProbe } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
+import type { ProcessCrash } from '../../../observe/diagnosis/index.ts'
 import type { Meters } from '../../../observe/recording/index.ts'
-import type { SelfDiagnosis } from '../../diagnosis/index.ts'
+import { leaveCrashNote, type SelfDiagnosis, takeCrashNote } from '../../diagnosis/index.ts'
 import { createProcessProbe, type RunningFabric } from '../../host/index.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
 import { NodeWork } from '../work/node-work.ts'
+import { CleanStop } from './clean-stop.ts'
 import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
 import type { NodeMonitoring } from './node-monitoring.ts'
 
@@ -40,6 +43,10 @@ export class MonitoringLoader {
   readonly #triggers: Cancel[] = []
   #loading: Promise<NodeMonitoring> | undefined
   #loaded: NodeMonitoring | undefined
+  #cleanStop: CleanStop | undefined
+  /** The error that ended the previous process. */
+  #crash: ProcessCrash | undefined
+  #stopNotingCrashes: Cancel | undefined
   #isStopped = false
 
   constructor(deps: MonitoringLoaderDeps) {
@@ -59,13 +66,21 @@ export class MonitoringLoader {
 
   /** Rejects with `MonitorListenError` if the server cannot listen. */
   async start(): Promise<void> {
-    const { env, machine, settings, storage } = this.#deps.running.host
+    const { env, machine, release, settings, storage } = this.#deps.running.host
     const opened = storage.open()
     await this.#work.start(opened?.isDurable === true ? opened.keys : undefined)
-    // A stored job may end the process at once, after every start. So a node with storage first
-    // stores its start, reads why it crashed, and finishes the interrupted actions of operators.
-    const canWait = opened === undefined && machine === undefined
-    if (canWait && defaultFlagsOf(settings.defaults).loadsMonitoringLate) {
+    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
+    if (path !== undefined && machine === undefined) {
+      this.#crash = takeCrashNote(path)
+      this.#stopNotingCrashes = leaveCrashNote(path, env)
+    }
+    const mayWait = machine === undefined && defaultFlagsOf(settings.defaults).loadsMonitoringLate
+    const lasting = opened?.cluster ?? opened
+    if (mayWait && lasting?.isDurable) {
+      const run = [this.#deps.node.version, release, this.#work.chosenSettings]
+      this.#cleanStop = new CleanStop(env, lasting.keys, run)
+    }
+    if (mayWait && (await this.#cleanStop?.take()) !== false && this.#crash === undefined) {
       const load = () => this.#loadInBackground()
       this.#probe.start()
       this.#triggers.push(
@@ -88,7 +103,23 @@ export class MonitoringLoader {
     return this.#loading
   }
 
+  /**
+   * Begins an orderly stop, while the node still has its links. Returns undefined if there is
+   * nothing to wait for.
+   */
+  leave(): Promise<unknown> | undefined {
+    const cleanStop = this.#cleanStop
+    this.#stopNotingCrashes?.()
+    if (cleanStop === undefined || this.#isStopped) return this.#loaded?.degradations.leave()
+    // Only the second stage stores the measurements.
+    return this.load().then(
+      ({ degradations }) => Promise.all([degradations.leave(), cleanStop.note()]),
+      () => {},
+    )
+  }
+
   async stop(): Promise<void> {
+    this.#stopNotingCrashes?.()
     this.#isStopped = true
     this.#cancelTriggers()
     await this.#loading?.catch(() => {})
@@ -113,7 +144,7 @@ export class MonitoringLoader {
       work: this.#work,
     })
     this.#cancelTriggers()
-    await this.#loaded.start()
+    await this.#loaded.start(this.#crash)
     return this.#loaded
   }
 

@@ -12,6 +12,7 @@ import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
 import {
   mayCover,
+  type ProcessCrash,
   type SilencedThing,
   silenceOf,
   withoutPlannedWaits,
@@ -145,14 +146,12 @@ export class NodeMonitoring {
     return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
   }
 
-  async start(): Promise<void> {
+  async start(crash: ProcessCrash | undefined): Promise<void> {
     const { env, storage } = this.#running.host
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
-    const path = opened !== undefined && 'path' in opened ? opened.path : undefined
-    if (path !== undefined && this.#running.host.machine === undefined)
-      this.degradations.noteCrashes(path)
+    this.degradations.crash = crash
     if (opened !== undefined) {
       await keepAcknowledgements(env, this.telemetry.thresholds, opened.keys)
       await keepIncidents(env, this.telemetry.notifier, opened.keys)

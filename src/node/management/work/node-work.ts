@@ -62,6 +62,10 @@ export class NodeWork {
     }
   }
 
+  get chosenSettings(): ChosenSettings {
+    return this.#changes.chosen
+  }
+
   async start(keys: Promised<KeyValueStore> | undefined): Promise<void> {
     const { host } = this.#running
     const read = () => nodeResources(host, this.#probe, this.#node.workers)
