@@ -37,7 +37,10 @@ export interface ServerlessOptions {
    * refuses all requests.
    */
   readonly secret: string | undefined
-  /** How long one request may work. Choose about ten seconds less than `maxDuration`. */
+  /**
+   * How long one request may work. Choose about ten seconds less than `maxDuration`. In your own
+   * routes, it counts from the last start or signal.
+   */
   readonly forMs: number
   /** The time that a step can count on. The default is a fifth of `forMs`. */
   readonly stepMs?: number | undefined

@@ -42,6 +42,8 @@ const RULES: OptionRules<ServerlessOptions> = {
   forMs: is.anything,
   stepMs: is.anything,
 }
+/** The steps of all users share a worker, so they must not see the context of one request. */
+const outsideRequests = AsyncLocalStorage.snapshot()
 const KEEPER = Symbol.for('mpreg.next-node.serverless')
 const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
 
@@ -70,8 +72,8 @@ class ServerlessKeeper {
   readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** It is set inside `work`, whose steps must not add further time to their request. */
   readonly #isWorking = new AsyncLocalStorage<true>()
-  /** The steps of all users share a worker, so they must not see the context of one request. */
-  readonly #outsideRequests = AsyncLocalStorage.snapshot()
+  /** All the work that one request to `handle` causes shares that request's time. */
+  readonly #requestBudget = new AsyncLocalStorage<TimeBudget>()
   #hasWarned = false
 
   constructor(options: Options) {
@@ -93,7 +95,7 @@ class ServerlessKeeper {
     const budget = this.#newBudget()
     try {
       const { handle, worker } = await this.#open()
-      if (!isWork) return handle(request)
+      if (!isWork) return this.#requestBudget.run(budget, () => handle(request))
       return Response.json(await this.#work(worker, budget), {
         headers: { 'cache-control': 'no-store' },
       })
@@ -129,7 +131,7 @@ class ServerlessKeeper {
 
   async #work(worker: PostgresWorker, budget: TimeBudget): Promise<WorkResult> {
     if (this.#options.separateWorkers === true || !worker.hasDefinitions) return { nextDueAt: null }
-    return this.#outsideRequests(() => this.#isWorking.run(true, () => worker.workWithin(budget)))
+    return outsideRequests(() => this.#isWorking.run(true, () => worker.workWithin(budget)))
   }
 
   /**
@@ -138,10 +140,10 @@ class ServerlessKeeper {
    */
   #workForRequest(worker: PostgresWorker, stored: Promise<unknown> | undefined): void {
     if (this.#isWorking.getStore()) return
-    const budget = this.#newBudget()
+    const budget = this.#requestBudget.getStore() ?? this.#newBudget()
     const failed = (error: unknown) =>
       console.error(`mpreg: work is left to the scheduler's next request: ${errorLine(error)}`)
-    const work = () => this.#work(worker, budget).catch(failed)
+    const work = async () => budget.beginsForMs > 0 && this.#work(worker, budget).catch(failed)
     let working: Promise<unknown> | undefined
     try {
       this.#options.serverless.after(() => working ?? work())

@@ -102,6 +102,7 @@ export async function createServerlessNode(
   const node = new Proxy(alone.scope(SCOPE), {
     get(scope, key) {
       if (key === 'stop') return () => worker.close().then(() => alone.stop())
+      if (key === 'anywhere') return { queues: worker.queues }
       if (!OF_WORKER.includes(key)) return Reflect.get(scope, key)
       const member: unknown = Reflect.get(worker, key)
       return typeof member === 'function' ? member.bind(worker) : member

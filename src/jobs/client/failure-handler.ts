@@ -2,12 +2,14 @@
  * Runs a consumer's `onFailed` for the jobs of its queue that have failed for good. The queue
  * stores each failure, and leases it to one consumer at a time until a handler has returned.
  */
+
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { type CodeFlags, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { JOB_FAILURE_LEASE_SECONDS, type JobFailure } from '../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
 import { onceMoved } from './job-handle.ts'
+import { type HandlerEnv, runHandler } from './run-handler.ts'
 import { isStorageFailure } from './storage-failures.ts'
 
 const PAUSE_MS = 1_000
@@ -16,7 +18,7 @@ const EARLY_ERRORS_MAX = 10
 const RENEWAL_MS = (JOB_FAILURE_LEASE_SECONDS * 1000) / 3
 
 export interface FailureHandlerDeps {
-  readonly env: Pick<Env, 'random' | 'timers'>
+  readonly env: Pick<Env, 'random'> & Pick<HandlerEnv, 'timeLimit' | 'timers'>
   readonly queue: string
   readonly flags: CodeFlags | undefined
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
@@ -74,7 +76,10 @@ export class FailureHandler {
     const stopRenewing = env.timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
     this.isBusy = true
     try {
-      await onFailed({ queue, id, payload, attempts, error })
+      const handle = () => onFailed({ queue, id, payload, attempts, error })
+      await (env.timeLimit
+        ? runHandler(env, { timeoutMs: undefined, handle, onGiveUp() {} })
+        : handle())
       await onceMoved(env, () => settle(true))
     } catch (thrown) {
       onError(thrown)

@@ -33,6 +33,11 @@ export interface WorkerQueuesInit {
   readonly name: string
   readonly jobOutcomeSeconds?: number | undefined
   readonly jobOutcomesMax?: number | undefined
+  /**
+   * The options that earlier sessions of this worker have declared, as JSON by queue. Declaring
+   * them again would undo what an operator or a newer release has changed since.
+   */
+  readonly declared?: Map<string, string> | undefined
 }
 
 /** The time limit of a call to the service. It is that of a node with default settings. */
@@ -99,9 +104,14 @@ export class WorkerQueues {
     this.service.add([
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),
-      operation('queue_declare', ({ config, queue_name }) =>
-        this.#declare(queue_name, config ?? {}),
-      ),
+      operation('queue_declare', async ({ config, queue_name: queue }): Promise<QueueDeclared> => {
+        const options = JSON.stringify(config)
+        if (init.declared?.get(queue) === options && this.#access.isListed(queue))
+          return { status: 'unchanged', changes: {}, ...this.#access.here() }
+        const answer = await this.#declare(queue, config ?? {})
+        if (answer.status !== 'deferred') init.declared?.set(queue, options)
+        return answer
+      }),
     ])
   }
 

@@ -1,7 +1,9 @@
 /** The types of the worker that needs only PostgreSQL. */
-import type { Defaults } from '../../core/client/contract/api-types.ts'
+
+import type { Defaults, SentPayloads } from '../../core/client/contract/api-types.ts'
 import type { BatchHandler, ConsumeBatchOptions } from '../../jobs/client/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../../jobs/client/consumer-api.ts'
+import type { QueueManagement } from '../../jobs/client/management-api.ts'
 import type { QueuedMessage } from '../../jobs/client/queued-message.ts'
 import type { TypedQueueMethods } from '../../jobs/client/typed-queues.ts'
 import type { DatabaseClient, DatabaseClientOptions } from '../../jobs/database-client/index.ts'
@@ -69,7 +71,10 @@ export interface DatabaseWorker<A = unknown>
   extends DatabaseClient<A>,
     WorkMethods,
     Pick<WorkflowMethods<A & Defaults>, 'workflow'>,
-    Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {}
+    Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {
+  /** Manages the schedules of queues. */
+  readonly queues: Pick<QueueManagement<SentPayloads<A>>, 'schedule' | 'unschedule'>
+}
 
 /** The same without a contract, where each function declares the type of its input. */
 export interface UntypedDatabaseWorker
@@ -77,6 +82,8 @@ export interface UntypedDatabaseWorker
     WorkMethods,
     Pick<UntypedWorkflowMethods<true>, 'workflow'>,
     Pick<TypedQueueMethods<unknown>, 'declareQueue'> {
+  /** Manages the schedules of queues. */
+  readonly queues: Pick<QueueManagement, 'schedule' | 'unschedule'>
   /** Defines the handler of a queue's messages and jobs. */
   consume<T = unknown>(
     queue: string,

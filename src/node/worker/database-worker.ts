@@ -56,7 +56,8 @@ export class PostgresWorker extends PostgresClient {
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #definitions = new Set<Definition>()
-  #invocation: Invocation | undefined
+  /** The latest comes first. The others only let their last steps finish. */
+  #invocations: readonly Invocation[] = []
   /** A call of `work` has its invocation as soon as this has resolved. */
   #loading: Promise<typeof import('./invocation.ts')> | undefined
   /** Sessions for declarations run one at a time, to save connections. It never rejects. */
@@ -71,7 +72,11 @@ export class PostgresWorker extends PostgresClient {
     super(...parts)
     const [env, program] = parts
     this.#env = env
-    this.#options = { ...options, program: { ...program, [SHARED_WARNINGS]: this.valueWarnings } }
+    this.#options = {
+      ...options,
+      declared: new Map(),
+      program: { ...program, [SHARED_WARNINGS]: this.valueWarnings },
+    }
   }
 
   get hasDefinitions(): boolean {
@@ -108,7 +113,10 @@ export class PostgresWorker extends PostgresClient {
   async declareQueue(queue: string, given?: QueueOptions): Promise<DeclaredQueue> {
     this.#checkUsable()
     const options = copyValue(given)
-    return this.#inSession(({ client }) => client.declareQueue(queue, options))
+    return this.#inSession(({ client }) => client.declareQueue(queue, options), {
+      ...this.#options,
+      declared: undefined,
+    })
   }
 
   async setUp(): Promise<void> {
@@ -132,10 +140,13 @@ export class PostgresWorker extends PostgresClient {
     budget.loadingMs = env.clock.monotonic() - beganMs
     let result: WorkResult = { nextDueAt: new Date() }
     for (let isFirst = true; !this.#isClosing; isFirst = false) {
-      if (this.#invocation?.isOver !== false)
-        this.#invocation = new Invocation(env, this.#options, budget, this.#definitions)
+      let [invocation] = this.#invocations
+      if (invocation?.takesCalls !== true) {
+        invocation = new Invocation(env, this.#options, budget, this.#definitions)
+        this.#invocations = [invocation, ...this.#invocations.filter(({ isOver }) => !isOver)]
+      }
       try {
-        result = await this.#invocation.serve(budget)
+        result = await invocation.serve(budget)
       } catch (error) {
         // The rest of the time may have been too short to connect again.
         if (isFirst || !(error instanceof RequestTimeoutError)) throw error
@@ -143,6 +154,7 @@ export class PostgresWorker extends PostgresClient {
       // Work may have come while the invocation was ending.
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
+    for (const { declared } of this.#definitions) await declared
     return result
   }
 
@@ -150,19 +162,19 @@ export class PostgresWorker extends PostgresClient {
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {
     checkName('the name of a dependency', name)
     checkCallback('the work to measure', work)
-    return await (this.#invocation?.isCaller ? this.#invocation.measure(name, work) : work())
+    return await (this.#caller?.measure(name, work) ?? work())
   }
 
   /** Running handlers may still use the client. One that calls this must not wait for itself. */
   override async close(): Promise<void> {
     const closing = this.#close()
-    if (this.#invocation?.isCaller) closing.catch(() => {})
+    if (this.#caller !== undefined) closing.catch(() => {})
     else await closing
   }
 
   async #close(): Promise<void> {
     this.#isClosing = true
-    if (this.#invocation !== undefined) await this.#invocation.stop()
+    if (this.#invocations.length > 0) await Promise.all(this.#invocations.map((one) => one.stop()))
     await Promise.all([super.close(), this.#declaring])
   }
 
@@ -176,6 +188,10 @@ export class PostgresWorker extends PostgresClient {
     }
   }
 
+  get #caller(): Invocation | undefined {
+    return this.#invocations.find(({ isCaller }) => isCaller)
+  }
+
   get #hasUndeclared(): boolean {
     return [...this.#definitions].some(({ declared }) => declared === undefined)
   }
@@ -184,7 +200,7 @@ export class PostgresWorker extends PostgresClient {
   async #declareMissing(): Promise<void> {
     if (this.#loading !== undefined) {
       await this.#loading.catch(() => {})
-      const declared = async () => this.#invocation?.declared
+      const declared = async () => this.#invocations[0]?.declared
       await withTimeLimit(this.#env.timers, DECLARING_MS, declared, noAnswer)
     }
     if (this.#hasUndeclared) await this.#declareAll()
@@ -198,10 +214,13 @@ export class PostgresWorker extends PostgresClient {
     })
   }
 
-  #inSession<T>(use: (session: WorkerSession) => Promise<T>): Promise<T> {
+  #inSession<T>(
+    use: (session: WorkerSession) => Promise<T>,
+    options: SessionOptions = this.#options,
+  ): Promise<T> {
     const using = this.#declaring.then(async () => {
       const { WorkerSession } = await import('./worker-session.ts')
-      const session = new WorkerSession(this.#env, this.#options)
+      const session = new WorkerSession(this.#env, options)
       try {
         await session.opened()
         return await withTimeLimit(this.#env.timers, DECLARING_MS, () => use(session), noAnswer)
@@ -229,7 +248,7 @@ export class PostgresWorker extends PostgresClient {
     this.#checkUsable()
     const definition = new Definition(...given)
     this.#definitions.add(definition)
-    this.#invocation?.add(definition)
+    this.#invocations[0]?.add(definition)
     return definition
   }
 

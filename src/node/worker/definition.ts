@@ -15,6 +15,8 @@ export class Definition {
   readonly #queue: string | undefined
   /** A session has no value here while it creates the queue. */
   readonly #started = new Map<WorkerSession, Started | undefined>()
+  /** A declaration that a stop has cut short was not refused. */
+  readonly #stopping = new WeakSet<WorkerSession>()
 
   /**
    * @param queue The queue of a consumer. It is created if necessary, because no send does that.
@@ -39,12 +41,13 @@ export class Definition {
     const { ready = created } = started
     this.#started.set(session, started)
     await ready.catch(() => {})
-    if (this.#started.has(session)) this.declared = ready
+    if (this.#started.has(session) && !this.#stopping.has(session)) this.declared = ready
   }
 
   /** Resolves when its running handlers have ended. */
   async stopOn(session: WorkerSession): Promise<void> {
     const started = this.#started.get(session)
+    this.#stopping.add(session)
     if (started !== undefined) await started.stop()
     this.forget(session)
   }

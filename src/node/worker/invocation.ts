@@ -70,6 +70,16 @@ export class Invocation implements TimeLimit {
     return this.#state === 'over'
   }
 
+  /** Whether a further call need not wait for the steps that this invocation lets finish. */
+  get takesCalls(): boolean {
+    return !this.isOver && !(this.#state === 'finishing' && this.#hasWork)
+  }
+
+  /** Hooks such as `onFailed` are watched, but belong to no delivery. */
+  get #hasWork(): boolean {
+    return this.#session.hasWork || this.#watched.size > 0
+  }
+
   /** Resolves when it has declared its first definitions, or has ended without doing so. */
   get declared(): Promise<void> {
     return this.#declared.promise
@@ -158,10 +168,11 @@ export class Invocation implements TimeLimit {
       await session.pause(pauseMs)
       if (this.#state !== 'working') return true
       pauseMs = CHECK_MS
-      if (!session.isIdle) continue
+      if (!session.isIdle || this.#hasWork) continue
+      session.forgetStopped()
       // The database may be back before the end.
       const inMs = await this.#idleForMs().catch(() => 0)
-      if (inMs > this.#budget.beginsForMs && !session.hasWork) return true
+      if (inMs > this.#budget.beginsForMs && !this.#hasWork) return true
       pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
     }
     return this.#stopRequest.promise

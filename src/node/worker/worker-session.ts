@@ -20,6 +20,8 @@ import type { DatabaseWorkerOptions } from './api.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
+  /** See `WorkerQueuesInit.declared`. */
+  readonly declared?: Map<string, string> | undefined
   /** Makes the calls of `run.call`, if the process has functions of its own. */
   readonly callFunction?: InProcessClient['callFunction'] | undefined
 }
@@ -113,6 +115,12 @@ export class WorkerSession implements OwnNode {
     await this.queues.catchUp([...this.#consumed], what).catch(() => {})
     while (!this.#isQuiet) await this.pause(QUIET_MS)
     return true
+  }
+
+  /** Leaves the queues whose consumers the application has stopped out of the due work. */
+  forgetStopped(): void {
+    const served = new Set(this.client.consumers.map(({ queue }) => queue))
+    for (const queue of this.#consumed) if (!served.has(queue)) this.#consumed.delete(queue)
   }
 
   /** It never resolves if the session is closed first. */

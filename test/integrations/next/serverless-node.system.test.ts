@@ -1,4 +1,5 @@
 /** The node of a serverless application, in the test's own process and without freezes. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { getRequestListener } from '@hono/node-server'
 import { tool } from 'ai'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -47,6 +48,29 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     const tick = () => fetch(`${url}/mpreg/work`, { headers: { authorization: 'Bearer secret' } })
     return { ...app, calls, tick, open: () => openPage(client, 'first') }
   }
+
+  it('schedules the messages of a queue, and refuses to manage it otherwise', async () => {
+    const node = await deploy((node) => void node.consume('reports', () => {})).mpreg.node()
+    await node.anywhere.queues.schedule('reports', 'yearly', { cron: '0 0 1 1 *' })
+    expect(await node.anywhere.queues.unschedule('reports', 'yearly')).toBe(true)
+    expect(() => node.anywhere.queues.remove).toThrow('node.anywhere.queues.remove needs a fabric')
+  })
+
+  it('leaves a run to the scheduler if its request has used up its time', async () => {
+    const { finish, mpreg } = deploy((node) => {
+      node.workflow('late', () => 1)
+      node.register('chat.late', async () => {
+        await sleep(3_000)
+        await node.workflows.start('late', null, { id: 'a' })
+      })
+    }, 4_000)
+    const { url } = await serve(getRequestListener(mpreg.handlers.POST, OWN_GLOBALS))
+    const client = await connectWith(dialOverHttp('ada'), { url: `${url}/mpreg` })
+    onTestFinished(() => client.close())
+    await client.call('chat.late')
+    await finish()
+    expect((await (await mpreg.node()).job('workflow.late', 'a').status()).state).toBe('waiting')
+  })
 
   it('streams the answer of a chat, resumes it after a reload, and stops it', async () => {
     const { finish, open } = await chatWith([

@@ -421,6 +421,101 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     await expect(lost.workflows.start('a', null)).rejects.toMatchObject({ code: 'not_connected' })
   })
 
+  it('keeps the options that an operator has changed since its first call', async () => {
+    const clusterId = newName()
+    const [worker, operator] = [await newWorker({ clusterId }), await newWorker({ clusterId })]
+    worker.workflow('a', () => {}, { queue: { maxSize: 50 } })
+    await worker.work(AMPLE)
+    await operator.declareQueue('workflow.a', { maxSize: 5_000 })
+    await worker.work(AMPLE)
+    expect((await operator.declareQueue('workflow.a', { maxSize: 5_000 })).status).toBe('unchanged')
+  })
+
+  it('goes on working while onFailed runs', async () => {
+    const worker = await newWorker()
+    const results: unknown[] = []
+    async function onFailed() {
+      await sleep(3_000)
+      results.push(await (await worker.submit('mails', null)).result())
+    }
+    await worker.declareQueue('orders', { maxRetries: 0 })
+    worker.consume('mails', () => 'sent')
+    worker.consume('orders', () => Promise.reject(new Error('no')), { onFailed, onError() {} })
+    await worker.submit('orders', null)
+    await worker.work(AMPLE)
+    expect(results).toEqual(['sent'])
+  })
+
+  it('reports an onFailed that outlasts its call', async () => {
+    const worker = await newWorker()
+    const errors: string[] = []
+    const onError = (error: unknown) => void errors.push((error as Error).name)
+    await worker.declareQueue('orders', { maxRetries: 0 })
+    worker.consume('orders', () => Promise.reject(new Error('no')), { onFailed: never, onError })
+    await worker.submit('orders', null)
+    while (errors.length < 2) await worker.work({ forMs: 6_000 }).catch(() => {})
+    expect(errors).toEqual(['Error', 'WorkTimeLimitError'])
+  })
+
+  it('begins new work while an earlier call lets its last step finish', async () => {
+    const worker = await newWorker()
+    const [begun, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    worker.consume('slow', ({ attempt }) => {
+      begun.resolve()
+      return released.promise.then(() => attempt)
+    })
+    worker.consume('quick', () => released.resolve())
+    const slow = await worker.submit('slow', null)
+    const first = worker.work({ forMs: 30_000, stepMs: 21_000 })
+    await Promise.all([begun.promise, sleep(6_500)])
+    await worker.submit('quick', null)
+    await Promise.all([first, worker.work(AMPLE)])
+    expect(await slow.result()).toBe(1)
+  })
+
+  it.each([
+    ['the rate of the queue', { maxDeliveriesPerSecond: 0.001 }, {}],
+    ['the rate of a key', { maxDeliveriesPerSecondPerKey: 0.001 }, { fairKey: 'a' }],
+    ['the retry of an earlier message of its key', {}, { orderKey: 'a' }],
+  ])('does not wait for a message that is held back by %s', async (_, queue, options) => {
+    const worker = await newWorker()
+    await worker.declareQueue('held', queue)
+    const fail = () => Promise.reject(new Error('no'))
+    worker.consume('held', fail, { retryDelaySeconds: 1_000, onError() {} })
+    for (const payload of [1, 2]) await worker.send('held', payload, options)
+    const { nextDueAt } = await worker.work(AMPLE)
+    expect(Number(nextDueAt) - Date.now()).toBeGreaterThan(900_000)
+  })
+
+  it('does not wait for the messages of a consumer that has stopped', async () => {
+    const worker = await newWorker()
+    worker.consume('other', () => {})
+    const consumer = worker.consume('once', () => void consumer.stop())
+    for (const payload of [1, 2]) await worker.send('once', payload)
+    expect(await worker.work(AMPLE)).toEqual({ nextDueAt: null })
+  })
+
+  it('does its other work, and then rejects if a declaration was refused', async () => {
+    const worker = await newWorker()
+    worker.workflow('good', () => 1)
+    const run = await worker.workflows.start('good', null)
+    worker.workflow('bad', () => {}, { queue: { maxSize: -1 }, onError() {} })
+    await expect(worker.work(AMPLE)).rejects.toThrow(/max_?size/i)
+    expect((await run.status()).state).toBe('completed')
+  })
+
+  it('fires the schedule of a queue', async () => {
+    const worker = await newWorker()
+    const payloads: unknown[] = []
+    worker.consume('ticks', ({ payload }) => {
+      payloads.push(payload)
+      return worker.queues.unschedule('ticks', 'often')
+    })
+    await worker.queues.schedule('ticks', 'often', { cron: '*/2 * * * * *', payload: 'tick' })
+    expect(await worker.work(AMPLE)).toEqual({ nextDueAt: null })
+    expect(payloads[0]).toBe('tick')
+  })
+
   it('lets its process end, says nothing, and has loaded neither the executor nor the cluster', async () => {
     const program = `
       import { registerHooks } from 'node:module'

@@ -66,11 +66,12 @@ function vercelConfig({ next }: Project): Template {
 /** A file with another extension counts too, because a new one would hide it or be hidden. */
 function writing(
   project: Project,
-  { addition, alternatives = [], file, sign, text }: Template,
+  { addition, additionNeeds = '', alternatives = [], file, sign, text }: Template,
 ): Change {
   for (const name of [file, ...alternatives]) {
     const present = textIn(project, name)
     if (present === undefined) continue
+    if (!present.includes(additionNeeds)) return { action: 'add_by_hand', file: name, text }
     return present.includes(sign)
       ? { action: 'keep', file: name }
       : { action: 'add_by_hand', file: name, text: addition ?? text }

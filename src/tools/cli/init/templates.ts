@@ -19,6 +19,8 @@ export interface Template {
   readonly sign: string
   /** What to add to an existing file, if that is less than `text`. */
   readonly addition?: string | undefined
+  /** An existing file without this text needs more than the addition. */
+  readonly additionNeeds?: string
 }
 
 const SHARED = {
@@ -166,10 +168,18 @@ function forServerless({ kind }: Project, template: Template): Template[] {
       .replace(/(?<='mpreg\/next'\n)/, IMPORT_OF_AFTER)
       .replace(/(?<= {2}contract,\n)/, SERVERLESS_OPTION)
     const addition = `${IMPORT_OF_AFTER}// In the options of createNextNode:\n${SERVERLESS_OPTION}`
-    return [{ file, text: whole, sign: 'serverless', addition }]
+    return [{ file, text: whole, sign: 'serverless:', addition, additionNeeds: template.sign }]
   }
   if (file.endsWith('/route.ts'))
-    return [{ file, text: text + MAX_DURATION, sign: 'maxDuration', addition: MAX_DURATION }]
+    return [
+      {
+        file,
+        text: text + MAX_DURATION,
+        sign: 'maxDuration',
+        addition: MAX_DURATION,
+        additionNeeds: template.sign,
+      },
+    ]
   if (kind === 'nextjs' || file !== 'workflows/report.ts') return [template]
   // A worker that has only the database registers no functions.
   const workflow = `${text.slice(0, text.indexOf('\n  // The option `user`'))}}\n`

@@ -8,6 +8,22 @@ export interface ServedQueueNames {
   readonly withFailureHandler: readonly string[]
 }
 
+const EXAMINED_MAX = 1_000
+
+/**
+ * When the first ready message of the queue `q` may be delivered. Rates hold it back, and so does
+ * an earlier message of its order key that waits for a retry.
+ */
+const NEXT_READY = `
+        SELECT greatest(q.paced, CASE WHEN count(*) = ${EXAMINED_MAX} THEN now() ELSE min(greatest(now(),
+          (SELECT paced FROM mpreg.key_pace WHERE queue = q.number AND key = r.fair_key),
+          (SELECT CASE WHEN consumers IS NULL THEN due END FROM mpreg.message
+            WHERE queue = q.number AND key = r.key AND attempt > 0 AND died IS NULL))) END)
+        FROM (
+          SELECT ready.* FROM ${readyIn('q.number', spansOf('q.number'), 'id, key, fair_key')}
+          LIMIT ${EXAMINED_MAX}) r
+        HAVING count(*) > 0`
+
 /**
  * Finds the time until a worker next has something to do in its queues, which is negative if that
  * is overdue. A message that another worker has is due when its visibility timeout ends.
@@ -17,11 +33,11 @@ export const findNextDue = statement<
   { inMs: number | null }
 >(`
   WITH served AS MATERIALIZED (
-    SELECT number, name FROM mpreg.queue
+    SELECT number, name, paced FROM mpreg.queue
     WHERE cluster = @cluster AND name = ANY (@consumed::text[]) AND NOT paused),
   times (due) AS (
     SELECT least(
-      (SELECT now() FROM ${readyIn('q.number', spansOf('q.number'), 'id')} LIMIT 1),
+      (${NEXT_READY}),
       (SELECT now() FROM mpreg.pending_signal WHERE queue = q.number LIMIT 1),
       (SELECT now() FROM mpreg.slot_change WHERE queue = q.number LIMIT 1),
       (SELECT min(due) FROM mpreg.message WHERE queue = q.number AND ${TIMED}),
