@@ -12,10 +12,11 @@ import {
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { ClientClosedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { SHARED_WARNINGS } from '../../core/client/value-warnings.ts'
-import { copyValue, InvalidOptionError } from '../../core/wire/index.ts'
+import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/index.ts'
 import type { QueueClient } from '../../jobs/api/queue-client.ts'
 import { checkJobOptions } from '../../jobs/client/check-job-options.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
+import type { Job, SubmitOptions } from '../../jobs/client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-api.ts'
 import {
   clientParts,
@@ -56,6 +57,8 @@ export class PostgresWorker extends PostgresClient {
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #definitions = new Set<Definition>()
+  /** The definitions of the workflows, by their queues. */
+  readonly #workflows = new Map<string, Definition>()
   /** The latest comes first. The others only let their last steps finish. */
   #invocations: readonly Invocation[] = []
   /** A call of `work` has its invocation as soon as this has resolved. */
@@ -86,6 +89,7 @@ export class PostgresWorker extends PostgresClient {
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
     checkWorkflow(...given)
     const definition = this.#define((client) => client.workflow(...given))
+    this.#workflows.set(workflowQueue(given[0]), definition)
     const ready = () => this.beforeCall().then(() => definition.declared)
     return {
       ...this.#stopping(definition),
@@ -116,6 +120,14 @@ export class PostgresWorker extends PostgresClient {
     return this.#inSession(({ client }) => client.declareQueue(queue, options), {
       ...this.#options,
       declared: undefined,
+    })
+  }
+
+  /** If a workflow is missing because its options were refused, this rejects with that refusal. */
+  override submit<R>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>> {
+    return super.submit<R>(queue, payload, options).catch(async (error: unknown) => {
+      if (Object(error).errorCode === 'queue_not_found') await this.#workflows.get(queue)?.declared
+      throw error
     })
   }
 

@@ -52,6 +52,8 @@ export class Invocation implements TimeLimit {
   #isClosed = false
   /** The time that loading the code and connecting have taken, and that no step could use. */
   #openingMs = 0
+  /** The number of definitions whose queues the session does not serve yet. */
+  #declaring = 0
 
   constructor(
     env: Env,
@@ -77,7 +79,7 @@ export class Invocation implements TimeLimit {
 
   /** Hooks such as `onFailed` are watched, but belong to no delivery. */
   get #hasWork(): boolean {
-    return this.#session.hasWork || this.#watched.size > 0
+    return this.#session.hasWork || this.#watched.size + this.#declaring > 0
   }
 
   /** Resolves when it has declared its first definitions, or has ended without doing so. */
@@ -130,9 +132,11 @@ export class Invocation implements TimeLimit {
     return this.#session.queues.excuse(queue, { id: messageId, attempt, consumer: subscriberId })
   }
 
-  #start(definition: Definition): Promise<void> {
+  async #start(definition: Definition): Promise<void> {
     this.#started.add(definition)
-    return current.run(this, () => definition.startOn(this.#session))
+    this.#declaring++
+    await current.run(this, () => definition.startOn(this.#session))
+    this.#declaring--
   }
 
   async #run(): Promise<WorkResult> {
@@ -189,6 +193,7 @@ export class Invocation implements TimeLimit {
   async #finish(): Promise<WorkResult> {
     const [budget, session] = [this.#budget, this.#session]
     const hasBegun = this.#state === 'working'
+    const knowsAllQueues = this.#declaring === 0
     this.#state = 'finishing'
     if (!hasBegun && this.#isClosed) return dueNow()
     if (!hasBegun)
@@ -215,7 +220,7 @@ export class Invocation implements TimeLimit {
     ).catch((error: unknown) => {
       throw callError(error, 'function')
     })
-    if (inMs === undefined || isSettled === undefined) return dueNow()
+    if (inMs === undefined || isSettled === undefined || !knowsAllQueues) return dueNow()
     return { nextDueAt: Number.isFinite(inMs) ? new Date(Date.now() + Math.max(0, inMs)) : null }
   }
 
@@ -226,12 +231,20 @@ export class Invocation implements TimeLimit {
       if (isRun && !ofRuns) continue
       const ranMs = nowMs - beganMs
       const beganLate = ranMs < FULL_SHARE * (forMs - closingMs - this.#openingMs)
-      const call = `work({ forMs: ${forMs} })`
-      const message = beganLate
-        ? `it was interrupted, because ${this.#isClosed ? 'the worker was closed' : `the time of ${call} was over; set stepMs to the time that it needs`}`
-        : `it does not fit into ${call}, which gave it ${(ranMs / 1000).toFixed(1)} s: divide it into shorter steps, save checkpoints, raise forMs and the time limit of the host, or run it on a node`
-      onEnd(new WorkTimeLimitError(message, { beganLate }))
+      onEnd(new WorkTimeLimitError(this.#explain({ beganLate, isRun, ranMs }), { beganLate }))
     }
+  }
+
+  #explain(work: { beganLate: boolean; isRun: boolean; ranMs: number }): string {
+    const call = `work({ forMs: ${this.#budget.forMs} })`
+    const remedies =
+      'divide it into shorter steps, save checkpoints, raise forMs and the time limit of the host, or run it on a node'
+    if (work.beganLate && this.#isClosed) return 'it was interrupted, because the worker was closed'
+    if (work.isRun)
+      return `the run could not be handed back before the end of ${call}, and is delivered again: either the database does not answer, or the function awaits something outside a step`
+    if (work.beganLate)
+      return `it was interrupted, because the time of ${call} was over; set stepMs to the time that it needs. If it needs most of forMs, ${remedies}`
+    return `it does not fit into ${call}, which gave it ${(work.ranMs / 1000).toFixed(1)} s: ${remedies}`
   }
 
   /** Resolves with undefined if the promise takes longer. */

@@ -501,7 +501,21 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const run = await worker.workflows.start('good', null)
     worker.workflow('bad', () => {}, { queue: { maxSize: -1 }, onError() {} })
     await expect(worker.work(AMPLE)).rejects.toThrow(/max_?size/i)
+    await expect(worker.workflows.start('bad', null)).rejects.toThrow(/max_?size/i)
     expect((await run.status()).state).toBe('completed')
+  })
+
+  it('says that work is left if its time ends during its declarations', async () => {
+    const clusterId = newName()
+    const [first, second] = [await newWorker({ clusterId }), await newWorker({ clusterId })]
+    first.workflow('a', () => {})
+    await first.workflows.start('a', null)
+    const session = await poolOf(server.url).connect()
+    onTestFinished(() => session.release(true))
+    await session.query('BEGIN')
+    await session.query('SELECT FROM mpreg.queue WHERE cluster = $1 FOR SHARE', [clusterId])
+    second.workflow('a', () => {}, { queue: { maxSize: 7 } })
+    expect(await second.work({ forMs: 8_000 })).toEqual({ nextDueAt: expect.any(Date) })
   })
 
   it('fires the schedule of a queue', async () => {

@@ -146,7 +146,7 @@ export class NodeMonitoring {
     return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
   }
 
-  async start(crash: ProcessCrash | undefined): Promise<void> {
+  async start(crash?: ProcessCrash): Promise<void> {
     const { env, storage } = this.#running.host
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
     const opened = storage.open()

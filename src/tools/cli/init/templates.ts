@@ -73,6 +73,7 @@ export const worker = await connect({
 })
 defineReport(worker)
 
+// Your other functions start a run with worker.workflows.start('report', { pages: 3 }).
 // Keep forMs about ten seconds below the time limit of the function.
 export function handler() {
   return worker.work({ forMs: 50_000 })
@@ -180,8 +181,10 @@ function forServerless({ kind }: Project, template: Template): Template[] {
         additionNeeds: template.sign,
       },
     ]
-  if (kind === 'nextjs' || file !== 'workflows/report.ts') return [template]
   // A worker that has only the database registers no functions.
+  if (kind !== 'nextjs' && file === 'workflows/contract.ts')
+    return [{ ...template, text: text.replace(/^ {2}functions: .*\n/m, '') }]
+  if (kind === 'nextjs' || file !== 'workflows/report.ts') return [template]
   const workflow = `${text.slice(0, text.indexOf('\n  // The option `user`'))}}\n`
     .replace(
       /import type \{[^{}]*\} from 'mpreg'/,
