@@ -2,7 +2,9 @@
 import { root } from '../scripts/bootstrap.mjs'
 import type { Node, SettingsInput } from '../src/index.ts'
 
-/** The recommended defaults, with monitoring on, and an address that only this machine reaches. */
+/**
+ * The last release's defaults, with monitoring on, and an address that only this machine reaches.
+ */
 export const NODE_SETTINGS = { defaults: '0.6', host: '127.0.0.1', port: 0 } as const
 
 /** The note in the report of a benchmark that runs one component by itself. */
