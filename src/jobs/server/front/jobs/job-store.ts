@@ -76,7 +76,7 @@ export interface JobStore {
     token?: string,
   ): Promise<boolean>
   /** Like {@link complete}, for a store that is faster with a whole batch. */
-  completeAll?(completions: readonly JobCompletion[]): Promise<boolean[]>
+  readonly completeAll?: ((all: readonly JobCompletion[]) => Promise<boolean[]>) | undefined
   /**
    * Ends an open job. Returns false if it had ended, or is unknown.
    * @param claim If given, the job is cancelled only while that delivery is in flight.
