@@ -118,7 +118,7 @@ export const DEFAULT_FLAGS = {
   loadsMonitoringLate: {
     since: '0.7',
     subject: 'The diagnosis and the alerts of a node',
-    on: 'They are loaded a second after the start, or for the first monitoring request or link to another node. The port is open, and work is measured, from the start. A node with storage does this only after a clean stop with the same release and settings.',
+    on: 'They are loaded a second after the start, or for the first monitoring request or link to another node. The port is open, and work is measured, from the start. A node with storage does this only once after each clean stop of itself or of a replica with the same release and settings.',
     off: '`start` loads them.',
   },
   checksOutputOffsets: {

@@ -105,11 +105,12 @@ export class WorkerQueues {
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),
       operation('queue_declare', async ({ config, queue_name: queue }): Promise<QueueDeclared> => {
-        const options = JSON.stringify(config)
-        if (init.declared?.get(queue) === options && this.#access.isListed(queue))
+        // A queue that was deleted and created again has another number.
+        const stamp = () => JSON.stringify([this.#catalog.get(queue)?.number, config])
+        if (init.declared?.get(queue) === stamp() && this.#access.isListed(queue))
           return { status: 'unchanged', changes: {}, ...this.#access.here() }
         const answer = await this.#declare(queue, config ?? {})
-        if (answer.status !== 'deferred') init.declared?.set(queue, options)
+        if (answer.status !== 'deferred') init.declared?.set(queue, stamp())
         return answer
       }),
     ])

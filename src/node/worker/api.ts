@@ -15,7 +15,7 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly name?: string | undefined
   /** The release of your application. The default is the variable `MPREG_RELEASE`. */
   readonly release?: string | undefined
-  /** How many connections `work` may open. The default is 4, and the minimum is 2. */
+  /** How many connections one call of `work` may open. The default is 4, and the minimum is 2. */
   readonly databaseConnectionsMax?: number | undefined
   /** Whether the outgoing requests of steps and handlers are measured. The default is true. */
   readonly detectDependencies?: boolean | undefined

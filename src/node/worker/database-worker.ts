@@ -133,6 +133,7 @@ export class PostgresWorker extends PostgresClient {
 
   async setUp(): Promise<void> {
     this.#checkUsable()
+    this.#options.declared?.clear()
     await this.#declareAll()
     for (const { declared } of this.#definitions) await declared
   }
@@ -166,7 +167,8 @@ export class PostgresWorker extends PostgresClient {
       // Work may have come while the invocation was ending.
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
-    for (const { declared } of this.#definitions) await declared
+    // Workflows repeat their declarations after an outage, so only a refusal rejects here.
+    for (const one of this.#workflows.values()) if (this.#definitions.has(one)) await one.declared
     return result
   }
 
@@ -212,8 +214,9 @@ export class PostgresWorker extends PostgresClient {
   async #declareMissing(): Promise<void> {
     if (this.#loading !== undefined) {
       await this.#loading.catch(() => {})
+      // If that takes long, as in a migration, a session of its own waits for the schema.
       const declared = async () => this.#invocations[0]?.declared
-      await withTimeLimit(this.#env.timers, DECLARING_MS, declared, noAnswer)
+      await withTimeLimit(this.#env.timers, DECLARING_MS, declared, noAnswer).catch(() => {})
     }
     if (this.#hasUndeclared) await this.#declareAll()
   }

@@ -204,12 +204,13 @@ export class NodeManagement {
    */
   async start(
     storage: Pick<StateStorage, 'cluster' | 'isDurable' | 'keys'> | undefined,
+    restore: Restore,
   ): Promise<void> {
-    await this.#records.history.start(storage)
-    await this.#changes.start(storage)
+    await restore(() => this.#records.history.start(storage))
+    await restore(() => this.#changes.start(storage))
     this.#records.start()
     this.#acknowledgements.start()
-    if (storage !== undefined) await this.#actions.runner.open(storage.keys)
+    if (storage !== undefined) await restore(() => this.#actions.runner.open(storage.keys))
   }
 
   get history(): OwnWork {
@@ -348,3 +349,6 @@ function askableRows(table: NodeTable, asking: OwnAsking<SelfAnswers>, nodeId: s
       .filter((row) => askable.has(row.node_id))
   }
 }
+
+/** Runs a part of the start that reads the storage. It may repeat a part that has failed. */
+export type Restore = (part: () => Promise<void>) => Promise<void>

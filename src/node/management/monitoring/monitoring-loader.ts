@@ -8,7 +8,13 @@
  * a second after its start. See clean-stop.ts for a node with storage.
  */
 
-import { type Cancel, defaultFlagsOf, type OnDemand } from '../../../core/base/index.ts'
+import {
+  type Cancel,
+  defaultFlagsOf,
+  type OnDemand,
+  withTimeLimit,
+} from '../../../core/base/index.ts'
+import { StorageError } from '../../../core/storage/index.ts'
 import type { Log, ProcessProbe } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { ProcessCrash } from '../../../observe/diagnosis/index.ts'
@@ -23,6 +29,9 @@ import type { NodeMonitoring } from './node-monitoring.ts'
 
 const LOAD_AFTER_MS = 1_000
 const RETRY_MS = 10_000
+const STORAGE_RETRY_MS = 500
+/** How long a stopping node waits for the second stage before it says goodbye. */
+const LEAVING_MS = 5_000
 
 export interface MonitoringLoaderDeps {
   readonly node: Omit<MonitoredNode, 'diagnosis' | 'explain' | 'startedAt'>
@@ -47,6 +56,8 @@ export class MonitoringLoader {
   /** The error that ended the previous process. */
   #crash: ProcessCrash | undefined
   #stopNotingCrashes: Cancel | undefined
+  /** Whether the second stage was put off, so that its failure cannot fail the start. */
+  #isLate = false
   #isStopped = false
 
   constructor(deps: MonitoringLoaderDeps) {
@@ -82,6 +93,7 @@ export class MonitoringLoader {
     }
     if (mayWait && (await this.#cleanStop?.take()) !== false && this.#crash === undefined) {
       const load = () => this.#loadInBackground()
+      this.#isLate = true
       this.#probe.start()
       this.#triggers.push(
         env.timers.after(LOAD_AFTER_MS, load),
@@ -112,7 +124,9 @@ export class MonitoringLoader {
     this.#stopNotingCrashes?.()
     if (cleanStop === undefined || this.#isStopped) return this.#loaded?.degradations.leave()
     // Only the second stage stores the measurements.
-    return this.load().then(
+    const { timers } = this.#deps.running.host.env
+    const late = () => new Error('monitoring has not loaded in time')
+    return withTimeLimit(timers, LEAVING_MS, () => this.load(), late).then(
       ({ degradations }) => Promise.all([degradations.leave(), cleanStop.note()]),
       () => {},
     )
@@ -144,8 +158,27 @@ export class MonitoringLoader {
       work: this.#work,
     })
     this.#cancelTriggers()
-    await this.#loaded.start(this.#crash)
+    await this.#loaded.start(
+      this.#crash,
+      this.#isLate ? (part) => this.#restoreLate(part) : undefined,
+    )
     return this.#loaded
+  }
+
+  async #restoreLate(part: () => Promise<void>): Promise<void> {
+    const { log, timers } = this.#deps.running.host.env
+    for (let failures = 0; ; failures++) {
+      try {
+        return await part()
+      } catch (error) {
+        if (this.#isStopped || !(error instanceof StorageError)) throw error
+        if (failures === 0)
+          log
+            .scope('fabric.monitoring')
+            .error(`monitoring waits for the storage: ${errorLine(error)}`)
+        await new Promise<void>((resolve) => timers.after(STORAGE_RETRY_MS, resolve))
+      }
+    }
   }
 
   #loadInBackground(): void {

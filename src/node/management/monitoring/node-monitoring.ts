@@ -43,7 +43,7 @@ import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import type { NodeWork } from '../work/node-work.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
-import { NodeManagement } from './management.ts'
+import { NodeManagement, type Restore } from './management.ts'
 import { nodeViews } from './views.ts'
 
 /**
@@ -146,15 +146,15 @@ export class NodeMonitoring {
     return { ...this.#management.answers, ...this.#work.answers, ...this.degradations.answers }
   }
 
-  async start(crash?: ProcessCrash): Promise<void> {
+  async start(crash?: ProcessCrash, restore: Restore = (part) => part()): Promise<void> {
     const { env, storage } = this.#running.host
     this.telemetry.start((event) => this.#quietAlerts.handle(event))
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
     this.degradations.crash = crash
     if (opened !== undefined) {
-      await keepAcknowledgements(env, this.telemetry.thresholds, opened.keys)
-      await keepIncidents(env, this.telemetry.notifier, opened.keys)
+      await restore(() => keepAcknowledgements(env, this.telemetry.thresholds, opened.keys))
+      await restore(() => keepIncidents(env, this.telemetry.notifier, opened.keys))
     }
     const lookup: ClusterLookup = {
       ownCluster: this.#running.host.settings.clusterId,
@@ -166,7 +166,7 @@ export class NodeMonitoring {
         this.telemetry.alerts.showProblem(problem, cluster)
       }),
     ]
-    await this.problems.start(opened)
+    await restore(() => this.problems.start(opened))
     // This observer is added after that of the problems, so they already know what is silenced when
     // it runs.
     const review = () => {
@@ -178,10 +178,10 @@ export class NodeMonitoring {
       this.#silences.observe(review),
       env.timers.every(REVIEW_MS, review),
     ]
-    await this.#management.start(opened)
+    await this.#management.start(opened, restore)
     const replicas = this.#running.host.systems.of(replicasSystem).api
     if (replicas !== undefined) replicas.ended.work = this.#management.history
-    await this.degradations.start(this.problems, opened)
+    await restore(() => this.degradations.start(this.problems, opened))
   }
 
   /** Gives another node what would be lost with this one. It needs the node's links. */
