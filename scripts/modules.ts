@@ -97,6 +97,7 @@ const jobs: Feature = {
   modules: {
     wire: { holds: 'The operations of queues, and the records of jobs and steps', isHotPath: true },
     storage: { holds: 'The tables and statements of queues in memory, SQLite and PostgreSQL' },
+    encryption: { holds: 'The keys of a process, and the cipher' },
     server: {
       holds: 'The queues of a node',
       ...PURE_AND_HOT,

@@ -178,3 +178,4 @@ export {
   type Users,
   type WorkerFunction,
 } from './node/app/index.ts'
+export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'

@@ -71,3 +71,4 @@ export async function connect(target: string | DatabaseWorkerOptions): Promise<u
   const { contract, defaults = '0.6' }: DatabaseWorkerOptions = Object(target)
   return substituteFor({ contract, defaults }) ?? connectWorker(target)
 }
+export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'

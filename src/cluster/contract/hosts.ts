@@ -79,6 +79,11 @@ export interface SystemHost {
   readonly registry: Pick<Registry, 'list'>
   /** Returns whether a setting, named in snake_case, was given explicitly rather than defaulted. */
   isGiven(setting: string): boolean
+  /**
+   * The keys of the option `encryption`. Only the queue system knows their type.
+   * @internal
+   */
+  readonly keyring?: object | undefined
   /** Calls a function as the node's own application would. */
   call(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   /**

@@ -18,6 +18,7 @@ import { isNextDev } from './surroundings.ts'
 const OPTIONS: OptionRules<KeptOptions> = {
   databaseUrl: { holds: (value) => typeof value === 'string', wanted: 'a PostgreSQL URL' },
   contract: contractRule,
+  encryption: is.anything,
   settings: is.object,
   separateWorkers: is.flag,
   serverless: is.object,

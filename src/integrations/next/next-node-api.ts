@@ -1,4 +1,5 @@
 /** The options and the result of `createNextNode`. */
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import type { HandlerOptions, Node, ScopeMethods, SettingsInput } from '../../node/app/index.ts'
 
 export interface NextNodeOptions<N = Node> extends HandlerOptions {
@@ -9,6 +10,8 @@ export interface NextNodeOptions<N = Node> extends HandlerOptions {
   readonly databaseUrl?: string | undefined
   /** Further settings of the node. `MPREG_` variables in the environment override them. */
   readonly settings?: SettingsInput | undefined
+  /** Encrypts the values of runs, jobs and messages before they are stored. */
+  readonly encryption?: EncryptionOptions | undefined
   /**
    * Keeps the work out of the web servers, except under `next dev`. They still serve the functions
    * of `setup` and start runs, but only processes that call `runWorker` take work from queues.

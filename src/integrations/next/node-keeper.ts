@@ -182,6 +182,7 @@ export class NodeKeeper {
     const {
       contract,
       databaseUrl,
+      encryption,
       separateWorkers,
       serverless,
       settings: given,
@@ -201,7 +202,7 @@ export class NodeKeeper {
     const before = this.#running
     if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
       await before.node.stop()
-    const node = await hotNode(SCOPE, () => createDurableNode(settings, contract), {
+    const node = await hotNode(SCOPE, () => createDurableNode(settings, { contract, encryption }), {
       contract,
     })
     this.#running = { node, settings }
@@ -243,8 +244,8 @@ export class NodeKeeper {
   }
 }
 
-async function createDurableNode(given: SettingsInput, contract?: Contract): Promise<Node> {
-  const node = await createNode(given, { contract })
+async function createDurableNode(given: SettingsInput, deps: Pick<KeptOptions, 'contract' | 'encryption'>): Promise<Node> {
+  const node = await createNode(given, deps)
   // The keeper tries again itself, so that requests, reloads and the stop need not wait.
   lifecycleOf(node).skipDatabaseWait()
   const { databaseUrl, development, persistenceConfig } = node.settings

@@ -3,6 +3,7 @@
  * its jobs and workflows. Its functions and logins are those of a node without a network, storage
  * or peers, which a freeze cannot harm.
  */
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import { consoleLogWith, createLiteEnv, unlessAborted } from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import {
@@ -64,6 +65,7 @@ const NO_NETWORK: Pick<SocketNetwork, 'dial' | 'listen' | 'upgrades'> = {
 export async function createServerlessNode(
   { databaseUrl, ...given }: SettingsInput,
   contract: Contract | undefined,
+  encryption?: EncryptionOptions,
 ): Promise<{ readonly node: Node & ScopeMethods; readonly worker: PostgresWorker }> {
   if (!databaseUrl)
     throw new InvalidOptionError(
@@ -75,7 +77,7 @@ export async function createServerlessNode(
   const env = { ...lite, timers: { ...lite.timers, wakeUpLateMs: 0 } }
   const alone = await createNode(
     { logLevel: 'WARNING', ...others, enableDefaultQueue: false, monitoringEnabled: false },
-    { contract, env, network: NO_NETWORK },
+    { contract, encryption, env, network: NO_NETWORK },
   )
   const { clusterId, defaults, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
   const worker = await connectWorker(
@@ -84,6 +86,7 @@ export async function createServerlessNode(
         clusterId,
         contract,
         databaseUrl,
+        encryption,
         jobOutcomeSeconds,
         jobOutcomesMax,
         name: given.name ?? undefined,

@@ -9,7 +9,7 @@ import {
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
-import { RequestTimeoutError } from '../../core/client/errors.ts'
+import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import {
   type CodeFlags,
   InvalidOptionError,
@@ -128,8 +128,9 @@ class JobHandle<R> implements Job<R> {
         : this.#jobs.env.timers.after(timeoutMs, () => end.reject(this.#timedOut(timeoutMs)))
     try {
       const report = await unlessAborted(end.promise, signal)
-      if (report.state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
-      return this.#statusOf(report).result as R
+      const { result, state } = this.#statusOf(report)
+      if (state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
+      return result as R
     } finally {
       stop()
       cancelTimer?.()
@@ -143,7 +144,8 @@ class JobHandle<R> implements Job<R> {
   }
 
   #statusOf<P = string>(report: JobReport<unknown>): JobStatus<R, P> {
-    const { attempts, error, progress, state, waits_for } = report
+    const { attempts, error, progress, state, unreadable, waits_for } = report
+    if (unreadable) throw new OperationRefusedError(unreadable)
     const { checks } = this.#jobs
     const result =
       checks === undefined ? report.result : checks.decodeFor(this.queue, report.result)

@@ -1,5 +1,6 @@
 /** The types of the client that needs only PostgreSQL. */
 
+import type { EncryptionOptions } from '../encryption/index.ts'
 import type { ClientOptions } from '../../core/client/options.ts'
 import type { JobListing } from '../client/job-api.ts'
 import type { TypedQueueMethods } from '../client/typed-queues.ts'
@@ -14,6 +15,8 @@ export interface DatabaseClientOptions extends Pick<ClientOptions, 'contract' | 
   readonly pool?: PostgresPool | undefined
   /** The `clusterId` of the workers. The default is `default-cluster`. */
   readonly clusterId?: string | undefined
+  /** Encrypts the values of runs, jobs and messages before they are stored. */
+  readonly encryption?: EncryptionOptions | undefined
   /** This client has these defaults even without the option. */
   readonly defaults?: '0.6' | '0.7' | undefined
 }

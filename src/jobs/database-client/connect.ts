@@ -1,4 +1,5 @@
 /** Checks the options of the database client, and creates it. */
+import { createKeyring } from '../encryption/index.ts'
 import {
   consoleLogWith,
   createRealEnv,
@@ -19,6 +20,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   pool: is.anything,
   clusterId: is.text,
   contract: contractRule,
+  encryption: is.anything,
   tracer: is.object,
   defaults: is.wordOf(...DEFAULTS_RELEASES),
 }
@@ -40,6 +42,7 @@ export async function clientParts(
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
   const { defaults = '0.6' } = options
   const env = createRealEnv({ log: consoleLogWith(undefined) })
+  const keyring = createKeyring(env, options.encryption)
   let { tracer } = options
   if (tracer === undefined && isOpenTelemetryRegistered())
     tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env.clock)
@@ -48,7 +51,7 @@ export async function clientParts(
     cluster: clusterId,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
-  return [env, { contract, defaults, tracer }, database]
+  return [env, { contract, defaults, keyring, tracer }, database]
 }
 
 /** The messages show neither value, because both can contain a password. */

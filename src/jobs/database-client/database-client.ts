@@ -25,7 +25,7 @@ import type { Job, SubmitOptions } from '../client/job-api.ts'
 import type { SendOptions } from '../client/queue-sender.ts'
 import { transactionOfCall } from '../client/transactional-send.ts'
 import type { DirectCall } from '../server/for-clients.ts'
-import { ClientQueues } from '../server/for-clients.ts'
+import { ClientQueues, type ClientQueuesOptions } from '../server/for-clients.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
 import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
@@ -53,7 +53,7 @@ export class PostgresClient extends SendingClient {
   /** Whether work has gone into a transaction since the application last waited for a job. */
   #hasUncommitted = false
   readonly #env: Env
-  readonly #defaults: ProgramOptions['defaults']
+  readonly #options: ClientQueuesOptions
   readonly #timers: DormantTimers
   readonly #database: ClientDatabase
   readonly #queues: ClientQueues
@@ -66,7 +66,7 @@ export class PostgresClient extends SendingClient {
   #closing: Promise<void> | undefined
   #isClosed = false
 
-  constructor(env: Env, options: ProgramOptions, database: ClientDatabase) {
+  constructor(env: Env, options: ProgramOptions & ClientQueuesOptions, database: ClientDatabase) {
     super(env, options)
     this.#env = env
     this.#timers = new DormantTimers(env.clock)
@@ -74,9 +74,9 @@ export class PostgresClient extends SendingClient {
     this.#queues = new ClientQueues(
       { ...env, timers: this.#timers },
       database.store,
-      options.defaults,
+      options,
     )
-    this.#defaults = options.defaults
+    this.#options = options
     this.#activeMs = env.clock.monotonic()
   }
 
@@ -226,7 +226,7 @@ export class PostgresClient extends SendingClient {
       new ClientQueues(
         { ...this.#env, timers: this.#timers },
         this.#database.storeIn((parts, values) => pinned.ask(parts, values)),
-        this.#defaults,
+        this.#options,
       )
     this.#ofTransactions.set(pinned.given, queues)
     return queues

@@ -1,5 +1,6 @@
 /** Chooses the engine for a node's queues by its storage, and loads only that one. */
 
+import type { Keyring } from '../encryption/index.ts'
 import type { SystemHost } from '../../cluster/contract/index.ts'
 import type { LocalQueueStorage, PostgresQueueStorage } from '../storage/index.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
@@ -14,6 +15,8 @@ let postgres: typeof import('./registry/postgres-catalog.ts')
 
 export const isShared = (settings: EngineSettings): boolean =>
   settings.persistenceConfig?.mode === 'postgres'
+
+export const keyringOf = (host: SystemHost): Keyring | undefined => host.keyring as Keyring | undefined
 
 export function isEngineLoaded(settings: EngineSettings): boolean {
   return (isShared(settings) ? postgres : local) !== undefined
@@ -40,7 +43,7 @@ export function createCatalog(host: SystemHost, observer: QueueObserver | undefi
     Math.min(settings.clientMessageBytesMax, settings.peerMessageBytesMax),
   )
   const { clusterId } = settings
-  const deps = { clusterId, env, exchange, observer, messageBytesMax }
+  const deps = { clusterId, env, exchange, keyring: keyringOf(host), observer, messageBytesMax }
   if (isShared(settings))
     return new postgres.PostgresCatalog(
       { ...deps, nodeId, storage: () => storage() as PostgresQueueStorage },

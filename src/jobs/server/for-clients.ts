@@ -3,6 +3,7 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
+import type { Keyring } from '../encryption/index.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { ClientStore } from '../storage/index.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
@@ -40,6 +41,11 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_fork', 'adds'],
 ])
 
+export interface ClientQueuesOptions {
+  readonly defaults?: DefaultsRelease | null | undefined
+  readonly keyring?: Keyring | undefined
+}
+
 export class ClientQueues {
   readonly #store: ClientStore
   readonly #catalog: ClientCatalog
@@ -48,8 +54,8 @@ export class ClientQueues {
   readonly #releases = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
-  constructor(env: Env, store: ClientStore, defaults: DefaultsRelease | null | undefined) {
-    const catalog = new ClientCatalog({ env, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
+  constructor(env: Env, store: ClientStore, { defaults, keyring }: ClientQueuesOptions) {
+    const catalog = new ClientCatalog({ env, keyring, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
     const queues = new QueueRegistry(catalog)
     const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX, defaults }
     const host = { env, settings, nodeId: () => 'client' }

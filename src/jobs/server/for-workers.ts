@@ -3,6 +3,7 @@
  * the background work of a node, but no fabric.
  */
 
+import type { Keyring } from '../encryption/index.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
@@ -27,6 +28,7 @@ export interface WorkerQueuesInit {
   readonly env: Env
   readonly storage: PostgresQueueStorage
   readonly work: WorkTable
+  readonly keyring?: Keyring | undefined
   readonly clusterId: string
   readonly defaults?: DefaultsRelease | undefined
   /** It stands in place of a node's id. */
@@ -61,7 +63,7 @@ export class WorkerQueues {
   #queuesLostMs = Number.NEGATIVE_INFINITY
 
   constructor(init: WorkerQueuesInit) {
-    const { clusterId, env, name, work } = init
+    const { clusterId, env, keyring, name, work } = init
     const storage = () => init.storage
     const host = {
       env,
@@ -85,7 +87,7 @@ export class WorkerQueues {
     this.#storage = init.storage
     this.#clock = env.clock
     this.#catalog = new PostgresCatalog(
-      { ...host, clusterId, exchange: NO_TOPICS, messageBytesMax, observer, storage },
+      { ...host, clusterId, exchange: NO_TOPICS, keyring, messageBytesMax, observer, storage },
       { ...QUEUES_PRESETS.standard, outcomes },
     )
     this.#queues = new QueueRegistry(this.#catalog)

@@ -12,7 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
-import { type EngineSettings, isEngineLoaded, isShared, loadEngine } from './engine-choice.ts'
+import { type EngineSettings, isEngineLoaded, isShared, keyringOf, loadEngine } from './engine-choice.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreatorChoice } from './functions/declarations/creator-choice.ts'
 import { type DeclaringNode, declareFunction } from './functions/declarations/declare-function.ts'
@@ -186,6 +186,7 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
     const absent = absentQueues(missed, this.api?.list() ?? [])
     return {
       ...(this.#served?.facts() ?? NO_FACTS),
+      ...(keyringOf(this.host)?.current !== undefined && { encrypts: true }),
       ...(absent.length > 0 && { absent_queues: absent }),
     }
   }

@@ -3,6 +3,7 @@
  * loaded only for the first such node of a process, so that other nodes start faster.
  */
 
+import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
@@ -241,6 +242,7 @@ export class ServedQueues implements QueueApi {
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),
       ...this.#stuckLines.facts(),
+      ...encryptionFactsOf(queues),
       ...this.#jobs.failingHooks.facts(),
     }
   }

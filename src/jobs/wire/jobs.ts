@@ -128,6 +128,8 @@ export interface JobReport<Result = RawJson | null> {
    * application's users do not get it, and older nodes leave it out.
    */
   readonly error_details?: StoredError
+  /** Set if the result or the error is still encrypted. It says which key the node needs. */
+  readonly unreadable?: string
   /** For a blocked job, the dependencies that have not completed yet. */
   readonly waits_for: readonly JobReference[]
 }

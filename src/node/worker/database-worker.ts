@@ -78,6 +78,7 @@ export class PostgresWorker extends PostgresClient {
     this.#options = {
       ...options,
       declared: new Map(),
+      keyring: program.keyring,
       program: { ...program, [SHARED_WARNINGS]: this.valueWarnings },
     }
   }

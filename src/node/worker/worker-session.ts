@@ -2,6 +2,7 @@
  * The connections, queues, client and measurements of a worker, for one call of `work` or one
  * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
  */
+import type { Keyring } from '../../jobs/encryption/index.ts'
 import type { Cancel, Env, Timers } from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
@@ -20,6 +21,7 @@ import type { DatabaseWorkerOptions } from './api.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
+  readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
   /** Makes the calls of `run.call`, if the process has functions of its own. */

@@ -1,4 +1,5 @@
 /** The options and operations of a simulated fabric. sim-fabric.ts implements them. */
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import type { Env, Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import type { Connection, DialOptions } from '../../core/transport/index.ts'
@@ -62,6 +63,8 @@ export interface FabricOptions {
   readonly throwOnFault?: boolean | undefined
   /** The contract that all nodes and clients share. See `defineContract`. */
   readonly contract?: Contract | undefined
+  /** The keys of all nodes. A node reads them when it starts. */
+  readonly encryption?: EncryptionOptions | undefined
 }
 
 export interface CrashOptions {

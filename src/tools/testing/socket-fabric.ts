@@ -2,6 +2,7 @@
  * A fabric on real sockets, in the test's own process. Its nodes exchange exactly what they would
  * between separate hosts. Only reachability is simulated, at the point where a node dials another.
  */
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import { createRealEnv, silentLog } from '../../core/base/index.ts'
 import {
   type Connection,
@@ -42,6 +43,8 @@ export interface SocketFabricOptions {
   readonly deps?: Pick<NodeDeps, 'environment' | 'logSink' | 'systems'> | undefined
   /** The contract for all nodes. See `defineContract`. */
   readonly contract?: Contract | undefined
+  /** The keys of all nodes. A node reads them when it starts. */
+  readonly encryption?: EncryptionOptions | undefined
 }
 
 export interface SocketFabric extends AsyncDisposable {
@@ -197,6 +200,7 @@ class RunningFabric implements SocketFabric {
     const node = await createNode(this.#settings(index), {
       ...this.#options.deps,
       contract: this.#options.contract,
+encryption: this.#options.encryption,
       network: this.#networkOf(index),
     })
     this.#options.prepare?.(node, index)

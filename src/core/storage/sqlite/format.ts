@@ -77,6 +77,15 @@ export function bringUpToDate(
   }
 }
 
+/** It is added to the `user_version` of a file that may have encrypted values. */
+const ENCRYPTED = 1_000_000
+
+/** Makes releases up to 0.6.0 refuse the file, because they would deliver its ciphertexts. */
+export function markEncrypted(db: DatabaseSync): void {
+  const { user_version } = db.prepare('PRAGMA user_version').get() as { user_version: number }
+  if (user_version < ENCRYPTED) db.exec(`PRAGMA user_version = ${ENCRYPTED + user_version}`)
+}
+
 /**
  * Returns the format version of a database that will be used without migration.
  * @throws {StorageError} If the database belongs to another program or is not in the current
@@ -118,7 +127,7 @@ function newer(path: string, format: number, known: number): StorageError {
 function formatOf(db: DatabaseSync, path: string): number {
   const { application_id } = db.prepare('PRAGMA application_id').get() as { application_id: number }
   const { user_version } = db.prepare('PRAGMA user_version').get() as { user_version: number }
-  if (application_id === APPLICATION_ID) return user_version
+  if (application_id === APPLICATION_ID) return user_version % ENCRYPTED
   const { tables } = db.prepare('SELECT count(*) AS tables FROM sqlite_schema').get() as {
     tables: number
   }

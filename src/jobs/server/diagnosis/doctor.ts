@@ -2,8 +2,9 @@
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
  * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused limits
  * of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts) or for a slot that
- * stays taken (stuck-lines.ts), and hooks that keep failing (failing-hooks.ts).
+ * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), and missing keys (encryption-doctor.ts).
  */
+import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
 import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
@@ -18,6 +19,7 @@ export interface QueueNodeFacts
   extends AbsenceFacts,
     BlockedRunFacts,
     DivisionFacts,
+    EncryptionFacts,
     FailingHookFacts,
     LimitFacts,
     QueueListFacts,
@@ -30,6 +32,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...absenceFacts,
     ...blockedRunFacts,
     ...divisionFacts,
+    ...encryptionFacts,
     ...failingHookFacts,
     ...limitFacts,
     ...stuckLineFacts,
@@ -42,6 +45,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...blockedRunRules,
     slotHeld,
     hookFailing,
+    ...encryptionRules,
     ...divisionRules,
     ...absenceRules,
   ],

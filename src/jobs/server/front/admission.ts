@@ -14,6 +14,10 @@
  * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
  * behind it, so a burst gets the same results as the same sends made one after another.
  */
+import { InOrder } from './encryption/in-order.ts'
+import { encryptSend } from './encryption/encrypted-sends.ts'
+import { isEncrypted, withId } from './encryption/encrypted-content.ts'
+import { EncryptionError } from '../../wire/index.ts'
 import { isThenable } from '../../../core/base/index.ts'
 import {
   errorLine,
@@ -53,6 +57,7 @@ export class Admission {
   readonly #intake: Intake
   /** The sends that could not be decided at once, oldest first. */
   readonly #waitingSends: WaitingSend[] = []
+  readonly #order = new InOrder()
 
   constructor(state: QueueState, intake: Intake) {
     this.#state = state
@@ -92,6 +97,23 @@ export class Admission {
   }
 
   send(send: Send): Answer {
+    if (this.#state.cipher.keyring === undefined && !isEncrypted(send)) return this.#send(send)
+    return this.#order.pass('', this.#encrypted(send), (ready) =>
+      ready instanceof EncryptionError ? this.#refuseWithoutKey(send, ready) : this.#send(ready),
+    )
+  }
+
+  #encrypted(send: Send): MaybePromise<Send | EncryptionError> {
+    return this.#state.cipher.withKeys(() => encryptSend(this.#state, send))
+  }
+
+  /** Senders treat this refusal as temporary, so a run that starts a child waits for the key. */
+  #refuseWithoutKey(send: Send, error: EncryptionError): QueueSendResult {
+    this.#state.cipher.faults.note(error, send.id ?? 'a new message')
+    return this.#refuse(send, queueRefusal('storage_failed', errorLine(error)))
+  }
+
+  #send(send: Send): Answer {
     if (
       this.#waitingSends.length === 0 &&
       !this.#needsLookUp(send) &&
@@ -107,7 +129,9 @@ export class Admission {
    * Sends a message, and blocks the process until it is stored. It therefore cannot wait for other
    * messages that are being stored.
    */
-  sendNow(send: Send, blocking: BlockingEngine): QueueSendResult {
+  sendNow(given: Send, blocking: BlockingEngine): QueueSendResult {
+    const send = encryptSend(this.#state, given)
+    if (send instanceof EncryptionError) return this.#refuseWithoutKey(given, send)
     const { repeatKey } = send
     if (repeatKey !== undefined && this.#state.sends.arriving(repeatKey) !== undefined)
       return this.#state.refused(this.#idOf(send), queueRefusal('id_being_stored'))
@@ -126,6 +150,7 @@ export class Admission {
     const sends = payloads.map((payload) => this.prepare({ topic: name, payload }))
     const allFit =
       !isClosed &&
+      this.#state.cipher.keyring === undefined &&
       !config.enable_deduplication &&
       (config.max_size_per_key ?? null) === null &&
       this.#waitingSends.length === 0 &&
@@ -165,7 +190,7 @@ export class Admission {
     const id = this.#intake.freeId(send.id)
     const forMs = this.#state.config.deduplication_window_seconds * 1000
     return {
-      message: this.#state.createMessage(id, topic, payload, guarantee, options),
+      message: withId(this.#state.createMessage(send.id ?? id, topic, payload, guarantee, options), id),
       fingerprint: text === undefined ? undefined : { text, forMs },
       repeatKey,
       replaceKey: options.replace_key,

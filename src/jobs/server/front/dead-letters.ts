@@ -2,6 +2,7 @@
  * Holds the dead letters of a queue. The oldest are dropped to make room for newer ones. Each has a
  * number that identifies it in the store of a durable queue.
  */
+import { cutError } from '../../../core/wire/index.ts'
 import { copiedText } from '../../../core/base/index.ts'
 import {
   CONSUMER_DISCONNECTED,
@@ -13,9 +14,6 @@ import { type CountedError, ErrorCounts } from './counts/error-counts.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
 import type { Rejection, StoredMessage } from './stored-message.ts'
-
-/** The maximum length that is kept of the last consumer's error detail. */
-const DETAIL_CHARACTERS_MAX = 1_000
 
 export interface NumberedLetter {
   readonly letter: DeadLetter
@@ -182,6 +180,6 @@ export function letterOf(
   diedAt: number,
 ): DeadLetter {
   const last_delivered_to = deliveries.map(({ subscriber }) => subscriber)
-  const said = detail && copiedText(detail.slice(0, DETAIL_CHARACTERS_MAX))
+  const said = detail && copiedText(cutError(detail))
   return { message, reason, detail: said, attempts, last_delivered_to, died_at: diedAt }
 }

@@ -2,6 +2,8 @@
  * The rules of a queue that hold on every storage: the checks of requests, the admission of
  * messages, waiting receivers, pausing and statistics. A {@link QueueEngine} keeps the messages.
  */
+import { isEncrypted } from './encryption/encrypted-content.ts'
+import { QueueEncryption } from './encryption/queue-encryption.ts'
 import { isThenable } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
 import type {
@@ -40,8 +42,11 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   readonly shared: Engine['shared']
   readonly moves: Engine['moves']
   readonly hasPast: boolean
+  readonly encryption: QueueEncryption
 
-  constructor(state: QueueState, engine: Engine) {
+  constructor(state: QueueState, given: Engine) {
+    this.encryption = new QueueEncryption(state.cipher, given)
+    const engine = this.encryption.engine as Engine
     const { blocking, settlements } = engine
     const admission = new Admission(state, engine.intake)
     this.#state = state
@@ -92,7 +97,9 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   subscribe(subscription: QueueSubscriptionInit): string {
     const id = this.#state.env.random.ulid()
-    this.#state.subscriptions.add(id, subscription)
+    const { deliver: handle, subscriberId } = subscription
+    const deliver = typeof handle === 'function' ? this.encryption.pushing(subscriberId, handle) : handle
+    this.#state.subscriptions.add(id, { ...subscription, deliver })
     this.#engine.subscribed()
     return id
   }
@@ -114,11 +121,19 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     // If the node was taken out of service meanwhile, the consumer may ask another one.
     const mayWait =
       (request.waitSeconds ?? 0) > 0 && !gate.is('closed') && gate.is('held') === wasHeld
-    if (messages.length > 0 || !mayWait) return messages
+    if (messages.length > 0 || !mayWait) return this.#readable(messages, request)
     const answer = receivers.wait(request)
     // A message may have become ready while `take` was running.
     if (this.#engine.dispatches !== dispatches) this.#engine.dispatch()
-    return answer
+    return this.#readable(await answer, request)
+  }
+
+  #readable(
+    messages: ReceivedQueueMessage[],
+    { subscriberId }: ReceiveRequest,
+  ): MaybePromise<ReceivedQueueMessage[]> {
+    if (this.#state.cipher.keyring === undefined && !messages.some(isEncrypted)) return messages
+    return this.encryption.deliver(messages, subscriberId)
   }
 
   cancelReceive(subscriberId: string): number {

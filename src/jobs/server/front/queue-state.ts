@@ -2,6 +2,8 @@
  * The state that a queue has on every storage, and that both its front and its engine use: the
  * configuration, the consumers, the gate and the tally. Each part changes only through its methods.
  */
+import { QueueCipher } from './encryption/queue-cipher.ts'
+import type { Keyring } from '../../encryption/index.ts'
 import { copiedText, type Env, type LogScope } from '../../../core/base/index.ts'
 import { type QueueRefusal, queueRefusal, RawJson } from '../../../core/wire/index.ts'
 import type {
@@ -38,6 +40,7 @@ export interface QueueInit {
    */
   readonly messageBytesMax?: number | undefined
   readonly observer?: QueueObserver | undefined
+  readonly keyring?: Keyring | undefined
 }
 
 export class QueueState {
@@ -59,6 +62,7 @@ export class QueueState {
   readonly receivers: Receivers
 
   readonly gate = new DeliveryGate()
+  readonly cipher: QueueCipher
   readonly tally: QueueTally
   readonly arrivals: Arrivals
   /** The ids and the contents of recent messages, unless a database remembers them. */
@@ -76,6 +80,7 @@ export class QueueState {
     this.#defaults = defaultOptions(config)
     this.#storedDefaults = this.#defaults
     this.clusterIds = clusterId === undefined ? [] : [clusterId]
+    this.cipher = new QueueCipher(env, name, init.keyring)
     this.tally = new QueueTally(env, name, init.observer)
     this.arrivals = new Arrivals(env.timers)
     this.sends = new IdempotentSends(env.timers)

@@ -1,5 +1,6 @@
 /** The interface of a queue. `QueueFront` implements it for every storage. */
 
+import type { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { QueueRefusal, QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import type { PostgresService } from '../../storage/index.ts'
 import type {
@@ -298,6 +299,8 @@ export interface Queue {
   readonly operations: MessageOperations
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore
+  /** @internal */
+  readonly encryption: QueueEncryption
   /**
    * Stops the queue, and discards whatever it holds only in memory.
    * @returns The number of unfinished messages.

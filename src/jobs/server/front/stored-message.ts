@@ -52,6 +52,11 @@ export interface Rejection {
   readonly error?: StoredError | undefined
   /** Whether a provider has told the job to wait, so that this attempt is not counted. */
   readonly isPostponed?: boolean
+  /**
+   * Set if the node could not decrypt the message. It waits for this long, uses no attempt, and
+   * keeps its order key.
+   */
+  readonly unreadSeconds?: number | undefined
   /** If set, the rejection applies only while this attempt is running. */
   readonly attempt?: number | undefined
   readonly token?: string | undefined

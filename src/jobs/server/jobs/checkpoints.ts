@@ -3,6 +3,8 @@
  * once, so a save adds a version and then deletes the lower ones. The highest version counts, which
  * makes a write harmless that arrives after a later one.
  */
+import type { Queue } from '../front/queue.ts'
+import { ENCRYPTED_PART } from '../../wire/index.ts'
 import { createHash } from 'node:crypto'
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import { type CheckpointAnswer, JOB_PLACE_MAX } from '../../wire/index.ts'
@@ -18,7 +20,7 @@ const VERSION_DIGITS = 16
 
 /** It also deletes the checkpoints that earlier generations of the run have left. */
 export async function readCheckpoint(
-  jobs: JobStore,
+  { encryption, jobs }: Pick<Queue, 'encryption' | 'jobs'>,
   claim: StepClaim,
   address: CheckpointAddress,
 ): Promise<CheckpointAnswer> {
@@ -27,6 +29,8 @@ export async function readCheckpoint(
   const names = (await jobs.partSizes(id, JOB_PARTS.checkpoint)).map(({ name }) => name)
   const own = names.filter((name) => name.startsWith(prefix))
   const latest = (await jobs.parts(id, prefix, own.at(-2) ?? '')).at(-1)
+  if (latest?.value.startsWith(ENCRYPTED_PART))
+    await encryption.keys.giveBack(claim, encryption.cipher.refusal(id, latest.value.slice(1)))
   const { is_held, now } = await jobs.steps.history(id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim)
   if (is_held !== true) return { is_held: false, version: 0 }
   const stale = names.filter((name) => name < generationPrefix(address))

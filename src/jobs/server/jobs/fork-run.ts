@@ -75,6 +75,7 @@ export async function forkRun(
   const signals = await allParts(jobs, originalId, JOB_PARTS.signal)
   if (lists.length > 0 && (await firstList(jobs, originalId)) !== lists[0])
     throw refuse('it has started over or was pruned while it was being read; try again')
+  queue.encryption.checkReadable(originalId, { message: job.message, signals, steps: lists })
   const original = {
     isOpen: isOpenJob(job.state as JobState),
     records: lists.flatMap((text) => parseJson(text) as StepRecord[]),

@@ -2,6 +2,7 @@
  * Reports the status of the jobs in a queue on this node, either immediately or as soon as one
  * changes.
  */
+import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
 import type { Env } from '../../../core/base/index.ts'
 import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
@@ -76,6 +77,8 @@ export class JobReports {
     // A result that the caller has already must not take the room of other reports.
     const brief = reports.map((one) => (isSeenEnd(one, request) ? { ...one, result: null } : one))
     let sent = fitting(brief, request.bytesMax)
+    if (sent.some(mayBeEncrypted))
+      sent = await Promise.all(sent.map((one) => queue.encryption.checkReport(one)))
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)

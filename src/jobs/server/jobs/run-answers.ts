@@ -1,5 +1,7 @@
 /** Stores the requests to runs, and finds their outcomes. See jobs/wire/run-answers.ts. */
 
+import { unreadIn } from '../front/encryption/encrypted-parts.ts'
+import { readablePart } from '../../wire/index.ts'
 import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../storage/index.ts'
 import {
@@ -112,7 +114,7 @@ async function storedOutcome(
   request: RunRequest,
 ): Promise<RequestReport | undefined> {
   const [part] = await jobs.parts(request.run, partPrefixOf(keyOf(request)), '')
-  return part && (parseJson(part.value) as RequestReport)
+  return part && (parseJson(readablePart(part.value)) as RequestReport)
 }
 
 /** Returns the limit that leaves no room for the request, if there is one. */
@@ -137,7 +139,8 @@ async function hasStartedOver(jobs: JobStore, id: string): Promise<boolean> {
 async function isKept(jobs: JobStore, request: RunRequest): Promise<boolean> {
   const start = `"value":{"key":${JSON.stringify(keyOf(request))},`
   for await (const text of numberedParts(jobs, request.run, JOB_PARTS.signal))
-    if (text.includes(start)) return true
+    // A signal that this node cannot decrypt may be the one.
+    if (text.includes(start) || unreadIn({ signals: [text], steps: [] })) return true
   return false
 }
 

@@ -19,12 +19,13 @@ const HEADERS: readonly string[] = [JOB_RETRY_HEADER, RUN_INSTANCE_HEADER, 'sche
  * history is read last, so it is complete if the head says that the run has ended.
  */
 export async function beginExport(
-  { config, jobs }: Queue,
+  { config, encryption, jobs }: Queue,
   id: string,
 ): Promise<{ readonly head: RunHead<RawJson>; readonly page: JobHistoryPage } | undefined> {
   const [job, [report]] = await Promise.all([jobs.stored(id), jobs.reports([id])])
   if (job === undefined || report === undefined || report.state === 'unknown') return undefined
   const page = await jobs.steps.history(id, 0, 0)
+  encryption.checkReadable(id, { ...page, message: job.message, result: report.result })
   // A page has the signals first, and may have had no room for a record.
   const lists = page.steps.length > 0 || page.is_complete ? page.steps : await firstLists()
   const { headers, payload } = messageOfRun(job, lists)

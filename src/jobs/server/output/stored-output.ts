@@ -5,6 +5,7 @@
  * A worker that crashes cannot take its chunks back. So whichever node next reads or writes the
  * output decides from the job itself which attempts have counted, and adds the mark.
  */
+import { readablePart } from '../../wire/index.ts'
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../wire/index.ts'
 import { OUTPUT_BYTES_MAX } from '../../wire/index.ts'
@@ -52,7 +53,7 @@ export class StoredOutput {
         continue
       }
       for (const { name, value } of parts)
-        if (name === markName(this.marks.places)) this.marks.add(value)
+        if (name === markName(this.marks.places)) this.marks.add(readablePart(value))
       const characters = parts.reduce((sum, { value }) => sum + value.length, 0)
       isMore = this.marks.places > known && characters > SHORT_READ
     }
@@ -63,7 +64,7 @@ export class StoredOutput {
     const before = batchName(after, ANY_COUNT)
     const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputChunks, before, charactersMax)
     return parts.map(({ name, value }) => {
-      const lines = value.split('\n')
+      const lines = readablePart(value).split('\n')
       return { after: numbersIn(name)[0] - lines.length, lines }
     })
   }

@@ -2,6 +2,7 @@
  * The queues in PostgreSQL, as a client without a node sees them. It reads a queue when a call
  * needs it, and leaves all upkeep to the nodes: it polls nothing, and sends no scheduled messages.
  */
+import type { Keyring } from '../../encryption/index.ts'
 import type { Env } from '../../../core/base/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ClientStore, FoundQueue } from '../../storage/index.ts'
@@ -17,6 +18,7 @@ export interface ClientCatalogDeps {
   readonly env: Env
   readonly store: ClientStore
   readonly messageBytesMax: number
+  readonly keyring?: Keyring | undefined
 }
 
 interface Lookup {
@@ -156,6 +158,7 @@ export class ClientCatalog implements QueueCatalog {
     if (oldest !== undefined && this.#queues.size >= CONFIG.queuesMax) this.#forget(oldest)
     const queue = new PostgresQueue({
       env,
+      keyring: this.#deps.keyring,
       name: found.name,
       number: found.number,
       id: found.id,

@@ -3,6 +3,7 @@
  * it is stored, and throws `StorageError` if that fails.
  */
 
+import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
 import type { Coordination, LogScope } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
@@ -183,7 +184,7 @@ export class LocalCatalog implements QueueCatalog {
     checkGuarantee(name, init.delivery_guarantee)
     sendOptions(name, init.options, defaultOptions(queue.config))
     checkFairKey(name, queue.config, init.options)
-    return this.#schedules.add(name, this.#salted(init))
+    return this.#schedules.add(name, this.#salted(encryptSchedule(queue.encryption.cipher, init)))
   }
 
   unschedule(name: string, schedule: string): boolean {
@@ -312,11 +313,11 @@ export class LocalCatalog implements QueueCatalog {
 
   /** @param messages The number of messages that are already in the queue's store. */
   #openQueue(name: string, config: QueueConfig, messages: number): void {
-    const { clusterId, env, messageBytesMax, observer } = this.#deps
+    const { clusterId, env, keyring, messageBytesMax, observer } = this.#deps
     const storage = this.#storage
     const clock = this.#storeClock
     const place = storage && clock && { storage, messages, nowMs: clock.nowMs }
-    const init = { env, name, config, clusterId, messageBytesMax, observer, place }
+    const init = { env, name, config, clusterId, keyring, messageBytesMax, observer, place }
     this.open.add(new LocalQueue({ ...init, outcomeLimits: this.open.config.outcomes }))
   }
 

@@ -1,4 +1,5 @@
 /** The queues that are open on this node, with their topic routes, observers and totals. */
+import type { Keyring } from '../../encryption/index.ts'
 import type { Env, LogScope } from '../../../core/base/index.ts'
 import type { Exchange } from '../../../core/pubsub/index.ts'
 import { type QueueRefusal, queueRefusal } from '../../../core/wire/index.ts'
@@ -19,6 +20,7 @@ export interface QueuesDeps {
   readonly clusterId?: string
   /** The maximum size of a message. There is no limit by default. */
   readonly messageBytesMax?: number
+  readonly keyring?: Keyring | undefined
   readonly observer?: QueueObserver | undefined
 }
 

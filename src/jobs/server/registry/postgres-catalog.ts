@@ -357,6 +357,7 @@ export class PostgresCatalog implements QueueCatalog {
     this.#appliedConfigs.set(name, state.config)
     const queue = new PostgresQueue({
       env,
+      keyring: this.#deps.keyring,
       name,
       number,
       id,

@@ -2,6 +2,7 @@
  * The recurring messages of the queues in PostgreSQL. Every node has a timer for every schedule, so
  * no tick depends on one node. The database records which tick is due next.
  */
+import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
 import type { Clock, Env } from '../../../core/base/index.ts'
 import { queueRefusal, RawJson } from '../../../core/wire/index.ts'
 import type {
@@ -70,7 +71,7 @@ export class PostgresSchedules {
     checkFairKey(name, queue.config, init.options)
     const stored = () => this.#schedules.find(name, init.name)
     const before = stored()
-    this.#schedules.add(name, init)
+    this.#schedules.add(name, encryptSchedule(queue.encryption.cipher, init))
     const { dueMs, isPaused: _, ...added } = stored() as StoredSchedule
     this.#applied.delete(name)
     await this.#deps.store().schedule(queue.number, {

@@ -154,6 +154,8 @@ export class QueueRegistry {
    * `QueueOptionError` if the schedule or a message option is invalid.
    */
   async schedule(name: string, init: ScheduleInit): Promise<QueueSchedule | undefined> {
+    const loading = this.get(name)?.encryption.cipher.load(init.options.headers)
+    if (loading !== undefined) await loading
     return this.#catalog.schedule(name, init)
   }
 

@@ -3,6 +3,7 @@
  * Consumers with long-running work can extend their deadline and report progress.
  */
 
+import { KNOWS_ENCRYPTION_TAG } from '../../wire/index.ts'
 import { copiedText, type NestedStep, STEPS_MAX } from '../../../core/base/index.ts'
 import { type Call, originOf, RunningCall } from '../../../core/rpc/calls.ts'
 import {
@@ -160,7 +161,7 @@ function nackOperation(access: QueueAccess, deps: JobServiceDeps): Operation {
         takes_cause: true as const,
       }))
     },
-    { tags: [TAKES_CAUSE_TAG] },
+    { tags: [KNOWS_ENCRYPTION_TAG, TAKES_CAUSE_TAG] },
   )
 }
 

@@ -103,11 +103,13 @@ function isHold(given: unknown): given is JobHold {
   return isMessageId(hold?.job_id) && isMessageId(hold?.key)
 }
 
-async function takeFailure({ jobs }: Queue): Promise<JobFailure | null> {
+async function takeFailure({ encryption, jobs }: Queue): Promise<JobFailure | null> {
   const id = await jobs.leaseFailure()
   const job = id === undefined ? undefined : await jobs.stored(id)
   // The job may have been retried in between.
   if (job?.state !== 'failed' && job?.state !== 'expired' && job?.state !== 'cancelled') return null
+  // Another process may have the key, and gets the failure when this lease has ended.
+  if (encryption.refusalOf(job.id, { message: job.message }) !== undefined) return null
   return {
     job_id: job.id,
     receipt: String(job.sinceMs),

@@ -196,6 +196,7 @@ function transactionOperation(
         const checkedId = id === null ? undefined : checkMessageId(queueName, id)
         const ofKey = await shared.waitingOfKey(options)
         const line = await shared.slotLine(options, checkedId)
+        await queue.encryption.cipher.load(options.headers)
         const prepared = shared.prepare(topic ?? queueName, text, options, checkedId, ofKey, line)
         // The node does not learn whether the transaction commits.
         meters?.sent(queueName, originOf(call), 'row' in prepared ? null : prepared.problem)

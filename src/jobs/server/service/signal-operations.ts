@@ -45,14 +45,17 @@ export function signalOperations(
     operationAtQueue(
       access,
       'queue_job_prepare_signal',
-      (queue, input, call) => {
+      async (queue, input, call) => {
         const { job_id: id, name } = input
         checkPlaces(queue.name, id, {})
+        const { cipher, keys } = queue.encryption
+        const plain = { name: name.toWellFormed(), value: checkedSignal(input) }
+        const signal = cipher.keyring ? await keys.encrypt({ id }, plain, (job) => job.signal(plain)) : plain
         const row = encodeJson({
           id,
           key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),
-          name: JSON.stringify(name.toWellFormed()),
-          value: checkedSignal(input),
+          name: JSON.stringify(signal.name),
+          value: signal.value,
           max: JOB_STEPS_MAX,
           keep_for_retry: input.keep_for_retry,
         })

@@ -36,7 +36,10 @@ export function stepOperations(
       const { attempt, job_id: id, signals, steps } = input
       checkPlaces(queue.name, id, { attempt, steps, signals })
       const page = await queue.jobs.steps.history(id, steps, signals, claimOf(input))
-      return fitting(page, input.max_bytes as number)
+      const refusal = queue.encryption.refusalOf(id, page)
+      if (refusal === undefined) return fitting(page, input.max_bytes as number)
+      await queue.encryption.keys.giveBack(claimOf(input), refusal)
+      return { steps: [], signals: [], is_complete: true, now: page.now, is_held: false }
     }),
     appendOperation(access, 'queue_job_step', meters),
     appendOperation(access, 'queue_job_answer', meters),
@@ -98,10 +101,11 @@ function appendOperation(
 }
 
 function checkpointOperation(access: QueueAccess): Operation {
-  return operationAtQueue(access, 'queue_job_checkpoint', ({ jobs, name }, input) => {
+  return operationAtQueue(access, 'queue_job_checkpoint', (queue, input) => {
+    const { jobs, name } = queue
     const { attempt, generation, job_id: id, text, version } = input
     checkPlaces(name, id, { attempt, generation })
-    if (version === null) return readCheckpoint(jobs, claimOf(input), input)
+    if (version === null) return readCheckpoint(queue, claimOf(input), input)
     if (!Number.isSafeInteger(version) || version < 0)
       throw new JobArgumentError(name, 'version', 'a whole number, 0 or more')
     if (text.length > CHECKPOINT_CHARACTERS_MAX)
@@ -146,6 +150,7 @@ function historyOperation(access: QueueAccess, jobs: NodeJobs): Operation {
     const kwargs = { steps, signals, max_bytes: access.bytesFor(call, bytes) }
     return jobs.at(input, call, kwargs, async (queue) => {
       const page = await queue.jobs.steps.history(id, steps, signals)
+      queue.encryption.checkReadable(id, page)
       const isCancelling = page.signals.some((text) =>
         text.startsWith(`{"name":"${CANCEL_SIGNAL}"`),
       )
@@ -165,8 +170,11 @@ function exportOperation(access: QueueAccess, jobs: NodeJobs): Operation {
     checkCount(queueName, 'max_bytes', bytes)
     const kwargs = { steps, signals, max_bytes: access.bytesFor(call, bytes) }
     return jobs.at(input, call, kwargs, async (queue) => {
-      if (steps + signals > 0)
-        return fitting(await queue.jobs.steps.history(id, steps, signals), kwargs.max_bytes)
+      if (steps + signals > 0) {
+        const further = await queue.jobs.steps.history(id, steps, signals)
+        queue.encryption.checkReadable(id, further)
+        return fitting(further, kwargs.max_bytes)
+      }
       const { head, page } = (await beginExport(queue, id)) ?? {}
       if (head === undefined || page === undefined) return null
       const room = kwargs.max_bytes - Buffer.byteLength(encodeJson(head))

@@ -6,6 +6,7 @@
  * same moment, the index `message_turn` refuses the second, and that node fetches again.
  */
 
+import { KNOWS_ENCRYPTION } from './functions/encrypted-work.ts'
 import { randomBytes } from 'node:crypto'
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
 import { isOfOneCall } from '../../../core/storage/errors.ts'
@@ -315,7 +316,7 @@ const LOST_MAX = 10_000
  */
 class LostFetches {
   /** The token of a fetch is also that of its deliveries, so those of all nodes differ. */
-  readonly #prefix = randomBytes(6).toString('base64url')
+  readonly #prefix = KNOWS_ENCRYPTION + randomBytes(6).toString('base64url')
   #count = 0
   /** Maps each token to the time until which it is sought, once the database has answered. */
   readonly #lost = new Map<string, number | undefined>()

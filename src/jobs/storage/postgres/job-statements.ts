@@ -224,6 +224,7 @@ export const writeParts = statement<{
     AS p (queue, job, name, value, consumer, attempt, token), LATERAL (
     SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
   WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
+    AND ${APPLIES_EVENTS}
     AND (p.consumer IS NULL OR EXISTS (
       SELECT FROM mpreg.message m
       WHERE m.queue = p.queue AND m.name = p.job AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
@@ -364,7 +365,7 @@ export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(
   WHERE queue = @queue AND name = (
     SELECT name FROM mpreg.job WHERE queue + 0 = @queue AND failure_due <= now()
     ORDER BY failure_due LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
-    AND NOT mpreg.is_paused_copy(@queue)
+    AND NOT mpreg.is_paused_copy(@queue) AND ${APPLIES_EVENTS}
   RETURNING name`)
 
 /**
@@ -373,7 +374,7 @@ export const leaseFailure = statement<{ queue: number; seconds: number }, Name>(
 export const settleFailure = statement<OneJob & { endedMs: number; seconds: number | null }>(`
   UPDATE mpreg.job SET failure_due = now() + @seconds::float8 * interval '1 s'
   WHERE queue = @queue AND name = @id AND ended = ${timeAt('@endedMs')}
-    AND failure_due IS NOT NULL`)
+    AND failure_due IS NOT NULL AND ${APPLIES_EVENTS}`)
 
 // --- pruning ---
 

@@ -318,8 +318,9 @@ export class PostgresQueueTables {
    * Like {@link giveBack}, but on behalf of a consumer. Returns false if the consumer no longer has
    * the message.
    */
-  async release(queue: number, claim: PostgresClaim): Promise<boolean> {
-    const released = await deliveries.releaseMessage(this.#query, this.#claimed(queue, claim))
+  async release(queue: number, claim: PostgresClaim, seconds?: number): Promise<boolean> {
+    const claimed = this.#claimed(queue, claim)
+    const released = await (seconds === undefined ? deliveries.releaseMessage(this.#query, claimed) : deliveries.deferMessage(this.#query, { ...claimed, seconds }))
     await this.#removeReplaced(released)
     return released.length === 1
   }

@@ -7,6 +7,7 @@
  * await node.start()
  */
 
+import { createKeyring } from '../../../jobs/encryption/index.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { SystemDefinition } from '../../../cluster/contract/index.ts'
 import { checkOwnPortUsers } from '../../../cluster/users/index.ts'
@@ -146,6 +147,8 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
     throw new InvalidOptionError(
       'a contract is not a setting: write createNode(settings, { contract })',
     )
+  if (memberAt(input, 'encryption') !== undefined)
+    throw new InvalidOptionError("'encryption' is not a setting: write createNode(settings, { encryption })")
   if (memberAt(input, 'users') !== undefined)
     throw new InvalidOptionError(`'users' is not a setting: ${USERS_ADVICE}`)
   const declarations = declarationsOf(deps.systems)
@@ -256,6 +259,7 @@ async function assemble(
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
+      keyring: createKeyring(env, deps.encryption),
       users: deps.users,
       supervised,
     }),

@@ -1,5 +1,6 @@
 /** The API of a node that runs in this process, and the node's dependencies. */
 
+import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { Server } from 'node:net'
 import type { FollowedCallOptions } from '../../../cluster/commands/index.ts'
 import type { SystemDefinition } from '../../../cluster/contract/index.ts'
@@ -63,6 +64,8 @@ export interface NodeDeps {
    * such options themselves. Other nodes and services then need a credential from the settings.
    */
   readonly users?: UserOptions | undefined
+  /** Encrypts the values of runs, jobs and messages before they are stored. */
+  readonly encryption?: EncryptionOptions | undefined
 }
 
 export interface Node extends NamedSystems, Presence {

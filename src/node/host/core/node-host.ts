@@ -3,6 +3,7 @@
  * let a node run functions, publish and host queues on its own. `join` adds access to other nodes.
  */
 
+import type { Keyring } from '../../../jobs/encryption/index.ts'
 import { Visibility } from '../../../cluster/authorization/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../../cluster/fabric/index.ts'
 import type { NodePresence } from '../../../cluster/presence/index.ts'
@@ -68,6 +69,7 @@ export interface HostDeps {
   readonly isFromWeb: (connectionId: string) => boolean
   /** Returns whether a setting was given explicitly. */
   readonly isGiven: (setting: string) => boolean
+  readonly keyring?: Keyring | undefined
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -154,6 +156,7 @@ export class NodeHost {
       deps.machine,
       () => machineViews.get(settings)?.takeStorage(),
       (storage) => this.meters?.measuredStorage(storage) ?? storage,
+      { isEncrypted: deps.keyring?.current !== undefined },
     )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)
@@ -351,7 +354,7 @@ export class NodeHost {
     )
   }
 
-  #createSystems({ isFromWeb, isGiven }: HostDeps): Systems {
+  #createSystems({ isFromWeb, isGiven, keyring }: HostDeps): Systems {
     const { env, exchange, publications, settings, visibility } = this
     const machine = machineViews.get(settings)
     const call = createOwnCalls(this.executor, env.random, settings.clusterId, () => this.ownOrigin)
@@ -370,6 +373,7 @@ export class NodeHost {
       turnedOn: (system) => this.systems.turnedOn(system),
       isFromWeb,
       isGiven,
+      keyring,
       isBuiltin: this.declarations.builtins.isBuiltin,
       visibility,
       refusals: this.refusals,

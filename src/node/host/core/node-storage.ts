@@ -31,13 +31,14 @@ export function createNodeStorage(
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
   measured: (storage: QueueStorage) => QueueStorage = (storage) => storage,
+  contents?: { readonly isEncrypted: boolean },
 ) {
   let storage: QueueStorage | undefined
   const wait = new DatabaseWait(env, defaultFlagsOf(settings.defaults).waitsForDatabase)
 
   function opened(): QueueStorage | undefined {
     beforeOpen()
-    if (machine === undefined) return loaded?.openStorage(settings, wait)
+    if (machine === undefined) return loaded?.openStorage(settings, wait, contents)
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)
   }
 

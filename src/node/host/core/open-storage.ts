@@ -17,7 +17,7 @@ export async function loadDatabase({ persistenceConfig: config }: StorageSetting
 }
 
 /** The code of its database must have been loaded. */
-export function openStorage(settings: Settings, wait: DatabaseWait): QueueStorage | undefined {
+export function openStorage(settings: Settings, wait: DatabaseWait, { isEncrypted = false } = {}): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
   if (config.mode === 'postgres') {
@@ -33,6 +33,7 @@ export function openStorage(settings: Settings, wait: DatabaseWait): QueueStorag
   if (config.mode !== 'sqlite') return openMemoryStorage()
   return sqlite.openSqliteStorage({
     directory: storageDirectory({ clusterId, name, persistenceConfig: config }),
+    isEncrypted,
     filename: config.sqliteFilename,
     node: name,
     synchronous: config.sqliteSynchronous,

@@ -8,7 +8,7 @@ import { networkOf } from '../../../core/storage/disk-space.ts'
 import { isNothingToReplace, StorageError } from '../../../core/storage/errors.ts'
 import { isEmptyFile } from '../../../core/storage/sqlite/database.ts'
 import { lockDirectory, makeDirectory } from '../../../core/storage/sqlite/directory-lock.ts'
-import { bringUpToDate, readIndexes } from '../../../core/storage/sqlite/format.ts'
+import { bringUpToDate, markEncrypted, readIndexes } from '../../../core/storage/sqlite/format.ts'
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
@@ -33,6 +33,8 @@ import { placeRestored, restoredCopy } from './restored.ts'
 export interface SqliteOptions {
   readonly directory: string
   readonly filename: string
+  /** Whether the node encrypts the values that it stores. */
+  readonly isEncrypted?: boolean | undefined
   /**
    * The name of the node that owns the directory. It appears in the error that another node gets if
    * it tries to use the same directory.
@@ -337,6 +339,7 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
   const db = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS })
   try {
     bringUpToDate(db, path)
+    if (options.isEncrypted) markEncrypted(db)
     const journal = writeAheadLog ? 'WAL' : 'DELETE'
     db.exec(`PRAGMA journal_mode = ${journal}; PRAGMA synchronous = ${synchronous}`)
     const writesBack = writeAheadLog && synchronous === 'NORMAL'

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createRealEnv, type Env, silentLog } from '../../../../src/core/base/index.ts'
-import { createNode, type Node, type SettingsInput } from '../../../../src/index.ts'
+import { createNode, type EncryptionOptions, type Node, type SettingsInput } from '../../../../src/index.ts'
 import { createTestFabric } from '../../../../src/testing.ts'
 import { freePorts } from '../../../../src/tools/testing/index.ts'
 import { StallingProxy } from './stalling-proxy.ts'
@@ -28,11 +28,19 @@ export interface World {
   close(): Promise<void>
 }
 
+export interface WorldOptions {
+  readonly canStall?: boolean
+  readonly defaults?: '0.7'
+  readonly encryption?: EncryptionOptions
+  /** Returns the function of another release, if a real node is to run that. */
+  readonly releaseOf?: (index: number) => typeof createNode | undefined
+}
+
 export interface OpenWorld {
   (
     seed: number,
     beginsApart: boolean,
-    options?: { readonly canStall?: boolean; readonly defaults?: '0.7' },
+    options?: WorldOptions,
   ): Promise<World>
   /** The world that this one varies. */
   readonly base?: OpenWorld
@@ -52,6 +60,7 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     nodes: 3,
     seed,
     start: false,
+    encryption: options?.encryption,
     // Only a monitored fabric has simulated disks.
     monitored: true,
     settings: (index) => ({
@@ -89,7 +98,7 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
   }
 }
 
-export const inSqlite: OpenWorld = (_, isApart) => {
+export const inSqlite: OpenWorld = (_, isApart, options) => {
   const folder = mkdtempSync(join(tmpdir(), 'mpreg-programs-'))
   const storageOf = (index: number): SettingsInput => ({
     persistenceConfig: {
@@ -98,7 +107,7 @@ export const inSqlite: OpenWorld = (_, isApart) => {
       sqliteSynchronous: 'OFF',
     },
   })
-  return realWorld(storageOf, isApart, () => rmSync(folder, { recursive: true }))
+  return realWorld(storageOf, isApart, () => rmSync(folder, { recursive: true }), options)
 }
 
 let clusters = 0
@@ -116,6 +125,7 @@ export function inPostgres(postgresUrl: string): OpenWorld {
       () => storage,
       false,
       () => proxy?.close(),
+      options,
     )
     const { env } = world
     const delayMs = () => (env.random.next() < 0.3 ? stragglingMs(env) : undefined)
@@ -126,7 +136,8 @@ export function inPostgres(postgresUrl: string): OpenWorld {
 async function realWorld(
   storageOf: (index: number) => SettingsInput,
   isApart: boolean,
-  cleanUp: () => void = () => {},
+  cleanUp: () => void,
+  { encryption, releaseOf }: WorldOptions = {},
 ): Promise<World> {
   const ports = await freePorts(2)
   const urls = ports.map((port) => `ws://127.0.0.1:${port}`)
@@ -134,7 +145,8 @@ async function realWorld(
   const nodes: (Node | undefined)[] = []
   let peers = isApart ? [] : urls
   async function start(index: number, settings: SettingsInput): Promise<void> {
-    const node = await createNode({ ...quiet, name: `n${index}`, peers, ...settings })
+    const create = releaseOf?.(index) ?? createNode
+    const node = await create({ ...quiet, name: `n${index}`, peers, ...settings }, { encryption })
     await node.start()
     nodes[index] = node
   }

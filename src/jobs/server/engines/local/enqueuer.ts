@@ -4,6 +4,7 @@
  * afterwards. Only a consumer that is already waiting can get it earlier (see early-delivery.ts).
  */
 
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import { isNothingToReplace, type Outcome } from '../../../../core/storage/index.ts'
 import { errorLine, queueRefusal } from '../../../../core/wire/index.ts'
 import type { Added, NewJob } from '../../../storage/index.ts'
@@ -137,7 +138,7 @@ export class Enqueuer implements Intake {
       )
       .map((message) => ({
         repeatKey: message.message_id,
-        message: { ...message, message_id: this.freeId(message.message_id) },
+        message: withId(message, this.freeId(message.message_id)),
       }))
     if (this.#store === undefined) {
       for (const { message, repeatKey } of messages) {

@@ -1,4 +1,5 @@
 /** Operations on individual messages of a local queue. */
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import type { DeadLetter, DeathRecord, QueueMessage } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
@@ -240,7 +241,7 @@ export class LocalOperations implements MessageOperations {
     // If the queue has closed, the stored message is restored together with it.
     if (isClosed) return
     const isTaken = messages.get(message.message_id) !== undefined
-    const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
+    const unique = isTaken ? withId(message, env.random.ulid()) : message
     const stored = waitingCopy(reserved, unique)
     messages.set(unique.message_id, stored)
     this.#pending.add(stored)

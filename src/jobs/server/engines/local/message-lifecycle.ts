@@ -9,6 +9,7 @@
  * delivery-rounds.ts decides when a message is delivered, and to which consumer.
  */
 
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import { backoffMs, DeadlineQueue, isThenable } from '../../../../core/base/index.ts'
 import { errorLine } from '../../../../core/wire/index.ts'
 import type {
@@ -103,7 +104,7 @@ export class MessageLifecycle {
     }
     // Another message may have taken the id while this one was only in the store.
     const isTaken = messages.get(message.message_id) !== undefined
-    const unique = isTaken ? { ...message, message_id: env.random.ulid() } : message
+    const unique = isTaken ? withId(message, env.random.ulid()) : message
     const stored = this.create(unique, id, delaySeconds, ageSeconds, rank)
     stored.attempt = attempt
     stored.isSuspect = isSuspect
@@ -346,6 +347,7 @@ export class MessageLifecycle {
       early.refuse()
       return
     }
+    if (rejection?.unreadSeconds) return this.#release(stored, rejection.unreadSeconds * 1000)
     const isReceived = stored.deliveries[0]?.subscription === undefined
     if (isReceived && rejection !== undefined && isUnseen(rejection)) return this.#release(stored)
     this.#countFailure(stored, reason, detail)
@@ -362,12 +364,14 @@ export class MessageLifecycle {
   }
 
   /** Requeues a message that no handler has seen, without counting the attempt. */
-  #release(stored: StoredMessage): void {
+  #release(stored: StoredMessage, delayMs = 0): void {
     stored.attempt--
     this.#state.jobs.returned(stored.message, 'giveBack')
     if (stored.isReplaced) return this.#dropReplaced(stored)
-    // A message that has had no attempt does not hold its order key.
-    if (stored.attempt === 0) this.#pending.end(stored)
+    // The delay is not stored, because a restart may bring the key for which the message waits.
+    if (delayMs > 0) stored.readyMs = this.#state.env.clock.monotonic() + delayMs
+    // Otherwise a message that has had no attempt does not hold its order key.
+    else if (stored.attempt === 0) this.#pending.end(stored)
     this.#state.journal?.recordRetry(stored, 0)
     this.#pending.add(stored)
   }

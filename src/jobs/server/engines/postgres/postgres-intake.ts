@@ -1,5 +1,8 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
+import { encryptSend } from '../../front/encryption/encrypted-sends.ts'
+import { EncryptionError } from '../../../wire/index.ts'
+import { isEncrypted, keyIdOf, withId } from '../../front/encryption/encrypted-content.ts'
 import { storableText } from '../../../../core/storage/index.ts'
 import {
   encodeJson,
@@ -156,7 +159,7 @@ export class PostgresIntake implements Intake {
     // there is nothing to replace, so there only an id of the sender is worth another try.
     if (added.isTaken === true && (noRoom === undefined || id === admitted.repeatKey))
       return this.#insert(
-        { ...admitted, message: { ...message, message_id: state.env.random.ulid() } },
+        { ...admitted, message: withId(message, state.env.random.ulid()) },
         firstId,
       )
     state.arrivals.end(admitted)
@@ -195,10 +198,15 @@ export class PostgresIntake implements Intake {
 
   /** See {@link SharedView.prepare}. */
   prepare(
-    ...[topic, payload, given, asked, waitingOfKey, line]: Parameters<SharedView['prepare']>
+    ...[topic, value, given, asked, waitingOfKey, line]: Parameters<SharedView['prepare']>
   ): PreparedSend {
     const { state } = this.#rows
-    const options = sendOptions(state.name, given, state.defaults)
+    const { deduplication_window_seconds: windowSeconds, enable_deduplication } = state.config
+    const all = sendOptions(state.name, given, state.defaults)
+    const content = enable_deduplication ? fingerprintOf(topic, value, all.headers) : undefined
+    const send = encryptSend(state, { fingerprint: content, id: asked, options: all, payload: value })
+    if (send instanceof EncryptionError) return { problem: errorLine(send), code: 'storage_failed' }
+    const { fingerprint: text, options, payload } = send
     const refusal =
       state.contentRefusal({ topic, payload, options }) ??
       unstorableRefusal(topic, options) ??
@@ -208,13 +216,14 @@ export class PostgresIntake implements Intake {
       return { problem: refusal.text, code: refusal.code }
     }
     const message = state.createMessage(
-      this.freeId(asked),
+      this.freeId(send.id),
       topic,
       payload,
       'at_least_once',
       options,
     )
-    const fingerprint = this.#fingerprintOf(message)
+    const fingerprint = text === undefined ? undefined : { text, forMs: windowSeconds * 1000 }
+    if (isEncrypted(message)) state.cipher.remember(message.message_id, keyIdOf(message))
     this.#rows.slots.adding(message)
     if (options.delay_seconds === 0)
       this.#rows.store.commits.add(this.#rows.number, message.message_id)
@@ -255,13 +264,6 @@ export class PostgresIntake implements Intake {
 
   #waitingBefore(options: ConcreteQueueOptions): number {
     return this.waiting + (slotClaimOf(this.#rows.state.config, options) ? this.held : 0)
-  }
-
-  #fingerprintOf({ options, payload, topic }: QueueMessage): Admitted['fingerprint'] {
-    const { config } = this.#rows.state
-    if (!config.enable_deduplication) return undefined
-    const text = fingerprintOf(topic, payload, options.headers)
-    return { text, forMs: config.deduplication_window_seconds * 1000 }
   }
 
   #rowOf({

@@ -2,6 +2,7 @@
  * Stores in PostgreSQL what consumers report about their messages. A consumer that received a
  * message may report to any node. A subscriber reports to the node that pushed the message to it.
  */
+import { cutError } from '../../../../core/wire/index.ts'
 import { isOfOneCall } from '../../../../core/storage/index.ts'
 import type { PostgresClaim, PostgresOutcome, PostgresRemoved } from '../../../storage/index.ts'
 import type { DeadLetterReason } from '../../../wire/index.ts'
@@ -19,8 +20,6 @@ import type { PostgresLetters } from './postgres-letters.ts'
 import { type PostgresRows, retried } from './postgres-rows.ts'
 import { PUSH_GRACE_SECONDS, PushedMessages } from './pushed-messages.ts'
 import { TakenMessages } from './taken-messages.ts'
-
-const DETAIL_CHARACTERS_MAX = 1_000
 
 export class PostgresSettlements implements Settlements {
   readonly #rows: PostgresRows
@@ -83,7 +82,7 @@ export class PostgresSettlements implements Settlements {
     const pushed = this.pushed.settle(id, consumer, attempt, rejection)
     if (pushed !== undefined) return pushed
     const claim = { id, consumer, attempt, token }
-    if (isUnseen(rejection) && (await this.#release(claim))) return true
+    if (isUnseen(rejection) && (await this.#release(claim, rejection.unreadSeconds))) return true
     const detail = rejection.detail ?? `${consumer} ${GIVEN_BACK}`
     return this.#fail(claim, 'Max retries exceeded', detail, rejection)
   }
@@ -176,10 +175,10 @@ export class PostgresSettlements implements Settlements {
   }
 
   /** Requeues a message that no handler has seen, without counting the attempt. */
-  #release(claim: PostgresClaim): Promise<boolean> {
+  #release(claim: PostgresClaim, delaySeconds?: number): Promise<boolean> {
     const { counts, number, state, store, wakeUps } = this.#rows
     return retried(state, async () => {
-      if (!(await store.release(number, claim))) return false
+      if (!(await store.release(number, claim, delaySeconds))) return false
       counts.move('inFlight', 'waiting')
       this.#onLeftFlight?.()
       wakeUps.wakeAllNodes()
@@ -198,6 +197,7 @@ export class PostgresSettlements implements Settlements {
     const { detail = null, reason = 'All deliveries failed' } = failure ?? {}
     const consumers = deliveries.map(({ subscriber }) => subscriber)
     const claim = { id: message.message_id, consumer: undefined, attempt, token }
+    if (rejection?.unreadSeconds) return this.#release(claim, rejection.unreadSeconds)
     return this.#fail(claim, reason, detail, rejection, consumers)
   }
 
@@ -211,7 +211,7 @@ export class PostgresSettlements implements Settlements {
     const { number, state, store } = this.#rows
     const { delaySeconds, error: thrown, requeue = true } = rejection
     const reason = requeue ? why : 'Rejected by consumer'
-    const detail = said?.slice(0, DETAIL_CHARACTERS_MAX) ?? null
+    const detail = said && cutError(said)
     const errorJson = thrown && JSON.stringify(thrown)
     const failure = {
       reason,

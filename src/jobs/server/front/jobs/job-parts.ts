@@ -1,4 +1,5 @@
 /** The formats of the parts that a job keeps beside its row, which all storages share. */
+import { ENCRYPTED_PART, readablePart } from '../../../wire/index.ts'
 import { RawJson, type StoredError } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
 import {
@@ -37,6 +38,7 @@ const REASON_COMPARED = 500
 
 /** Returns the error in an {@link InheritedError}, if it applies to a failure with this reason. */
 export function inheritedErrorIn({ value }: JobPart, reason: string): StoredError | undefined {
+  if (value.startsWith(ENCRYPTED_PART)) return undefined
   const inherited = JSON.parse(value) as InheritedError
   return reason.startsWith(inherited.reason.slice(0, REASON_COMPARED)) ? inherited.error : undefined
 }
@@ -58,7 +60,7 @@ export function outcomeText({ error, error_details: thrown, result, state }: Out
 }
 
 export function outcomeIn(text: string): Outcome {
-  if (!text.startsWith(FAILURE_PREFIX))
+  if (!readablePart(text).startsWith(FAILURE_PREFIX))
     return { state: 'completed', result: new RawJson(text), error: null }
   const [state, error, thrown] = JSON.parse(text.slice(FAILURE_PREFIX.length))
   return { state, result: null, error, ...(thrown && { error_details: thrown }) }

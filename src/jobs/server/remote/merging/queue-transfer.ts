@@ -6,6 +6,7 @@
  * can accept their acknowledgements and rejections.
  */
 
+import { KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Env, LogScope } from '../../../../core/base/index.ts'
 import type { QueueEntry, RawJson } from '../../../../core/wire/index.ts'
@@ -189,6 +190,7 @@ export class QueueTransfer {
   async #run(): Promise<void> {
     const { announce, claims, fabric, queues } = this.#deps
     const { name } = this.#queue
+    this.#checkTargetReadsCiphertexts()
     await claims.setTarget(name, this.target)
     announce(this.#queue)
     this.#log.info(`queue leaves name=${name} to=${this.target}`)
@@ -218,6 +220,14 @@ export class QueueTransfer {
     queues.end(this.#queue)
     await claims.drop(name)
     await this.#deps.ask(this.target, this.#about('end'))
+  }
+
+  #checkTargetReadsCiphertexts(): void {
+    if (this.#queue.encryption.cipher.keyring === undefined) return
+    const offers = this.#deps.fabric.catalog.functionsNamed('queue_nack')
+    const offer = offers.find(({ node_id }) => node_id === this.target)
+    if (offer !== undefined && !offer.tags.includes(KNOWS_ENCRYPTION_TAG))
+      throw new Error('its messages may be encrypted, and that node runs a release without encryption; upgrade it')
   }
 
   /** Sends the repeat keys, because repeated sends go to the target from now on. */

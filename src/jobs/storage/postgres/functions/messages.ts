@@ -1,5 +1,6 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
 
+import { isEncrypted, KNOWS_ENCRYPTION } from './encrypted-work.ts'
 import {
   APPLIES_EVENTS,
   ENTERING_COLUMNS,
@@ -179,6 +180,7 @@ BEGIN
     END IF;
     PERFORM FROM mpreg.message
     WHERE id = c.id AND coalesce(due, died) IS NULL
+      AND (strpos(node, ' ${KNOWS_ENCRYPTION}') > 0 OR NOT ${isEncrypted('body')})
     FOR UPDATE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND;
     chosen := chosen || c.id;

@@ -4,6 +4,7 @@
  * `life-cycle.ts`. They also serve an operator who changes messages by hand. They do not run for
  * the statements of this release.
  */
+import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
 import {
   ENTERING_COLUMNS,
   EVENTS,
@@ -57,6 +58,9 @@ $$;
 
 CREATE OR REPLACE FUNCTION mpreg.message_filled() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
+  IF ${isEncrypted('NEW.body')} THEN
+    ${REFUSE_OLDER_WRITER};
+  END IF;
   NEW.is_job := ${isJob('NEW')};
   NEW.reason_code := ${codeOfReason('NEW.reason')};
   RETURN NEW;

@@ -1,5 +1,6 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
-import { GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
+import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
+import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 
@@ -93,6 +94,9 @@ CREATE OR REPLACE FUNCTION mpreg.begin_job(
   signal_key text, signal_name text, payload text, start text, inherited text[]
 ) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
+  IF strpos(array_to_string(inherited, ''), '"value":${ENCRYPTED_JSON}') > 0 AND NOT ${isEncrypted('job_message')} THEN
+    ${REFUSE_OLDER_WRITER};
+  END IF;
   IF ended_at IS NOT NULL THEN
     -- A redrive locks the dead letter before the job.
     PERFORM FROM mpreg.message WHERE queue = of_queue AND name = job_id FOR UPDATE;

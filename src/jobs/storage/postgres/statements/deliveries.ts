@@ -70,10 +70,10 @@ interface OfFetches {
 }
 
 /** Returns messages in flight to their queues, without counting the attempt. */
-export const giveBack = (condition: string): string => `
+export const giveBack = (condition: string, changes = `attempt = attempt - 1, due = ${DUE_IF_REPLACED}`): string => `
   WITH returned AS (
     UPDATE mpreg.message m
-    SET attempt = attempt - 1, owner = NULL, consumers = NULL, due = ${DUE_IF_REPLACED}
+    SET ${changes}, owner = NULL, consumers = NULL
     WHERE ${condition} AND m.deliveries_max > 0 AND ${APPLIES_EVENTS}
     RETURNING ${EVENT_COLUMNS}, replace_key),
   given_back AS (${EVENTS.giveBack(jobsIn('returned'))})
@@ -99,6 +99,20 @@ export const returnLost = statement<OfFetches & Sweep, LeftFlight>(
 )
 
 export const releaseMessage = statement<Claimed, LeftFlight>(giveBack(CLAIMED))
+
+const KEEPS_ATTEMPT = '(m.key IS NOT NULL AND m.attempt = 1)::integer'
+
+/**
+ * Like {@link releaseMessage}, with a delay. Only a message that has had an attempt holds its order
+ * key meanwhile, so such a message keeps its first attempt, and is allowed one more.
+ */
+export const deferMessage = statement<Claimed & { seconds: number }, LeftFlight>(
+  giveBack(
+    CLAIMED,
+    `attempt = attempt - 1 + ${KEEPS_ATTEMPT}, deliveries_max = deliveries_max + ${KEEPS_ATTEMPT},
+      due = coalesce(${DUE_IF_REPLACED}, now() + @seconds::float8 * interval '1 s')`,
+  ),
+)
 
 /** Allows a message one more delivery, so that the failure of the present one uses no retry. */
 export const excuseDelivery = statement<Claimed>(`

@@ -8,6 +8,7 @@
  * not drop the table.
  */
 
+import { ENCRYPTED_WORK_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/encrypted-work.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
 import { OLDER_WRITER_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
@@ -25,6 +26,7 @@ export const FUNCTIONS: string = [
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
+  ENCRYPTED_WORK_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,
   EPOCH_FUNCTIONS,

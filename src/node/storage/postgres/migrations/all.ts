@@ -43,6 +43,7 @@ const functions: Migration = {
   locks: {
     message: 'ACCESS EXCLUSIVE',
     job: 'ACCESS EXCLUSIVE',
+    job_part: 'ACCESS EXCLUSIVE',
     queue: 'ACCESS EXCLUSIVE',
     schedule: 'SHARE ROW EXCLUSIVE',
   },

@@ -6,6 +6,7 @@
  * The rows of open jobs are also kept in memory. Ended jobs, and the parts of all jobs, are only in
  * the {@link JobArchive}.
  */
+import { cutError } from '../../../../../core/wire/index.ts'
 import { type Cancel, copiedText, type Env } from '../../../../../core/base/index.ts'
 import { readIntact } from '../../../../../core/storage/index.ts'
 import { type StoredError, workflowOfQueue } from '../../../../../core/wire/index.ts'
@@ -633,5 +634,5 @@ function storedStateOf(
 }
 
 function shortened(error: string): string {
-  return copiedText(error.slice(0, ERROR_CHARACTERS_MAX))
+  return copiedText(cutError(error, ERROR_CHARACTERS_MAX))
 }

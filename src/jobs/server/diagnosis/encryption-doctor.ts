@@ -1,0 +1,86 @@
+/** Reports work that waits for an encryption key, and values that are stored without encryption. */
+import { commands, type Examination, type FactsOf, factsOf, rule, subjects } from '../../../core/telemetry/index.ts'
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import { ENCRYPTION_REMEDIES, type EncryptionFault, encryptionFaultText } from '../../wire/index.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueListFacts } from './doctor-rules.ts'
+
+const { flag, listOf, optional, record, text, time } = factsOf
+
+const keyFault = record({ queue: text, key: text, fault: text, example: text, since: time })
+const plainWork = record({ queue: text, example: text })
+
+export const encryptionFacts = {
+  encrypts: optional(flag),
+  key_faults: optional(listOf(keyFault)),
+  unencrypted: optional(listOf(plainWork)),
+}
+
+export interface EncryptionFacts {
+  readonly encrypts?: boolean
+  readonly key_faults?: readonly FactsOf<typeof keyFault>[]
+  readonly unencrypted?: readonly FactsOf<typeof plainWork>[]
+}
+
+const LISTED_MAX = 20
+
+export function encryptionFactsOf(queues: readonly Queue[]): EncryptionFacts {
+  const all = queues.map(({ encryption }) => encryption.cipher.faults)
+  const faults = all.flatMap((one) => one.list()).slice(0, LISTED_MAX)
+  const unencrypted = all.flatMap((one) => one.unencrypted() ?? []).slice(0, LISTED_MAX)
+  return {
+    ...(faults.length > 0 && { key_faults: faults }),
+    ...(unencrypted.length > 0 && { unencrypted }),
+  }
+}
+
+function workOf(queue: string): string {
+  const workflow = workflowOfQueue(queue)
+  return workflow === undefined ? `Messages of queue '${queue}'` : `Runs of workflow '${workflow}'`
+}
+
+const keyUnusable = rule({
+  code: 'encryption_key_unusable',
+  find: (exam: Examination<EncryptionFacts>) =>
+    exam.nodes.flatMap((by) =>
+      (by.key_faults ?? [])
+        .filter(({ fault }) => Object.hasOwn(ENCRYPTION_REMEDIES, fault))
+        .map((one) => ({ ...one, fault: one.fault as EncryptionFault, by, node: by.node_id })),
+    ),
+  severity: 'critical',
+  subject: ({ key, queue }) => `${queue} ${key}`,
+  subjects: ({ by, queue }) => [subjects.queue(by.cluster_id, queue)],
+  since: ({ since }) => since,
+  summary: ({ by, fault, key, queue }) =>
+    `${workOf(queue)} cannot go on at node ${by.name}, because it ${encryptionFaultText(fault, key)}.`,
+  evidence: ({ by, example }) => [`${by.node_id}: the latest case is ${example}`],
+  remedy: ({ fault }) =>
+    `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`,
+  command: ({ by, queue }) => commands.queueInfo(queue, by.node_id),
+})
+
+const incomplete = rule({
+  code: 'encryption_incomplete',
+  find: (exam: Examination<EncryptionFacts & QueueListFacts>) =>
+    exam.nodes.flatMap((by) => {
+      const other = exam.nodes.find((one) => one.encrypts && one.cluster_id === by.cluster_id)
+      const [plain] = by.unencrypted ?? []
+      const queue = by.encrypts ? plain?.queue : other && by.queues?.[0]?.name
+      return queue === undefined ? [] : [{ by, node: by.node_id, other, plain, queue }]
+    }),
+  severity: 'warning',
+  subjects: ({ by, queue }) => [subjects.queue(by.cluster_id, queue)],
+  summary: ({ by, plain, queue }) =>
+    plain === undefined
+      ? `Node ${by.name} stores values without encryption, although other nodes of its cluster encrypt them.`
+      : `${workOf(queue)} are stored without encryption, because the process that sends them has no keys.`,
+  evidence: ({ by, other, plain }) => [
+    plain === undefined
+      ? `${other?.node_id}: has the option encryption, and ${by.node_id} has not`
+      : `${by.node_id}: has delivered ${plain.example}, which is new and not encrypted`,
+  ],
+  remedy: 'Give the option encryption to every node that has queues, and to every client of mpreg/postgres.',
+  command: ({ by, queue }) => commands.queueInfo(queue, by.node_id),
+})
+
+export const encryptionRules = [keyUnusable, incomplete]

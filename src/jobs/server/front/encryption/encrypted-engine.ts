@@ -1,0 +1,129 @@
+/**
+ * Wraps an engine for a process that has keys. It covers everything but sends and deliveries, which
+ * a process without keys must check too. Merges move ciphertexts as they are.
+ */
+import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
+import { andThen } from '../and-then.ts'
+import { isConsumerFailure } from '../dead-letters.ts'
+import type { MaybePromise } from '../intake.ts'
+import type { MessageOperations } from '../message-operations.ts'
+import type { BlockingEngine, QueueEngine, Settlements } from '../queue-engine.ts'
+import type { Rejection } from '../stored-message.ts'
+import { ciphertextOf, decryptContent, encryptContent, isEncrypted } from './encrypted-content.ts'
+import { encryptedJobs } from './encrypted-jobs.ts'
+import { JobEncrypter } from './encrypted-parts.ts'
+import { InOrder } from './in-order.ts'
+import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
+import { overriding } from './overriding.ts'
+import type { QueueCipher } from './queue-cipher.ts'
+
+export function encryptedEngine(engine: QueueEngine, cipher: QueueCipher, keys: JobKeys): QueueEngine {
+  return overriding(engine, {
+    jobs: encryptedJobs(engine.jobs, cipher, keys),
+    settlements: encryptedSettlements(engine.settlements, keys),
+    operations: encryptedOperations(engine.operations, cipher),
+    ...(engine.blocking && { blocking: encryptedBlocking(engine.blocking, cipher) }),
+    deadLetters: (...limits) => decryptAll(cipher, engine.deadLetters(...limits), decryptLetter),
+    peek: async (...limits) => decryptAll(cipher, engine.peek(...limits), decryptListed),
+    progress: () =>
+      engine.progress().map((note) => ({
+        ...note,
+        progress: cipher.decryptText(note.message_id, 'progress', note.progress),
+      })),
+  })
+}
+
+function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
+  const order = new InOrder()
+  return {
+    acknowledge: (id, consumer, attempt, token) =>
+      inner.acknowledge(id, consumer, attempt, storedToken(token)),
+    acknowledgeMany: (messages, consumer) =>
+      inner.acknowledgeMany(
+        messages.map(([id, attempt, token]) => [id, attempt, storedToken(token)]),
+        consumer,
+      ),
+    extend: (id, consumer, more) => inner.extend(id, consumer, withStoredToken(more)),
+    async reject(id, consumer, given) {
+      const rejection = await keys.encryptOrReturn({ ...given, id, consumer }, given, (job) =>
+        encryptRejection(job, given),
+      )
+      return rejection === undefined || inner.reject(id, consumer, rejection)
+    },
+    noteProgress: (id, consumer, text, attempt, token) =>
+      order.pass(
+        id,
+        keys.encryptOrReturn({ id, consumer, attempt, token }, text, (job) =>
+          job.text('progress', text),
+        ),
+        (stored) =>
+          stored !== undefined &&
+          inner.noteProgress(id, consumer, stored, attempt, storedToken(token)),
+      ),
+  }
+}
+
+function encryptedBlocking(inner: BlockingEngine, cipher: QueueCipher): BlockingEngine {
+  return overriding(inner, {
+    reject(id, consumer, given) {
+      const keyId = cipher.recall(id)
+      const job = keyId === undefined ? undefined : new JobEncrypter(cipher, keyId, id)
+      return inner.reject(id, consumer, job ? encryptRejection(job, given) : given)
+    },
+    deadLetters: (...limits) =>
+      inner.deadLetters(...limits).map((letter) => decryptLetter(cipher, letter)),
+  })
+}
+
+function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): MessageOperations {
+  return overriding(inner, {
+    letters: async () =>
+      decryptAll(cipher, inner.letters(), (_, note) => ({
+        ...note,
+        error: cipher.decryptText(note.id, 'error', note.error),
+      })),
+    lettersOf: async (ids) => decryptAll(cipher, inner.lettersOf(ids), decryptLetter),
+    reserve: async (...choice) => decryptAll(cipher, inner.reserve(...choice), decryptMessage),
+    reserveLetters: async (...choice) =>
+      decryptAll(cipher, inner.reserveLetters(...choice), decryptLetter),
+    async addLetter(sent, death) {
+      const { id, options } = sent
+      if (isEncrypted(sent)) throw cipher.refusal(id, ciphertextOf(sent))
+      const keyId = cipher.choose(options.headers)
+      if (keyId === undefined) return inner.addLetter(sent, death)
+      const message = await cipher.withKeys(() => encryptContent(cipher, keyId, id, sent))
+      const detail = death.detail && cipher.encryptError(keyId, id, death.detail)
+      return inner.addLetter(message, { ...death, detail })
+    },
+  })
+}
+
+function encryptRejection(job: JobEncrypter, given: Rejection): Rejection {
+  const { detail = null, error } = given
+  return {
+    ...withStoredToken(given),
+    detail: detail && isConsumerFailure(detail) ? job.error(detail) : detail,
+    error: error && job.thrown(error),
+  }
+}
+
+function decryptAll<T>(
+  cipher: QueueCipher,
+  stored: MaybePromise<readonly T[]>,
+  decrypt: (cipher: QueueCipher, one: T) => T,
+): MaybePromise<T[]> {
+  return andThen(stored, (all) => cipher.withKeys(() => all.map((one) => decrypt(cipher, one))))
+}
+
+function decryptMessage(cipher: QueueCipher, message: QueueMessage): QueueMessage {
+  return decryptContent(cipher, message.message_id, message)
+}
+
+function decryptListed<T extends { readonly message: QueueMessage }>(cipher: QueueCipher, one: T): T {
+  return { ...one, message: decryptMessage(cipher, one.message) }
+}
+
+function decryptLetter(cipher: QueueCipher, letter: DeadLetter): DeadLetter {
+  const detail = cipher.decryptText(letter.message.message_id, 'error', letter.detail)
+  return { ...decryptListed(cipher, letter), detail }
+}

@@ -1,0 +1,218 @@
+/**
+ * Wraps the jobs of an engine, so that the engine gets only ciphertexts, and the rest of the node
+ * gets only values. **A new method of `JobStore` that takes or returns a value needs a case here.**
+ */
+import { isThenable } from '../../../../core/base/index.ts'
+import { RawJson } from '../../../../core/wire/index.ts'
+import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
+import { ENCRYPTED_JSON, type JobReport } from '../../../wire/index.ts'
+import { andThen } from '../and-then.ts'
+import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
+import type { SignalStore } from '../jobs/signal-store.ts'
+import type { StepStore } from '../jobs/step-store.ts'
+import { ciphertextOf, decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
+import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
+import { InOrder } from './in-order.ts'
+import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { overriding } from './overriding.ts'
+import type { QueueCipher } from './queue-cipher.ts'
+
+export function encryptedJobs(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): JobStore {
+  return overriding(jobs, {
+    ...reads(jobs, cipher),
+    ...writes(jobs, cipher, keys),
+    steps: encryptedSteps(jobs, cipher, keys),
+    signals: encryptedSignals(jobs.signals, cipher, keys),
+  })
+}
+
+function reads(jobs: JobStore, cipher: QueueCipher): Partial<JobStore> {
+  const decryptAll = (reports: JobReport[]) =>
+    cipher.withKeys(() => reports.map((report) => decryptReport(cipher, report)))
+  return {
+    reports: async (ids) => decryptAll(await jobs.reports(ids)),
+    recentlyEnded(ids) {
+      const ended = jobs.recentlyEnded?.(ids)
+      const reports = ended && decryptAll(ended)
+      return isThenable(reports) ? undefined : (reports as JobReport[] | undefined)
+    },
+    watch: (ids, listener) =>
+      jobs.watch(ids, (report) => {
+        void andThen(decryptAll(report ? [report] : []), ([decrypted]) => listener(decrypted))
+      }),
+    async blockedJob(id) {
+      const job = await jobs.blockedJob(id)
+      return job && cipher.withKeys(() => decryptContent(cipher, id, job, { keepsKey: true }))
+    },
+    async scan(scan) {
+      const found = await jobs.scan(scan)
+      return cipher.withKeys(() => found.map((job) => decryptError(cipher, job.id, job)))
+    },
+    async stored(id) {
+      const job = await jobs.stored(id)
+      return job && cipher.withKeys(() => decryptJob(cipher, job))
+    },
+    async parts(id, ...range) {
+      const parts = await jobs.parts(id, ...range)
+      return cipher.withKeys(() =>
+        parts.map(({ name, value }) => ({ name, value: decryptPart(cipher, id, name, value) })),
+      )
+    },
+  }
+}
+
+function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<JobStore> {
+  const completion = (given: JobCompletion) =>
+    keys.encryptOrReturn(given, given, (job) => ({
+      ...withStoredToken(given),
+      result: job.json('result', given.result),
+    }))
+  const completeAll = jobs.completeAll?.bind(jobs)
+  return {
+    async complete(id, consumer, attempt, result, token) {
+      const one = await completion({ id, consumer, attempt, result, token })
+      return one !== undefined && jobs.complete(id, consumer, attempt, one.result, one.token)
+    },
+    completeAll:
+      completeAll &&
+      (async (given) => {
+        const all = await Promise.all(given.map(completion))
+        const outcomes = (await completeAll(all.filter((one) => one !== undefined))).values()
+        return all.map((one) => one !== undefined && outcomes.next().value === true)
+      }),
+    async cancel(id, reason, claim) {
+      const stored = await keys.encrypt(claim ?? { id }, reason, (job) => job.error(reason))
+      return jobs.cancel(id, stored, withStoredToken(claim))
+    },
+    failBlocked: async (id, error, cause) =>
+      jobs.failBlocked(id, await keys.encrypt({ id }, error, (job) => job.error(error)), cause),
+    async block(id, given, history) {
+      const [job, parts = []] = await encryptNew(cipher, id, given, (encrypter) =>
+        history?.parts.map((part) => encrypter?.part(part) ?? part),
+      )
+      return jobs.block(id, job, history && { ...history, parts })
+    },
+    async reopen(ended, job) {
+      const keyId = isEncrypted(job) ? undefined : keyIdOf(job)
+      const stored = await cipher.withKeys(() => encryptContent(cipher, keyId, ended.id, job))
+      return jobs.reopen(ended, stored)
+    },
+    async addParts(parts, claim) {
+      // A reader adds the last mark of an output, when the job may no longer name its key.
+      const isPlain = (part: (typeof parts)[number]) =>
+        !holdsValue(part) || (claim === undefined && part.name.startsWith(JOB_PARTS.outputMark))
+      if (parts.every(isPlain)) return jobs.addParts(parts, withStoredToken(claim))
+      const groups = [...Map.groupBy(parts, ({ id }) => id)].map(async ([id, own]) => {
+        const encrypt = (job: JobEncrypter) => own.map((part) => job.part(part))
+        if (claim === undefined) return keys.encrypt({ id }, own, encrypt)
+        return (await keys.encryptOrReturn(claim, own, encrypt)) ?? []
+      })
+      return jobs.addParts((await Promise.all(groups)).flat(), withStoredToken(claim))
+    },
+  }
+}
+
+function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): StepStore {
+  const { steps } = jobs
+  /** The engines recognise a repeated write by its text, which differs with each encryption. */
+  async function storedAs(id: string, name: string, records: string): Promise<string | undefined> {
+    const [part] = await jobs.parts(id, name, '')
+    return part && decryptPart(cipher, id, name, part.value) === records ? part.value : undefined
+  }
+  return overriding(steps, {
+    async history(id, stepPlace, signalPlace, claim) {
+      const page = await steps.history(id, stepPlace, signalPlace, withStoredToken(claim))
+      return cipher.withKeys(() => ({
+        ...page,
+        steps: page.steps.map((text, at) =>
+          decryptPart(cipher, id, numberedPart(JOB_PARTS.step, stepPlace + at), text),
+        ),
+        signals: page.signals.map((text) => decryptPart(cipher, id, JOB_PARTS.signal, text)),
+      }))
+    },
+    async append(given, place, records, parts) {
+      const claim = withStoredToken(given)
+      const name = numberedPart(JOB_PARTS.step, place)
+      const write = await keys.encryptOrReturn(given, { records, parts }, (job) => ({
+        records: job.list(name, records),
+        parts: parts?.map((part) => job.part(part)),
+      }))
+      if (write === undefined) return undefined
+      if (place === 0 && write.records === records && cipher.keyring?.current)
+        cipher.faults.noteUnencrypted(claim.id)
+      const added = await steps.append(claim, place, write.records, write.parts)
+      const earlier = added ? undefined : await storedAs(claim.id, name, records)
+      return earlier === undefined ? added : steps.append(claim, place, earlier, write.parts)
+    },
+    async restart(claim, records, dropped) {
+      const name = numberedPart(JOB_PARTS.step, 0)
+      const text = await keys.encryptOrReturn(claim, records, (job) => job.list(name, records))
+      if (text === undefined) return false
+      const earlier = claim.token ? undefined : await storedAs(claim.id, name, records)
+      return steps.restart(withStoredToken(claim), earlier ?? text, dropped)
+    },
+    suspend: (claim, ...others) => steps.suspend(withStoredToken(claim), ...others),
+  })
+}
+
+function encryptedSignals(signals: SignalStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
+  const order = new InOrder()
+  return overriding(signals, {
+    add: async (id, signal, ...others) =>
+      order.pass(
+        id,
+        keys.encrypt({ id }, signal, (job) => job.signal(signal)),
+        (stored) => signals.add(id, stored, ...others),
+      ),
+    close: (claim, seen) => signals.close(withStoredToken(claim), seen),
+    async start(id, given, signal, ended) {
+      const [job, { inherited, own }] = await encryptNew(cipher, id, given, (encrypter) => ({
+        own: encrypter?.signal(signal) ?? signal,
+        inherited: ended?.signals.map((text) => encrypter?.signalRecord(text) ?? text) ?? [],
+      }))
+      return signals.start(id, job, own, ended && { ...ended, signals: inherited })
+    },
+  })
+}
+
+/** Chooses the key of a job that begins without a message, and encrypts what it begins with. */
+async function encryptNew<T>(
+  cipher: QueueCipher,
+  id: string,
+  job: BlockedJob,
+  others: (encrypter: JobEncrypter | undefined) => T,
+): Promise<[BlockedJob, T]> {
+  if (isEncrypted(job)) throw cipher.refusal(id, ciphertextOf(job))
+  const keyId = cipher.choose(job.options.headers)
+  cipher.remember(id, keyId)
+  return cipher.withKeys(() => [
+    encryptContent(cipher, keyId, id, job),
+    others(keyId === undefined ? undefined : new JobEncrypter(cipher, keyId, id)),
+  ])
+}
+
+function decryptError<T extends Pick<JobReport, 'error'>>(cipher: QueueCipher, id: string, of: T): T {
+  return of.error === null ? of : { ...of, error: cipher.decryptText(id, 'error', of.error) }
+}
+
+function decryptReport(cipher: QueueCipher, report: JobReport): JobReport {
+  const { job_id: id, progress, result } = report
+  const text = result?.text.startsWith(ENCRYPTED_JSON)
+    ? cipher.decrypt(id, 'result', ciphertextInJson(result.text))
+    : undefined
+  return {
+    ...decryptError(cipher, id, report),
+    progress: progress.map((one) => cipher.decryptText(id, 'progress', one)),
+    result: text === undefined ? result : new RawJson(text),
+  }
+}
+
+function decryptJob(cipher: QueueCipher, job: StoredJob): StoredJob {
+  const { attemptLog, id, message, token } = job
+  return {
+    ...decryptError(cipher, id, job),
+    attemptLog: attemptLog.map((attempt) => decryptError(cipher, id, attempt)),
+    message: message && decryptContent(cipher, id, message, { keepsKey: true }),
+    token: tokenWithKey(token, message && keyIdOf(message)),
+  }
+}

@@ -1,0 +1,54 @@
+/** Encrypts what enters a queue. */
+import { EncryptionError } from '../../../wire/index.ts'
+import type { Send } from '../intake.ts'
+import type { QueueState } from '../queue-state.ts'
+import { type Content, ciphertextOf, decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
+import type { QueueCipher } from './queue-cipher.ts'
+
+type Sent = Pick<Send, 'fingerprint' | 'id' | 'options' | 'payload'> & Partial<Send>
+
+export function encryptSend<T extends Sent>(state: QueueState, send: T): T | EncryptionError {
+  try {
+    return encrypted(state, send)
+  } catch (error) {
+    if (error instanceof EncryptionError) return error
+    throw error
+  }
+}
+
+/** A message without an id gets one here, because its ciphertext is bound to that. */
+function encrypted<T extends Sent>({ cipher, env }: QueueState, given: T): T {
+  // A node without the key can still release a job, whose content it leaves as it is.
+  if (given.isRelease && isEncrypted(given)) return given
+  const send = isEncrypted(given) ? decryptTick(cipher, given) : given
+  if (send.guarantee === 'fire_and_forget') return send
+  const keyId = send.isRelease ? keyIdOf(send) : cipher.choose(send.options.headers)
+  if (keyId === undefined) return send
+  const { fingerprint, id = env.random.ulid() } = send
+  return {
+    ...encryptContent(cipher, keyId, id, send),
+    id,
+    fingerprint: fingerprint && cipher.key(keyId).digest(fingerprint),
+  }
+}
+
+/** @throws {EncryptionError} */
+export function encryptSchedule<T extends Content & { readonly name: string }>(
+  cipher: QueueCipher,
+  schedule: T,
+): T {
+  const keyId = cipher.choose(schedule.options.headers)
+  return encryptContent(cipher, keyId, scheduleId(schedule.name), schedule)
+}
+
+/** A tick is the only new message that arrives encrypted. Any other could never be read here. */
+function decryptTick<T extends Sent>(cipher: QueueCipher, tick: T): T {
+  const send = decryptContent(cipher, scheduleId(tick.options.headers.schedule), tick)
+  if (send === tick) throw cipher.explain(ciphertextOf(tick))
+  return send
+}
+
+/** No message has this id, because an id has no spaces. */
+function scheduleId(name = ''): string {
+  return `schedule ${name}`
+}

@@ -1,0 +1,95 @@
+/**
+ * Finds the key with which a write of a job is encrypted. A job keeps the key that it got when it
+ * was sent, and a job that was sent unencrypted stays so, because an older worker may have it.
+ *
+ * The token of a delivery names that key, so the writes of a worker need no lookup. A node without
+ * encryption does not recognise such a token. It therefore stores nothing for the worker, and tells
+ * it that the delivery is over instead of handing it a history that is still encrypted.
+ */
+import { CONSUMER_STOPPED } from '../../../../core/wire/index.ts'
+import { EncryptionError } from '../../../wire/index.ts'
+import { andThen } from '../and-then.ts'
+import type { MaybePromise } from '../intake.ts'
+import type { QueueEngine } from '../queue-engine.ts'
+import { keyIdOf } from './encrypted-content.ts'
+import { JobEncrypter } from './encrypted-parts.ts'
+import type { QueueCipher } from './queue-cipher.ts'
+
+const SEPARATOR = '~'
+
+export interface Delivered {
+  readonly id: string
+  readonly consumer: string
+  readonly attempt?: number | undefined
+  readonly token?: string | undefined
+}
+
+export function tokenWithKey<T extends string | undefined>(token: T, keyId: string | undefined): T {
+  return token === undefined || keyId === undefined ? token : (`${token}${SEPARATOR}${keyId}` as T)
+}
+
+/** Returns the token as the engine knows it. */
+export function storedToken(token: string | undefined): string | undefined {
+  return token?.split(SEPARATOR)[0]
+}
+
+export function withStoredToken<T extends Pick<Delivered, 'token'> | undefined>(claim: T): T {
+  return claim && { ...claim, token: storedToken(claim.token) }
+}
+
+export class JobKeys {
+  readonly #cipher: QueueCipher
+  readonly #engine: Pick<QueueEngine, 'jobs' | 'settlements'>
+
+  constructor(cipher: QueueCipher, engine: Pick<QueueEngine, 'jobs' | 'settlements'>) {
+    this.#cipher = cipher
+    this.#engine = engine
+  }
+
+  /**
+   * Returns what `encrypt` makes, or `plain` if the job is not encrypted.
+   * @throws {EncryptionError} If the key is missing.
+   */
+  encrypt<T>(
+    { id, token }: Pick<Delivered, 'id' | 'token'>,
+    plain: T,
+    encrypt: (job: JobEncrypter) => T,
+  ): MaybePromise<T> {
+    const cipher = this.#cipher
+    return andThen(token === undefined ? this.#lookUp(id) : token.split(SEPARATOR)[1], (keyId) =>
+      keyId === undefined
+        ? plain
+        : cipher.withKeys(() => encrypt(new JobEncrypter(cipher, keyId, id))),
+    )
+  }
+
+  /** Like {@link encrypt}. Without the key, it ends the delivery and resolves with undefined. */
+  async encryptOrReturn<T>(
+    delivered: Delivered,
+    plain: T,
+    encrypt: (job: JobEncrypter) => T,
+  ): Promise<T | undefined> {
+    try {
+      return await this.encrypt(delivered, plain, encrypt)
+    } catch (error) {
+      if (!(error instanceof EncryptionError)) throw error
+      this.#cipher.faults.note(error, delivered.id)
+      return void (await this.giveBack(delivered, error))
+    }
+  }
+
+  /** Ends a delivery without counting it, so that the work waits for a process that has its key. */
+  async giveBack({ attempt, consumer, id, token }: Delivered, why: EncryptionError): Promise<void> {
+    await this.#engine.settlements.reject(id, consumer, {
+      attempt,
+      token: storedToken(token),
+      detail: CONSUMER_STOPPED,
+      unreadSeconds: this.#cipher.faults.retrySeconds(why),
+    })
+  }
+
+  async #lookUp(id: string): Promise<string | undefined> {
+    const message = (await this.#engine.jobs.stored(id))?.message
+    return message === undefined ? this.#cipher.recall(id) : keyIdOf(message)
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Encrypts and decrypts the values of one queue. Each is bound to the queue, to the id of its job
+ * or message, and to its place there. A process without keys has a cipher too, which reports what
+ * it cannot read.
+ */
+import type { Env } from '../../../../core/base/index.ts'
+import { ciphertextIn, ERROR_TEXT_MAX, strictErrorForm } from '../../../../core/wire/index.ts'
+import type { DataKey, Keyring } from '../../../encryption/index.ts'
+import { EncryptionError, isKeyId, keyIdIn, tagsIn } from '../../../wire/index.ts'
+import type { MaybePromise } from '../intake.ts'
+import { KeyFaults } from './key-faults.ts'
+
+export type Headers = Readonly<Record<string, string>>
+
+const FORM_CHARACTERS_MAX = 300
+const REMEMBERED_MAX = 10_000
+
+export class QueueCipher {
+  readonly keyring: Keyring | undefined
+  readonly faults: KeyFaults
+  readonly queue: string
+  /** The keys of work that cannot be looked up: plain messages, and runs in open transactions. */
+  readonly #recentKeys = new Map<string, string | undefined>()
+  /** The lookups that the present call of {@link withKeys} has begun. */
+  #lookups: Set<Promise<void>> | undefined
+
+  constructor(env: Pick<Env, 'clock' | 'log'>, queue: string, keyring: Keyring | undefined) {
+    this.keyring = keyring
+    this.faults = new KeyFaults(env, queue)
+    this.queue = queue
+  }
+
+  /**
+   * Returns the id of the key for new work, or undefined if it is not encrypted.
+   * @throws {EncryptionError}
+   */
+  choose(headers: Headers | undefined): string | undefined {
+    return this.keyring?.choose(this.queue, tagsIn(headers))
+  }
+
+  /**
+   * Looks up the key for new work, for a caller that cannot use {@link withKeys}.
+   * @throws {EncryptionError}
+   */
+  load(headers: Headers | undefined): Promise<void> | undefined {
+    const keyId = this.choose(headers)
+    return keyId === undefined ? undefined : this.keyring?.load(keyId)
+  }
+
+  remember(id: string, keyId: string | undefined): void {
+    if (this.#recentKeys.size >= REMEMBERED_MAX) this.#recentKeys.clear()
+    this.#recentKeys.set(id, keyId)
+  }
+
+  /** Returns the remembered key of a message or a job, or else the current one. */
+  recall(id: string): string | undefined {
+    return this.#recentKeys.has(id) ? this.#recentKeys.get(id) : this.keyring?.current
+  }
+
+  /**
+   * Calls a function that encrypts or decrypts, and has no other effect. If it has needed a key
+   * that must be looked up, it is called again after that.
+   */
+  withKeys<T>(use: () => T, roundsLeft = 2): MaybePromise<T> {
+    const lookups = new Set<Promise<void>>()
+    this.#lookups = roundsLeft > 0 ? lookups : undefined
+    try {
+      const result = use()
+      if (lookups.size === 0) return result
+    } catch (error) {
+      if (lookups.size === 0) throw error
+    } finally {
+      this.#lookups = undefined
+    }
+    return Promise.all(lookups).then(() => this.withKeys(use, roundsLeft - 1))
+  }
+
+  /** @throws {EncryptionError} */
+  key(id: string): DataKey {
+    if (this.keyring === undefined) throw new EncryptionError('key_missing', id)
+    const lookup = this.keyring.load(id)
+    if (lookup !== undefined) this.#lookups?.add(lookup)
+    return this.keyring.get(id)
+  }
+
+  /** @throws {EncryptionError} */
+  encrypt(keyId: string, id: string, place: string, text: string): string {
+    return this.key(keyId).encrypt(text, this.#addressOf(id, place))
+  }
+
+  /** Returns undefined if this process cannot read the value. {@link refusal} then says why. */
+  decrypt(id: string, place: string, ciphertext: string): string | undefined {
+    try {
+      return this.key(keyIdIn(ciphertext)).decrypt(ciphertext, this.#addressOf(id, place))
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Says why a ciphertext could not be decrypted. */
+  explain(ciphertext: string): EncryptionError {
+    const keyId = keyIdIn(ciphertext)
+    if (!isKeyId(keyId)) return new EncryptionError('value_changed', 'unknown')
+    try {
+      this.key(keyId).decrypt(ciphertext, '')
+    } catch (error) {
+      return error as EncryptionError
+    }
+    return new EncryptionError('value_changed', keyId)
+  }
+
+  /** Like {@link explain}, and reports to the doctor that this work cannot go on. */
+  refusal(id: string, ciphertext: string): EncryptionError {
+    const error = this.explain(ciphertext)
+    this.faults.note(error, id)
+    return error
+  }
+
+  /** Without the key, only the form is kept. A cancellation must work after a key was destroyed. */
+  encryptError(keyId: string, id: string, text: string): string {
+    const form = strictErrorForm(text).slice(0, FORM_CHARACTERS_MAX)
+    if (form === text) return text
+    try {
+      return `${form} ${this.encrypt(keyId, id, 'error', text.slice(0, ERROR_TEXT_MAX))}`
+    } catch {
+      return form
+    }
+  }
+
+  /** Returns the text itself if it has no ciphertext, or one that cannot be decrypted. */
+  decryptText<T extends string | null>(id: string, place: 'error' | 'progress', text: T): T {
+    const ciphertext = text && ciphertextIn(text)
+    return ciphertext ? ((this.decrypt(id, place, ciphertext) as T | undefined) ?? text) : text
+  }
+
+  /** The lengths keep one address from spelling another. */
+  #addressOf(id: string, place: string): string {
+    return `${this.queue.length} ${this.queue} ${id.length} ${id} ${place}`
+  }
+}

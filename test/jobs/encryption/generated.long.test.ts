@@ -1,0 +1,28 @@
+import { describe, it } from 'vitest'
+import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { rentPostgres } from '../../node/storage/rented-postgres.ts'
+import { seeds } from '../../support/sweeps.ts'
+import { CASE_SIZE, checkSeed } from '../workflows/generated/explore.ts'
+import { inPostgres, inSqlite, simulated } from '../workflows/generated/worlds.ts'
+import { encrypted } from './keys.ts'
+import { upgrading } from './upgrading-world.ts'
+
+describe('encrypted programs end as the interpreter does, while their keys rotate', () => {
+  it.each(seeds(2_000 / CASE_SIZE))('in the simulator, with seed %i', (seed) =>
+    checkSeed(encrypted(simulated), seed),
+  )
+
+  it.each(seeds(200 / CASE_SIZE))('on SQLite, with seed %i', (seed) =>
+    checkSeed(encrypted(inSqlite), seed),
+  )
+
+  describe.runIf(isPostgresNeeded).each([
+    ['on PostgreSQL', (url: string) => encrypted(inPostgres(url))],
+    ['through a rolling deploy from release 0.6.0', upgrading],
+  ])('%s', (_, open) => {
+    it.each(seeds(200 / CASE_SIZE))('with seed %i', async (seed) => {
+      await using database = await rentPostgres()
+      await checkSeed(open(database.url), seed)
+    })
+  })
+})

@@ -1,0 +1,101 @@
+/** What happens in virtual time while a key is missing, wrong or out of reach. */
+import { expect, it, onTestFinished } from 'vitest'
+import type { EncryptionOptions } from '../../../src/index.ts'
+import { createTestFabric } from '../../../src/testing.ts'
+import { secretOf } from './keys.ts'
+
+const FAULTS = {
+  lacks: () => undefined,
+  'has the wrong secret for': () => secretOf('another'),
+  'could not get': () => new Promise<never>(() => {}),
+}
+const ACME = { tags: { tenant: 'acme' } }
+
+async function setUp() {
+  const vault: { fault?: (typeof FAULTS)[keyof typeof FAULTS] | undefined } = {}
+  const encryption: EncryptionOptions = {
+    current: 'shared',
+    keyFor: ({ tags }) => tags.tenant,
+    keys: (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
+  }
+  const settings = { defaults: '0.7', enableDefaultQueue: true } as const
+  const fabric = await createTestFabric({ nodes: 1, monitored: true, encryption, settings })
+  onTestFinished(() => fabric.close())
+  const pause = (ms: number) => new Promise<void>((end) => fabric.env(0).timers.after(ms, end))
+  return { fabric, node: fabric.node(0), pause, vault }
+}
+
+it.each(Object.entries(FAULTS))('a run waits while its node %s its key, and others go on', async (words, fault) => {
+  const { fabric, node, vault } = await setUp()
+  const steps: string[] = []
+  const worker = node.workflow('greet', async (run, name: string) => {
+    await run.step('first', () => steps.push(name))
+    await run.sleep('pause', 100_000)
+    return `Hello, ${name}`
+  })
+  await fabric.settle(worker.ready)
+  const run = await fabric.settle(node.workflows.start('greet', 'Ada', ACME))
+  const other = await fabric.settle(node.workflows.start('greet', 'Bob'))
+  vault.fault = fault
+  await fabric.advance(600_000)
+  expect(await fabric.settle(other.result())).toBe('Hello, Bob')
+  expect(fabric.problems(0)).toMatchObject([
+    {
+      code: 'encryption_key_unusable',
+      severity: 'critical',
+      summary: expect.stringContaining(`${words} the encryption key 'acme'`),
+    },
+  ])
+  vault.fault = undefined
+  expect(await fabric.settle(run.result(), 120_000)).toBe('Hello, Ada')
+  expect(steps).toEqual(['Ada', 'Bob'])
+  await fabric.advance(150_000)
+  expect(fabric.problems(0).map(({ code }) => code)).not.toContain('encryption_key_unusable')
+})
+
+it('a job whose key goes while it runs uses no attempt', async () => {
+  const { fabric, node, pause, vault } = await setUp()
+  await fabric.settle(node.declareQueue('slow', { maxRetries: 0 }))
+  node.consume('slow', ({ attempt }) => pause(70_000).then(() => attempt), { onError() {} })
+  const job = await fabric.settle(node.submit('slow', null, ACME))
+  vault.fault = FAULTS.lacks
+  await fabric.advance(200_000)
+  expect((await fabric.settle(job.status())).state).toBe('waiting')
+  vault.fault = undefined
+  expect(await fabric.settle(job.result(), 200_000)).toBe(1)
+})
+
+it('a destroyed key gives clear errors, and its runs can still be cancelled', async () => {
+  const { fabric, node, vault } = await setUp()
+  const worker = node.workflow('ask', async (run, waits: boolean) => {
+    await run.step('say', ({ output }) => output.write('a secret'))
+    return waits ? run.waitFor('answer') : 'a secret'
+  })
+  await fabric.settle(worker.ready)
+  const ended = await fabric.settle(node.workflows.start('ask', false, ACME))
+  const open = await fabric.settle(node.workflows.start('ask', true, ACME))
+  await fabric.advance(1_000)
+  vault.fault = FAULTS.lacks
+  await fabric.advance(61_000)
+  for (const ask of [
+    () => ended.result(),
+    () => ended.output()[Symbol.asyncIterator]().next(),
+    () => open.signal('answer', 1),
+    () => node.workflows.start('ask', false, ACME),
+    () => node.call('queue_job_export', ended.queue, ended.id),
+  ])
+    await expect(fabric.settle<unknown>(ask(), 120_000)).rejects.toThrow("lacks the encryption key 'acme'")
+  const details = await fabric.settle(node.call('queue_job_details', ended.queue, ended.id))
+  expect(details).toMatchObject({ state: 'completed', steps: [{ name: 'say' }] })
+  expect(JSON.stringify(details)).not.toContain('a secret')
+  expect(await fabric.settle(open.cancel('gone', { force: true }))).toBe(true)
+})
+
+it('a send that waits for its key is not overtaken', async () => {
+  const { fabric, node } = await setUp()
+  await fabric.settle(node.declareQueue('line'))
+  await fabric.settle(node.send('line', 0))
+  await fabric.settle(Promise.all([node.send('line', 1, ACME), node.send('line', 2)]))
+  const waiting = await fabric.settle(node.queues.peek('line'))
+  expect(waiting.map(({ payload }) => payload)).toEqual([0, 1, 2])
+})

@@ -1,0 +1,211 @@
+/** Encryption on real storages, through restarts with other keys and beside release 0.6.0. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createNode, type EncryptionOptions, type Node, type SettingsInput } from '../../../src/index.ts'
+import { connect } from '../../../src/postgres.ts'
+import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
+import { secretOf, withKeys } from './keys.ts'
+import { loadOlderRelease } from './upgrading-world.ts'
+
+const LOOKALIKE = 'mpreg-encrypted:1:k1:AAAA:AAAA'
+const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000 })
+
+/** Returns a function that starts nodes on one storage, and the lines that they log. */
+function nodesOn(storage: SettingsInput) {
+  const lines: string[] = []
+  const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false, enableDefaultQueue: true }
+  async function start(encryption?: EncryptionOptions, create = createNode): Promise<Node> {
+    const logSink = (record: unknown) => void lines.push(JSON.stringify(record))
+    const node = await create({ ...quiet, ...storage }, { encryption, logSink })
+    onTestFinished(() => node.stop())
+    await node.start()
+    return node
+  }
+  const logs = (text: string) => eventually(() => expect(lines.join('\n')).toContain(text))
+  return { logs, start }
+}
+
+function inSqlite(): SettingsInput {
+  const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-encrypted-'))
+  onTestFinished(() => rmSync(dataDir, { recursive: true }))
+  return { name: 'node', persistenceConfig: { mode: 'sqlite', dataDir } }
+}
+
+function serve(node: Pick<Node, 'workflow'>, seen: unknown[] = []) {
+  return node.workflow('ask', async (run, input) => {
+    seen.push(input)
+    return [await run.step('first', () => input), await run.waitFor('go')]
+  })
+}
+
+async function startWaiting(node: Node, id: string): Promise<void> {
+  const run = await node.workflows.start('ask', `input ${id}`, { id })
+  await eventually(async () => expect((await run.status()).state).toBe('suspended'))
+}
+
+describe.runIf(isPostgresNeeded)('encryption', () => {
+  const database = useDatabase()
+  const inPostgres = (): SettingsInput => ({ databaseUrl: database.url, clusterId: newName() })
+
+  describe.each(Object.entries({ inPostgres, inSqlite }))('%s', (_, storage) => {
+    it('finishes and forks runs from before encryption, and from before a rotation', async () => {
+      const { start } = nodesOn(storage())
+      for (const [at, keys] of [undefined, withKeys('k1'), withKeys('k2', 'k1')].entries()) {
+        const node = await start(keys)
+        await serve(node).ready
+        await startWaiting(node, `run${at}`)
+        await node.stop()
+      }
+      const node = await start(withKeys('k3', 'k2', 'k1'))
+      await serve(node).ready
+      for (const id of ['run0', 'run1', 'run2']) {
+        const run = node.workflows.get('ask', id)
+        await run.signal('go', LOOKALIKE)
+        expect(await run.result()).toEqual([`input ${id}`, LOOKALIKE])
+        const fork = await run.fork({ from: 'go' })
+        await fork.signal('go', 2n ** 70n)
+        expect(await fork.result()).toEqual([`input ${id}`, 2n ** 70n])
+      }
+    })
+
+    it('keeps messages in order and with their attempts while a node has no keys', async () => {
+      const { logs, start } = nodesOn(storage())
+      const first = await start(withKeys('k1'))
+      await first.declareQueue('mails', { maxRetries: 0 })
+      for (const at of [1, 2]) await first.send('mails', at, { orderKey: 'a' })
+      await first.stop()
+      const seen: unknown[] = []
+      const keyless = await start()
+      await keyless.send('mails', 3, { orderKey: 'a' })
+      await keyless.send('mails', LOOKALIKE)
+      keyless.consume('mails', ({ payload }) => seen.push(payload))
+      await logs("lacks the encryption key 'k1'")
+      await eventually(() => expect(seen).toEqual([LOOKALIKE]))
+      await keyless.stop()
+      const last = await start(withKeys('k1'))
+      last.consume('mails', ({ payload }) => seen.push(payload))
+      await eventually(() => expect(seen).toEqual([LOOKALIKE, 1, 2, 3]))
+    })
+
+    it('gives errors, progress, headers and results to hooks, dependents and retries', async () => {
+      const node = await nodesOn(storage()).start(withKeys('k1'))
+      const text = '€'.repeat(900)
+      const failed = Promise.withResolvers<unknown>()
+      let fails = true
+      await node.declareQueue('work', { maxRetries: 0, enableDeduplication: true })
+      node.consume(
+        'work',
+        async (job) => {
+          await job.progress('half')
+          if (fails) throw new Error(text, { cause: new Error('why') })
+          return [job.payload, job.headers.who, ...job.results]
+        },
+        { onError() {}, onFailed: failed.resolve },
+      )
+      const job = await node.submit('work', 'in', { headers: { who: 'Ada' } })
+      await expect(node.submit('work', 'in', { headers: { who: 'Ada' } })).rejects.toMatchObject({ errorCode: 'duplicate_message' })
+      const next = await node.submit('work', 'next', { after: [job], headers: { who: 'Bob' } })
+      for (const one of [job, next])
+        await expect(one.result()).rejects.toMatchObject({ cause: { message: text, cause: { message: 'why' } } })
+      expect(await job.status()).toMatchObject({ error: `Error: ${text}`, progress: 'half' })
+      expect(await failed.promise).toMatchObject({ payload: 'in' })
+      expect(await node.queues.deadLetters('work')).toMatchObject([{ payload: 'in' }])
+      fails = false
+      await job.retry()
+      expect(await next.result()).toEqual(['next', 'Bob', ['in', 'Ada']])
+    })
+
+    it('sends the payload of a schedule', async () => {
+      const node = await nodesOn(storage()).start({ current: 'k', keys: async (id) => secretOf(id) })
+      await node.declareQueue('ticks')
+      await node.queues.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick' })
+      expect(await new Promise((end) => node.consume('ticks', ({ payload }) => end(payload)))).toBe('tick')
+    })
+  })
+
+  it('makes release 0.6.0 refuse the SQLite file', async () => {
+    const { start } = nodesOn(inSqlite())
+    await (await start(withKeys('k1'))).stop()
+    await expect(start(undefined, await loadOlderRelease())).rejects.toThrow('run the newer release')
+  })
+
+  it.each([
+    ['job_part', 'value', 'job', "AND a.name = 'step/00000000' AND b.name = a.name"],
+    ['job_part', 'value', 'job', "AND a.name = 'signal/00000000' AND b.name = a.name"],
+    ['message', 'body', 'name', ''],
+  ])('refuses ciphertexts that were swapped between runs in %s (%#)', async (table, column, id, more) => {
+    const { logs, start } = nodesOn(inPostgres())
+    const node = await start(withKeys('k1'))
+    const ids = [newName(), newName()]
+    const worker = serve(node)
+    await worker.ready
+    for (const one of ids) await startWaiting(node, one)
+    await worker.stop()
+    for (const one of ids) await node.workflows.get('ask', one).signal('go', one)
+    const pattern = `'mpreg-encrypted:1:[^"]+'`
+    const swap = `UPDATE mpreg.${table} a
+      SET ${column} = regexp_replace(a.${column}, ${pattern}, substring(b.${column} FROM ${pattern}))
+      FROM mpreg.${table} b WHERE ARRAY[a.${id}, b.${id}] @> $1 ${more} RETURNING 1`
+    expect(await database.sql(swap, [ids])).toHaveLength(2)
+    const seen: unknown[] = []
+    serve(node, seen)
+    await logs('refuses a value that was changed or moved')
+    expect(seen).toEqual([])
+    await database.sql(swap, [ids])
+    for (const one of ids) expect(await node.workflows.get('ask', one).result()).toEqual([`input ${one}`, one])
+  })
+
+  it("works with only the database, and uses the tenant's key within a transaction", async () => {
+    const encryption: EncryptionOptions = { current: 'k', keyFor: ({ tags }) => tags.tenant, keys: async (id) => secretOf(id) }
+    const place = { databaseUrl: database.url, clusterId: newName() }
+    await using client = await connect({ ...place, encryption })
+    serve(client)
+    await client.work({ forMs: 20_000 })
+    const run = await inTransaction(poolOf(database.url), async (transaction) => {
+      const started = await client.workflows.start('ask', 'in', { tags: { tenant: 'acme' }, transaction })
+      await started.signal('go', 'now', { transaction })
+      return started
+    })
+    await client.work({ forMs: 20_000 })
+    expect(await run.result()).toEqual(['in', 'now'])
+    const keysUsed = `SELECT DISTINCT substring(value FROM 'mpreg-encrypted:1:(\\w+)') AS key
+      FROM mpreg.job_part WHERE job = $1 AND name ~ '^(step|signal)/'`
+    expect(await database.sql(keysUsed, [run.id])).toEqual([{ key: 'acme' }])
+    await using keyless = await connect(place)
+    await expect(keyless.workflows.get('ask', run.id).result()).rejects.toThrow("lacks the encryption key 'acme'")
+  })
+
+  it.each([false, true])('keeps a replica of release 0.6.0 away from encrypted work (fair: %s)', async (fairShare) => {
+    const { logs, start } = nodesOn(inPostgres())
+    const first = await start(withKeys('k1'))
+    await first.declareQueue('work', { fairShare, maxRetries: 0 })
+    const failing = first.consume('work', ({ payload }) => (payload === 'bad' ? Promise.reject(new Error('no')) : payload), { onError() {} })
+    const done = await first.submit('work', 'done')
+    await done.result()
+    await expect((await first.submit('work', 'bad')).result()).rejects.toThrow('no')
+    await failing.stop()
+    const waiting = await first.submit('work', 'waiting')
+    await first.queues.schedule('work', 'often', { cron: '* * * * * *', payload: 'tick' })
+    await first.stop()
+
+    const older = await start(undefined, await loadOlderRelease())
+    const seen: unknown[] = []
+    const note = ({ payload }: { payload: unknown }) => seen.push(payload)
+    older.consume('work', note, { concurrency: 10, onError() {}, onFailed: note })
+    const dependent = await older.submit('work', 'dependent', { after: [older.job('work', done.id)] })
+    await (await older.submit('work', 'plain')).result()
+    await logs(`job ${dependent.id} of queue work could not be released`)
+    await logs('message not enqueued queue=work schedule=often')
+    await older.stop()
+    expect(seen).toEqual(['plain'])
+
+    const last = await start(withKeys('k1'))
+    last.consume('work', (job) => [job.payload, job.attempt, ...job.results], { onFailed: note })
+    expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
+    expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1, 'done'])
+    await eventually(() => expect(seen).toEqual(['plain', 'bad']))
+  })
+})
