@@ -1,0 +1,129 @@
+/**
+ * The strict form of an error has its place, its class and its codes, and nothing of its message:
+ *
+ *     step 'save' failed: DatabaseError [23514, violates check constraint] (message withheld)
+ *
+ * No rule can recognise every value in free text, so this file works the other way round. It keeps
+ * only the words that it knows.
+ */
+import { NODE_STOPPED_TEXT } from '../../base/index.ts'
+import {
+  CALLER_DISCONNECTED,
+  CONSUMER_DISCONNECTED,
+  CONSUMER_SILENT,
+  CONSUMER_STOPPED,
+  FAILED_STEP,
+  type StoredError,
+} from '../../wire/index.ts'
+
+const WITHHELD = '(message withheld)'
+const READ_CHARACTERS_MAX = 2_000
+const PLACES_MAX = 5
+const CODES_MAX = 4
+
+/** MPREG itself writes these in place of an error, and some of its code decides by them. */
+const OWN_TEXTS: ReadonlySet<string> = new Set([
+  '',
+  CONSUMER_DISCONNECTED,
+  CONSUMER_SILENT,
+  CONSUMER_STOPPED,
+  'All deliveries failed',
+  'Max retries exceeded',
+  'No subscribers',
+  'Rejected by consumer',
+  'a newer run has the same replaceKey',
+  'cancelled',
+  'expired',
+  'failed',
+  'it has not ended within its timeoutMs',
+  'it waited longer than the message_ttl_seconds of its queue',
+  'it was purged, deleted, replaced, or moved to another queue',
+  'its consumer gave it back without an error',
+  'its subscriber has gone',
+  'not finished',
+  'other errors',
+  'the client stopped waiting',
+  'the load failed',
+  'the run that was waiting for it no longer needs it',
+])
+
+const OTHER_PLACE = /^(?:HTTP \d{3}(?:: |, after it logged |$)|Command execution failed: )/
+/** Any other first word may be a value, as in "Ada: no such customer". */
+const CLASS = /^(?:(?:[A-Z]\w{0,60})?(?:Error|Exception)|error)(?=: |$| [A-Z\d_]{1,64}$)/
+const IDENTIFIER = /^[\w$.-]{1,64}$/
+const STRICT_FORM = /^[\w$.-]{1,64}(?: \[[\w$., -]{1,300}\])? \(message withheld\)/
+
+const KNOWN_CODE =
+  /\b(?:E(?:ACCES|ADDRINUSE|ADDRNOTAVAIL|AI_AGAIN|AUTH|BUSY|CONN(?:ABORTED|REFUSED|RESET)|EXIST|(?:HOST|NET)UNREACH|[MN]FILE|NO(?:BUFS|ENT|MEM|SPC|TFOUND)|PERM|PIPE|(?:SOCKET)?TIMEDOUT)|(?:UND_ERR|ERR|ER|SQLITE|CERT)_[A-Z_]{1,40}|SQLSTATE \d[\dA-Z]{4}|(?:HTTP|status(?: code)?) [1-5]\d\d|(?<=[eE]rror )[\dP][\dA-Z]{2}\d\d$)\b/g
+
+/** The doctor tells an outage from a bug by these phrases, and chooses its remedy by them. */
+const KNOWN_PHRASES = [
+  CALLER_DISCONNECTED,
+  NODE_STOPPED_TEXT,
+  'certificate has expired',
+  'command not found',
+  'connection closed',
+  'connection lost',
+  'connection refused',
+  'connection terminated',
+  'deadline exceeded',
+  'deadlock detected',
+  'fetch failed',
+  'in a read-only transaction',
+  'is full',
+  'no connection',
+  'no majority',
+  'no route',
+  'other side closed',
+  'out of memory',
+  'overloaded',
+  'password authentication failed',
+  'rate limit',
+  'socket hang up',
+  'timed out',
+  'timeout',
+  'too many clients already',
+  'too many requests',
+  'unavailable',
+  'unreachable',
+  'violates check constraint',
+  'violates foreign key constraint',
+  'violates not-null constraint',
+  'violates unique constraint',
+]
+
+/**
+ * Returns the strict form of an error's text. A text that begins with a strict form is cut after
+ * it, so the function can be applied again, also when a ciphertext follows.
+ * @param error The error itself, if it is known. Its text seldom has its class or its code.
+ */
+export function strictErrorText(text: string, error?: StoredError): string {
+  const [place, rest] = splitPlace(text.slice(0, READ_CHARACTERS_MAX))
+  if (OWN_TEXTS.has(rest)) return place + rest
+  const [known] = STRICT_FORM.exec(rest) ?? []
+  if (known !== undefined) return place + known
+  const name = error && IDENTIFIER.test(error.name) ? error.name : CLASS.exec(rest)?.[0]
+  const lowerCase = rest.toLowerCase()
+  const codes = new Set([
+    ...(error === undefined ? [] : codesOf(error)),
+    ...(rest.match(KNOWN_CODE) ?? []),
+    ...KNOWN_PHRASES.filter((phrase) => lowerCase.includes(phrase.toLowerCase())),
+  ])
+  const listed = codes.size === 0 ? '' : ` [${[...codes].slice(0, CODES_MAX).join(', ')}]`
+  return `${place}${name ?? 'Error'}${listed} ${WITHHELD}`
+}
+
+function splitPlace(text: string): [place: string, rest: string] {
+  let end = 0
+  for (let left = PLACES_MAX; left > 0; left--) {
+    const rest = text.slice(end)
+    end += (FAILED_STEP.exec(rest) ?? OTHER_PLACE.exec(rest))?.[0].length ?? 0
+  }
+  return [text.slice(0, end), text.slice(end)]
+}
+
+function codesOf({ code, numericCode, status, statusCode = Number(status) }: StoredError) {
+  const own = String(code ?? numericCode ?? '')
+  const isStatus = Number.isInteger(statusCode) && statusCode >= 100 && statusCode < 600
+  return [...(IDENTIFIER.test(own) ? [own] : []), ...(isStatus ? [`HTTP ${statusCode}`] : [])]
+}
