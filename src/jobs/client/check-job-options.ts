@@ -23,6 +23,11 @@ export const transaction: OptionRule = {
   wanted:
     'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
 }
+/** JSON drops an undefined value, so the node could not refuse it. It checks all the rest. */
+export const tags: OptionRule = {
+  holds: (value) => is.object.holds(value) && Object.values(value as object).every(is.text.holds),
+  wanted: 'an object of non-empty strings',
+}
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,
   priority: is.anything,
@@ -32,6 +37,7 @@ const SEND: OptionRules<SendOptions> = {
   fairKey: is.text,
   transaction,
   headers: is.object,
+  tags,
   messageId: is.text,
 }
 
@@ -61,6 +67,7 @@ const RULES = {
     replaceKey: is.text,
     fairKey: is.text,
     headers: is.object,
+    tags,
   } satisfies OptionRules<ScheduleOptions>,
   routeTopic: {
     deliveryGuarantee: is.text,

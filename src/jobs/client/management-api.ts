@@ -3,7 +3,7 @@
  * client needs the right to call that function.
  */
 import type { CamelCased } from '../../core/base/index.ts'
-import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from '../wire/browser.ts'
+import type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy, Tags } from '../wire/browser.ts'
 
 /** The options of a queue, such as `maxRetries`. Omitted options take the node's defaults. */
 export type QueueOptions = CamelCased<QueueConfig>
@@ -48,6 +48,8 @@ export interface ScheduleOptions<T = unknown> {
   readonly replaceKey?: string | undefined
   readonly fairKey?: string | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
+  /** The tags of each scheduled message. */
+  readonly tags?: Tags | undefined
 }
 
 export interface RouteOptions {

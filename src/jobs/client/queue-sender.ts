@@ -18,6 +18,7 @@ import {
   KEEP_INSTANCES,
   RawJson,
 } from '../../core/wire/browser.ts'
+import type { Tags } from '../wire/browser.ts'
 import { refusedSend } from './refused-send.ts'
 import type {
   LibraryTransaction,
@@ -56,6 +57,11 @@ export interface SendOptions {
    */
   readonly transaction?: SqlTransaction | SqlTemplateTransaction | LibraryTransaction | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
+  /**
+   * Up to 8 short strings by which the work can be found, such as `{ customer: 'c-17' }`. The jobs,
+   * children and forks of a run inherit them. They are never encrypted, so use ids.
+   */
+  readonly tags?: Tags | undefined
   /**
    * The id of the message. For five to ten minutes, further messages with this id are dropped as
    * duplicates.
@@ -306,6 +312,7 @@ export function messageOptionsOf(options: SendOptions): Record<string, unknown> 
     fair_key: options.fairKey,
     run_timeout_ms: (options as RunOptions)[RUN_TIMEOUT],
     headers,
+    tags: options.tags,
   }
   return defined(ofMessage)
 }

@@ -1,4 +1,5 @@
 import type { User } from '../../core/base/index.ts'
+import { type Tags, tagsIn } from '../wire/browser.ts'
 import type { JobDependency } from './job-api.ts'
 import { JobOutputError, type OutputWriter } from './output/output-api.ts'
 import { problemText } from './problem-texts.ts'
@@ -9,6 +10,8 @@ export interface QueuedMessage<T = unknown, Chunk = unknown, Progress = unknown>
   readonly topic: string
   readonly payload: T
   readonly headers: Readonly<Record<string, string>>
+  /** It is undefined if there are none. Pass it on as `tags` to the work that a handler sends. */
+  readonly tags?: Tags | undefined
   /** The number of this delivery attempt, starting at 1. */
   readonly attempt: number
   /** When the queue accepted the message, in Unix seconds. */
@@ -76,6 +79,10 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     this.attempt = message.attempt
     this.createdAt = message.createdAt
     this.reportProgress = message.reportProgress
+  }
+
+  get tags(): Tags | undefined {
+    return tagsIn(this.headers)
   }
 
   get signal(): AbortSignal {

@@ -38,6 +38,7 @@ const METHODS = {
     'park',
     'takeParked',
     'bodies',
+    'tagged',
     'countDelayed',
     'change',
     'removeSentBefore',

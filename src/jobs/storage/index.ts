@@ -70,3 +70,4 @@ export type {
   Taken,
   TakenMessage,
 } from './queue-store.ts'
+export { TagIndex } from './tag-index.ts'

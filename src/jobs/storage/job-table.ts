@@ -1,3 +1,5 @@
+import type { Tags } from '../wire/index.ts'
+
 /**
  * Stores the jobs of the queues that belong to one node. A job has one row, and any number of named
  * parts, such as its attempts and the results of its dependencies. A part is written on its own, so
@@ -61,6 +63,8 @@ export interface ScannedJob {
   readonly error: string | null
   /** For a job that failed because of a dependency, that dependency as JSON. */
   readonly cause: string | null
+  /** It is absent if the job has no tags, and from a {@link JobRow}. */
+  readonly tags?: Tags | undefined
 }
 
 export interface JobRow extends ScannedJob {
@@ -80,10 +84,12 @@ export type JobFlag = 'cause' | 'isUnhandled'
 
 /**
  * Selects jobs from the most recently submitted one backwards. Only one index is used: that of the
- * ids, or else that of the key, or else that of the states. The caller applies the other filters.
+ * ids, or else of one of the tags, of the key, or of the states. The caller applies the other
+ * filters.
  */
 export interface JobScan {
   readonly ids?: readonly string[] | undefined
+  readonly tags?: Tags | undefined
   readonly key?: string | undefined
   readonly states: readonly string[]
   /** The scan starts after this position. */
@@ -169,6 +175,8 @@ export const JOB_PARTS = {
   attempt: 'attempt/',
   children: 'children',
   parent: 'parent/',
+  /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */
+  tag: 'tag/',
   /**
    * A part with this prefix keeps an ended job from being pruned, unless its value is the name of
    * another part that the job has.
@@ -290,6 +298,20 @@ export function scanned(
     .filter((job) => job.submittedMs >= sinceMs && newestFirst(before, job) < 0)
     .sort(newestFirst)
     .slice(0, max)
+}
+
+/**
+ * Given one scan for each tag, returns the one that reaches furthest back. That tag is the rarest
+ * in this range, so a tenant's million jobs do not slow the search for one customer's hundred.
+ */
+export function sparsest<Job extends JobScan['before']>(
+  scans: readonly (readonly Job[])[],
+  max: number,
+): readonly Job[] {
+  return scans.reduce((best, other) => {
+    const [end, otherEnd] = [best[max - 1], other[max - 1]]
+    return end && (!otherEnd || newestFirst(end, otherEnd) < 0) ? other : best
+  })
 }
 
 function newestFirst(a: JobScan['before'], b: JobScan['before']): number {

@@ -49,6 +49,11 @@ export interface QueueStore {
    * are returned, but always at least one. An element is null if its message no longer exists.
    */
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
+  /**
+   * Returns up to `max` of the oldest messages that have all these tags, or fewer if they are large.
+   * It does not matter whether the store or the node holds them.
+   */
+  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[]
   /** Counts the messages that the store holds and whose delay is not over, up to `max`. */
   countDelayed(queue: string, nowMs: number, max: number): number
   /**
@@ -114,6 +119,8 @@ export interface NewMessage {
    */
   readonly replaceable?: Replaceable | undefined
   readonly job?: NewJob | undefined
+  /** The message's tags, each as `NAME=VALUE`. */
+  readonly terms?: readonly string[] | undefined
 }
 
 /** The first record of a job. Its row gets the id of the message that it is stored with. */
@@ -229,6 +236,10 @@ export type QueueChange =
    * removes the pair.
    */
   | readonly ['pair', namespace: string, key: string, value: string | null]
+
+export interface TaggedRow extends Pick<TakenMessage, 'attempt' | 'body' | 'id'> {
+  readonly dueMs: number | null
+}
 
 export interface StoredLetter {
   /** The id of the original message. */

@@ -95,3 +95,4 @@ export {
   type StepLimit,
 } from './step-limits.ts'
 export { storedOriginOf } from './stored-origin.ts'
+export { TAGS_HEADER, type Tags, tagsIn } from './tags.ts'

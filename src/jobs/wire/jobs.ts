@@ -5,6 +5,7 @@
 import type { RawJson } from '../../core/wire/codec/json.ts'
 import type { StoredError } from '../../core/wire/systems/stored-error.ts'
 import type { JobSignal, JobStep } from './job-steps.ts'
+import type { Tags } from './tags.ts'
 
 /**
  * The header that marks a message as a job. Its value is a JSON array with the results of the jobs
@@ -157,6 +158,8 @@ export interface JobQuery {
   readonly id?: string | undefined
   /** See {@link ListedJob.key}. */
   readonly key?: string | undefined
+  /** Only the jobs that have all of these tags are listed. */
+  readonly tags?: Tags | undefined
   /** A part of the error with which the job ended. Case is ignored. */
   readonly error?: string | undefined
   /** The earliest and the latest time of submission, in Unix seconds. Both are inclusive. */
@@ -181,6 +184,8 @@ export interface ListedJob {
   /** The number of deliveries since the job was submitted or last retried. */
   readonly attempts: number
   readonly error: string | null
+  /** It is absent if the job has no tags. */
+  readonly tags?: Tags | undefined
 }
 
 export interface JobPage {

@@ -190,7 +190,7 @@ export const JOB_OPERATIONS = {
     summary: 'Lists the jobs of a queue without their payloads and results, the newest first.',
     input: {
       queue_name,
-      query: nullable<object>('dict', 'state, id, key, error, since, until, limit, cursor'),
+      query: nullable<object>('dict', 'state, id, key, tags, error, since, until, limit, cursor'),
       local_only,
     },
     output: output<object>(),

@@ -18,3 +18,23 @@ export function tagsIn(headers: Readonly<Record<string, string>> | undefined): T
     return undefined
   }
 }
+
+/** Returns whether `own` has each of the wanted tags, with the same value. */
+export function hasTags(own: Tags | undefined, wanted: Tags): boolean {
+  return Object.entries(wanted).every(([name, value]) => own?.[name] === value)
+}
+
+/** Returns each tag as `NAME=VALUE`, which is its form in indexes and for operators. */
+export function termsOf(tags: Tags | undefined): string[] {
+  return Object.entries(tags ?? {}).map(([name, value]) => `${name}=${value}`)
+}
+
+/** Reverses {@link termsOf}. A name cannot contain an equals sign, but a value can. */
+export function tagsOfTerms(terms: readonly string[]): Tags {
+  return Object.fromEntries(
+    terms.map((term) => {
+      const [name, ...value] = term.split('=')
+      return [name, value.join('=')]
+    }),
+  )
+}

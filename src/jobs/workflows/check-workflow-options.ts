@@ -8,7 +8,7 @@ import {
   type Rules,
   requireOption,
 } from '../../core/client/check-options.ts'
-import { NEEDS_CRON, SUBMIT, transaction } from '../client/check-job-options.ts'
+import { NEEDS_CRON, SUBMIT, tags, transaction } from '../client/check-job-options.ts'
 import type { ScheduleOptions } from '../client/management-api.ts'
 import { STEP_LIMIT_RULES } from '../wire/browser.ts'
 import type {
@@ -25,6 +25,7 @@ const EACH_RUN = {
   delaySeconds: is.finiteSeconds,
   fairKey: is.text,
   headers: is.object,
+  tags,
   timeoutMs: is.positiveMilliseconds,
 }
 const START = { id: is.text, ...EACH_RUN }

@@ -31,6 +31,7 @@ import {
   jobWaiterHeaders,
   RETRY_LATER,
   type StepRecord,
+  TAGS_HEADER,
 } from '../wire/browser.ts'
 import { watchAwaits } from './await-watch.ts'
 import type { PlacedSignal } from './history.ts'
@@ -232,9 +233,15 @@ export class ChildJobStep extends OpenStep {
     const { queue_name, job_id: messageId } = planned.job
     const { options, payload } = this.#init
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const headers = { ...options.headers, ...waiter, ...this.#lending?.headers() }
+    const headers = { ...options.headers, ...this.#tags, ...waiter, ...this.#lending?.headers() }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
+  }
+
+  /** Inherited tags travel as a header, so that a node of release 0.6.0 does not refuse the job. */
+  get #tags(): object | undefined {
+    const text = this.host.store.message.headers[TAGS_HEADER]
+    return text ? { [TAGS_HEADER]: text } : undefined
   }
 
   /** A cancelled child keeps its lenders, because the run waits for its cleanup. */
@@ -255,7 +262,7 @@ export class ChildJobStep extends OpenStep {
     const answer = await message.ask('queue_job_submit', {
       job_id: planned.relay,
       payload: null,
-      options: { headers: { [JOB_RELAY_HEADER]: message.messageId } },
+      options: { headers: { ...this.#tags, [JOB_RELAY_HEADER]: message.messageId } },
       after: [job],
       on_dependency_failure: 'run',
     })

@@ -12,7 +12,7 @@ import {
 import { MUST_EXIST } from '../client/jobs.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { withRunTimeout } from '../client/queue-sender.ts'
-import type { StepKind } from '../wire/browser.ts'
+import type { StepKind, Tags } from '../wire/browser.ts'
 import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
@@ -69,6 +69,10 @@ export class BranchRun {
     this.#state = state
     this.id = execution.store.message.messageId
     this.user = ownerOfJob(this.id)
+  }
+
+  get tags(): Tags | undefined {
+    return this.#execution.store.message.tags
   }
 
   get scheduledFor(): Date | undefined {

@@ -36,7 +36,7 @@ import type { SubmitOptions } from '../client/job-api.ts'
 import type { JobError } from '../client/job-errors.ts'
 import type { QueueOptions } from '../client/management-api.ts'
 import type { OutputWriter } from '../client/output/output-api.ts'
-import type { StepLimit } from '../wire/browser.ts'
+import type { StepLimit, Tags } from '../wire/browser.ts'
 import type { StartOptions, WorkflowClient } from './start-api.ts'
 
 export type { Workflows } from './start-api.ts'
@@ -162,6 +162,8 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   readonly id: string
   /** The application's user for whom the run was started. It has no `data`. */
   readonly user: User | undefined
+  /** It is undefined if there are none. Pass it on as `tags` to the work that a step sends. */
+  readonly tags?: Tags | undefined
   /** If a schedule has started the run, the time at which it was due, however late it runs. */
   readonly scheduledFor: Date | undefined
   /** Whether this branch or the run has been cancelled, so that the code is cleaning up. */

@@ -16,6 +16,7 @@ import {
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 import type { OutcomeLimits } from './jobs/job-store.ts'
 import { announcedKeys } from './key-options.ts'
+import { withTagsHeader } from './tag-options.ts'
 
 /** The configuration that applies to all queues of a node. */
 export interface QueuesConfig {
@@ -300,9 +301,10 @@ const RUN_RULES: ReadonlyMap<string, OptionRule> = new Map([
  */
 export function sendOptions(
   name: string,
-  given: QueueSendOptions,
+  options: QueueSendOptions,
   defaults: ConcreteQueueOptions,
 ): ConcreteQueueOptions {
+  const given = withTagsHeader(name, options)
   let asked: Record<string, unknown> | undefined
   for (const option in given) {
     const value = given[option as keyof QueueSendOptions]

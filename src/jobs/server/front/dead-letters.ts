@@ -8,7 +8,14 @@ import {
   CONSUMER_SILENT,
   CONSUMER_STOPPED,
 } from '../../../core/wire/index.ts'
-import type { DeadLetter, DeadLetterReason } from '../../wire/index.ts'
+import { TagIndex } from '../../storage/index.ts'
+import {
+  type DeadLetter,
+  type DeadLetterReason,
+  type Tags,
+  tagsIn,
+  termsOf,
+} from '../../wire/index.ts'
 import { type CountedError, ErrorCounts } from './counts/error-counts.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
@@ -26,6 +33,7 @@ export class DeadLetters {
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors = new ErrorCounts()
+  readonly #tags = new TagIndex()
   /** The ids of the dead letters that an operator is moving to another queue. */
   readonly #reserved = new Set<string>()
   /** The ids of the letters that have a `replace_key`, by that key. */
@@ -44,6 +52,7 @@ export class DeadLetters {
     // A message that was redriven and failed again counts as the newest dead letter.
     this.remove(id)
     this.#letters.set(id, { letter, number })
+    this.#tags.set(id, termsOf(tagsIn(letter.message.options.headers)))
     this.#errors.add(errorOf(letter), letter.died_at)
     const { replace_key: key } = letter.message.options
     if (key !== undefined)
@@ -65,6 +74,11 @@ export class DeadLetters {
   /** Counts the errors that consumers reported, most frequent first. */
   byError(): CountedError[] {
     return this.#errors.list()
+  }
+
+  /** Returns the ids of the oldest letters that have all these tags. */
+  tagged(tags: Tags, max: number): string[] {
+    return this.#tags.find(termsOf(tags), max)
   }
 
   get(id: string): DeadLetter | undefined {
@@ -104,6 +118,7 @@ export class DeadLetters {
     const known = this.#letters.get(id)
     if (known === undefined) return undefined
     this.#letters.delete(id)
+    this.#tags.delete(id)
     this.#reserved.delete(id)
     this.#errors.remove(errorOf(known.letter))
     const { replace_key: key } = known.letter.message.options

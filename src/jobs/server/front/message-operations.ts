@@ -10,6 +10,7 @@ import type {
   QueueMessage,
   QueueMessageGuarantee,
   QueueSendOptions,
+  Tags,
 } from '../../wire/index.ts'
 
 /**
@@ -19,6 +20,13 @@ import type {
 export interface MessageOperations {
   /** Lists the dead letters without their messages, oldest first. */
   letters(): Promise<readonly LetterNote[]>
+  /** Returns the ids of the oldest dead letters that have all these tags. */
+  taggedLetters(tags: Tags, max: number): Promise<readonly string[]>
+  /**
+   * Returns the oldest messages that have all these tags, whether they wait or are in flight. It
+   * returns fewer than `max` if they are large.
+   */
+  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]>
   /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**
@@ -108,4 +116,14 @@ export interface LetterNote {
   readonly error: string
   /** When the message became a dead letter, in Unix seconds. */
   readonly diedAt: number
+}
+
+export interface TaggedMessage {
+  readonly message: QueueMessage
+  readonly attempts: number
+  /** When its delay ends, in Unix seconds, or null if it is not delayed. */
+  readonly readyAt: number | null
+  readonly isInFlight: boolean
+  /** The message's id in the store of a durable local queue. */
+  readonly row: number | undefined
 }

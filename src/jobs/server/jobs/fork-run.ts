@@ -142,13 +142,13 @@ async function firstList(jobs: JobStore, id: string): Promise<string | undefined
  */
 function optionsOfFork(
   { config, name }: Queue,
-  { key, message }: StoredJob,
+  { key, message, tags }: StoredJob,
   { headers: { due_at, schedule }, priority }: RunMessage,
   { headers: given, id, timeoutMs }: ForkOrder,
 ): QueueSendOptions {
   const fairKey = message === undefined ? key : message.options.fair_key
   // The timeout becomes a header here, because a replica of release 0.5.0 may release the fork.
-  const asked = defined({ headers: given, run_timeout_ms: timeoutMs }) as QueueSendOptions
+  const asked = defined({ headers: given, run_timeout_ms: timeoutMs, tags }) as QueueSendOptions
   const { headers } = sendOptions(name, asked, defaultOptions(config))
   return jobOptions({
     ...defined({ priority }),

@@ -5,6 +5,7 @@ import { RawJson } from '../../../core/wire/index.ts'
 import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../storage/index.ts'
 import {
   type DependencyOutcome,
+  hasTags,
   isOpenJob,
   isRetryableJob,
   JOB_RELAY_PREFIX,
@@ -40,10 +41,10 @@ export const LATEST: JobScan['before'] = { submittedMs: 253_402_300_800_000, id:
 
 /** Lists a page of jobs. The caller must have validated the query. */
 export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
-  const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, until } = query
+  const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, tags, until } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
   const ids = id === undefined ? running : [id]
-  const filter = { ids, key, states: statesOf(query), sinceMs: millisecondsOf(since) }
+  const filter = { ids, key, tags, states: statesOf(query), sinceMs: millisecondsOf(since) }
   let before = until === undefined ? LATEST : { ...LATEST, submittedMs: millisecondsOf(until) }
   if (cursor !== undefined) before = positionIn(cursor)
   const isWanted = matcherOf(query)
@@ -223,7 +224,7 @@ function statesOf({ error, open, state }: JobQuery): readonly string[] {
   return [state === 'waiting' || state === 'running' ? 'queued' : state]
 }
 
-function matcherOf({ error, key, open, state }: JobQuery): (job: ScannedJob) => boolean {
+function matcherOf({ error, key, open, state, tags }: JobQuery): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
   const isSought = (found: string | null): boolean =>
     found !== null && (found.toLowerCase().includes(text ?? '') || errorPattern(found) === error)
@@ -232,6 +233,7 @@ function matcherOf({ error, key, open, state }: JobQuery): (job: ScannedJob) => 
     (state === undefined || job.state === state) &&
     (open !== true || isOpenJob(job.state as JobState)) &&
     (key === undefined || job.key === key) &&
+    (tags === undefined || hasTags(job.tags, tags)) &&
     (text === undefined || isSought(listedError(job)))
 }
 
@@ -251,6 +253,7 @@ function listed(job: ScannedJob): ListedJob {
     ended_at: isOpen ? null : sinceMs / 1000,
     attempts,
     error: listedError(job),
+    ...(job.tags && { tags: job.tags }),
   }
 }
 

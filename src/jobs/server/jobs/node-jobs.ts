@@ -31,6 +31,7 @@ import { announcedHolds, holdPart, parentPart } from '../front/jobs/job-parts.ts
 import { type JobHold, jobOptions } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { isRepeat } from '../front/send-result.ts'
+import { withTagsHeader } from '../front/tag-options.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -208,7 +209,9 @@ export class NodeJobs {
    * Submits a job, unless the queue already knows its id. Rejects with `QueueOptionError` or
    * `StorageError`.
    */
-  async submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
+  async submit(queue: Queue, call: Call, given: Submission): Promise<SubmitAnswer> {
+    const options = withTagsHeader(queue.name, given.options)
+    const job = options === given.options ? given : { ...given, options }
     this.priorities.check(queue, job.options)
     if (job.id === null) return this.#submit(queue, call, job)
     // Two submissions of one id may both find it unknown. The queue takes the first.

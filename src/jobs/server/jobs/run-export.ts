@@ -7,6 +7,7 @@ import {
   type JobHistoryPage,
   RUN_INSTANCE_HEADER,
   type RunHead,
+  TAGS_HEADER,
 } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import { messageOfRun } from './run-origin.ts'
@@ -31,7 +32,10 @@ export async function beginExport(
   const head = {
     state: report.state,
     unwinds: config.unwind_cancelled_jobs === true,
-    headers: Object.fromEntries(Object.entries(headers).filter(([name]) => HEADERS.includes(name))),
+    headers: {
+      ...Object.fromEntries(Object.entries(headers).filter(([name]) => HEADERS.includes(name))),
+      ...(job.tags && { [TAGS_HEADER]: JSON.stringify(job.tags) }),
+    },
     input: payload === undefined ? undefined : new RawJson(payload),
     result: report.result,
     error: report.error,

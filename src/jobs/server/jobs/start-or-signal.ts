@@ -16,6 +16,7 @@ import { numberedParts } from '../front/jobs/job-parts.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { withTagsHeader } from '../front/tag-options.ts'
 import { pruneAnswers } from './run-answers.ts'
 import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
@@ -59,9 +60,10 @@ export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
-  { caller, isFromHook, options, payload, signal: given }: StartingSignal,
+  { caller, isFromHook, options: asked, payload, signal: given }: StartingSignal,
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
+  const options = withTagsHeader(name, asked)
   const signal = { ...given, start: `{"input":${payload.text}}` }
   const answer = { job_id: id, error_message: null, is_new: false }
   const signalled = await jobs.signals.add(id, signal, 'sender', caller)

@@ -66,6 +66,10 @@ export class ClientCatalog implements QueueCatalog {
       await this.#lookupOf(name, withCounts).done
   }
 
+  async lookForAll(): Promise<void> {
+    for (const name of await this.#deps.store.names()) await this.lookUp(name, false)
+  }
+
   /** Stops tracking a blocked job, and tells the nodes that it waits for them. */
   leaveToNodes({ jobs, name }: Queue, id: string): void {
     jobs.released(id)

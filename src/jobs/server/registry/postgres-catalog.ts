@@ -317,6 +317,10 @@ export class PostgresCatalog implements QueueCatalog {
       : this.#lookups.waitFor(name, this.reload())
   }
 
+  async lookForAll(): Promise<void> {
+    if ((await this.#store.names()).some((name) => !this.#queues.has(name))) await this.reload()
+  }
+
   #apply(
     found: readonly PostgresQueueState[],
     deliveredBefore?: ReadonlyMap<PostgresQueue, number>,

@@ -56,6 +56,16 @@ export interface OutputRelay {
   expire(): void
 }
 
+/** One queue of the cluster. Before a merge, several can have the same name. */
+export interface QueueLocation {
+  readonly name: string
+  /**
+   * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`. Rejects
+   * with `QueueUnreachableError`, or with the error of the other node.
+   */
+  ask<T>(call: Call, kwargs: Arguments, run: (queue: Queue) => Promise<T>): Promise<T>
+}
+
 export class QueueAccess {
   readonly flags: DefaultFlags
   readonly #host: ServiceHost
@@ -147,6 +157,17 @@ export class QueueAccess {
     const { guarantee, messageId, options, topic = name } = init
     const id = messageId === undefined ? undefined : checkMessageId(name, messageId)
     return this.#queues.send(name, { topic, payload, guarantee, options, id })
+  }
+
+  /** Returns every queue of this cluster, reachable or not. It checks no rights. */
+  async allQueues(_call: Call): Promise<QueueLocation[]> {
+    const queues = await this.#queues.listCurrent()
+    return queues.map((queue) => ({ name: queue.name, ask: (_asked, _kwargs, run) => run(queue) }))
+  }
+
+  /** Returns whether the caller may learn of a queue that it has not named. */
+  shows(_name: string, _call: Call): boolean {
+    return true
   }
 
   /** Creates a queue with the default options, unless it exists. */

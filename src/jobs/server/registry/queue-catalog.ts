@@ -24,6 +24,8 @@ export interface QueueCatalog {
   get(name: string): Queue | undefined
   /** Set only by a catalog that other nodes change too. */
   lookFor?(name: string, isElsewhere?: () => boolean): Promise<void> | undefined
+  /** Opens the queues that other nodes have created. It is set by the same catalogs. */
+  lookForAll?(): Promise<void>
   create(name: string, given?: Partial<QueueConfig>): MaybePromise<boolean>
   update(name: string, given: OptionsToSet): MaybePromise<QueueOptionChanges | undefined>
   remove(name: string): MaybePromise<boolean>

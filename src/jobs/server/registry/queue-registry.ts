@@ -69,6 +69,12 @@ export class QueueRegistry {
     return this.#catalog.lookFor?.(name, isElsewhere)
   }
 
+  /** Like {@link list}, with the queues that other nodes have just created in the database. */
+  async listCurrent(): Promise<readonly Queue[]> {
+    await this.#catalog.lookForAll?.()
+    return this.list()
+  }
+
   /** How long this node keeps ended jobs, unless a queue has its own limits. */
   get outcomeLimits(): OutcomeLimits | undefined {
     return this.#open.config.outcomes

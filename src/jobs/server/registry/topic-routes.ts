@@ -21,7 +21,12 @@ import {
   valueText,
 } from '../../../core/wire/index.ts'
 import type { PostgresQueueStore } from '../../storage/index.ts'
-import type { QueueMessageGuarantee, QueueSendResult, RouteShare } from '../../wire/index.ts'
+import {
+  type QueueMessageGuarantee,
+  type QueueSendResult,
+  type RouteShare,
+  TAGS_HEADER,
+} from '../../wire/index.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { QueueObserver } from '../front/queue-state.ts'
 import { sendResult } from '../front/send-result.ts'
@@ -255,14 +260,15 @@ export class TopicRoutes {
 
 /**
  * Returns the payload as it was published, and the headers whose values are strings, since queue
- * headers must be strings.
+ * headers must be strings. It drops tags, because the publisher may be one of the application's
+ * users.
  */
 function contentOf({ text }: Message): { payload: RawJson; headers: Record<string, string> } {
   // The message was validated when it entered the node.
   const fields = JSON.parse(text) as { readonly headers?: object }
   const at = memberStarts(text, 0).get('payload')
   const headers = Object.entries(fields.headers ?? {}).filter(
-    (entry): entry is [string, string] => typeof entry[1] === 'string',
+    (entry): entry is [string, string] => typeof entry[1] === 'string' && entry[0] !== TAGS_HEADER,
   )
   return {
     payload: new RawJson(at === undefined ? 'null' : valueText(text, at)),

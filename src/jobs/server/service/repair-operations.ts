@@ -7,6 +7,7 @@ import { isMessageId } from '../front/config.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { errorOfJob, type JobHold } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { checkTagFilter } from '../front/tag-options.ts'
 import { HOLDS_AT_ONCE } from '../jobs/job-holds.ts'
 import {
   dependenciesOf,
@@ -32,6 +33,10 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
   open: [(value) => typeof value === 'boolean', 'true or false'],
   id: [isMessageId, 'the id of a job'],
   key: text,
+  tags: [
+    (value) => checkTagFilter('the list of jobs', value) !== undefined,
+    'an object of strings',
+  ],
   error: text,
   since: time,
   until: time,

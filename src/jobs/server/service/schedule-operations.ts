@@ -13,6 +13,7 @@ import { andThen } from '../front/and-then.ts'
 import { checkMessageId } from '../front/config.ts'
 import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { withTagsHeader } from '../front/tag-options.ts'
 import { doubtAbout } from '../jobs/missing-runs.ts'
 import type { NodeJobs, SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
@@ -47,7 +48,7 @@ export function scheduleOperations(
       access,
       'queue_schedule',
       (queue, input) => {
-        const ofMessage = splitUser(parsed(input.options) ?? {})
+        const ofMessage = splitUser(withTagsHeader(queue.name, parsed(input.options) ?? {}))
         jobs.priorities.check(queue, ofMessage.options)
         const scheduled = queues.schedule(queue.name, {
           name: input.schedule_name,

@@ -12,6 +12,8 @@ import {
   type QueueEntry,
   RawJson,
   REPORT_FUNCTION,
+  RpcError,
+  remoteFailure,
 } from '../../../core/wire/index.ts'
 import type { QueueSendResult } from '../../wire/index.ts'
 import { QueueSenderError } from '../front/errors.ts'
@@ -19,12 +21,14 @@ import type { Queue } from '../front/queue.ts'
 import {
   type Arguments,
   QueueAccess,
+  type QueueLocation,
   QueueNotFoundError,
   QueueUnreachableError,
   queueNotFound,
   type SendInit,
 } from '../registry/queue-access.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
+import { queueOf } from '../remote/listing.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
 import { type Announced, targetOf, willMerge } from '../remote/merging/ownership.ts'
@@ -95,6 +99,46 @@ export class FabricAccess extends QueueAccess {
   ): Promise<QueueSendResult> {
     const { anywhere, host } = this.#deps
     return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
+  }
+
+  override async allQueues(call: Call): Promise<QueueLocation[]> {
+    const { anywhere, host, queues } = this.#deps
+    await this.joined?.fabric.synced()
+    const own = await super.allQueues(call)
+    const absent = this.joined?.absent
+    const known = [...anywhere.discover(), ...(absent?.forgotten() ?? []).map(({ entry }) => entry)]
+    const entries = [...new Set(known.map(({ queue_name }) => queue_name))]
+      .flatMap((name) => [
+        ...this.announced(name).map((entry) => ({ entry, problem: this.problemOf(entry.node_id) })),
+        ...(absent?.lately(name) ?? []),
+      ])
+      .filter(({ entry }) => entry.cluster_id === this.clusterId && entry.node_id !== host.nodeId())
+      .filter(({ entry }) => queueOf(entry) !== queues.get(entry.queue_name)?.shared?.id)
+    // If several nodes share a queue, one reachable node represents them all.
+    const others = [...Map.groupBy(entries, ({ entry }) => queueOf(entry)).values()].flatMap(
+      (same) => same.find(({ problem }) => problem === undefined) ?? same.slice(0, 1),
+    )
+    return [...own, ...others.map(({ entry, problem }) => this.#locationOf(entry, problem))]
+  }
+
+  #locationOf({ node_id: node, queue_name: name }: QueueEntry, problem?: string): QueueLocation {
+    const ask = async <T>(call: Call, kwargs: Arguments): Promise<T> => {
+      if (problem !== undefined) throw new QueueUnreachableError(name, node, problem)
+      const answer = await this.askNode(node, call, {
+        queue_name: name,
+        ...kwargs,
+        local_only: true,
+      })
+      const value = answer instanceof RawJson ? answer.parse() : answer
+      const failure = remoteFailure(value)
+      if (failure) throw new RpcError(failure)
+      return value as T
+    }
+    return { name, ask }
+  }
+
+  override shows(name: string, { caller }: Call): boolean {
+    return this.#deps.host.visibility.shows(name, caller)
   }
 
   override isListed(name: string): boolean {

@@ -1,4 +1,4 @@
-import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
+import { JOB_ATTEMPTS_KEPT, tagsOfTerms, termsOf } from '../../wire/index.ts'
 import {
   type DueJobs,
   dueAmong,
@@ -23,6 +23,7 @@ import {
   scanned,
   waitOf,
 } from '../job-table.ts'
+import { TagIndex } from '../tag-index.ts'
 
 interface Entry {
   row: JobRow
@@ -35,6 +36,7 @@ interface Entry {
 
 export interface QueueJobs {
   readonly all: Map<string, Entry>
+  readonly tags: TagIndex
   /** In the order in which the jobs ended. */
   readonly ended: Set<Entry>
   /** The jobs that pruning has moved out of `ended` because of a hold. */
@@ -114,6 +116,15 @@ export class MemoryJobs implements JobTable {
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {
+    const { tags } = this.#of(queue)
+    const ids = scan.ids ?? (scan.tags && tags.find(termsOf(scan.tags)))
+    return this.#scan(queue, { ...scan, ids }).map((job) => {
+      const terms = tags.termsOf(job.id)
+      return terms.length === 0 ? job : { ...job, tags: tagsOfTerms(terms) }
+    })
+  }
+
+  #scan(queue: string, scan: JobScan): ScannedJob[] {
     const { ids, key, states } = scan
     if (ids !== undefined) return scanned(this.readJobs(queue, ids), scan)
     const isWanted = (row: JobRow) =>
@@ -207,7 +218,10 @@ export class MemoryJobs implements JobTable {
       if (jobs.held.delete(known)) jobs.released.add(known)
       if (!keepsPlace && !jobs.ended.delete(known)) jobs.released.delete(known)
     }
-    if (row === null) return void jobs.all.delete(id)
+    if (row === null) {
+      jobs.tags.delete(id)
+      return void jobs.all.delete(id)
+    }
     const entry = known ?? { row, parts: new NamedParts(), characters: 0, isRead: false }
     entry.row = { ...row, submittedMs: Math.min(row.submittedMs, entry.row.submittedMs) }
     jobs.all.set(id, entry)
@@ -228,6 +242,11 @@ export class MemoryJobs implements JobTable {
     if (mayEndHold(name, value) && jobs.held.has(entry)) this.#setRow(queue, id, entry.row)
     if (value === null) parts.delete(name)
     else parts.set(name, value)
+    if (name.startsWith(JOB_PARTS.tag)) {
+      const term = name.slice(JOB_PARTS.tag.length)
+      const others = jobs.tags.termsOf(id).filter((one) => one !== term)
+      jobs.tags.set(id, value === null ? others : [...others, term])
+    }
     if (parts.size <= JOB_ATTEMPTS_KEPT || !name.startsWith(JOB_PARTS.attempt)) return
     for (const old of [...parts.find(JOB_PARTS.attempt)].slice(0, -JOB_ATTEMPTS_KEPT))
       parts.delete(old.name)
@@ -244,6 +263,7 @@ export class MemoryJobs implements JobTable {
   #of(queue: string): QueueJobs {
     const jobs = this.#data.get(queue) ?? {
       all: new Map(),
+      tags: new TagIndex(),
       ended: new Set(),
       held: new Set(),
       released: new Set(),

@@ -14,6 +14,7 @@ import {
   type Replaceable,
   type StoredLetter,
   type StoredQueue,
+  type TaggedRow,
   type Taken,
   type TakenMessage,
   type Unparked,
@@ -24,6 +25,7 @@ interface Message {
   readonly id: number
   readonly rank: number
   readonly body: string
+  readonly terms: readonly string[] | undefined
   attempt: number
   dueMs: number | null
   isTaken: boolean
@@ -160,6 +162,13 @@ export class MemoryQueues implements QueueStore {
     return { messages, next }
   }
 
+  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[] {
+    return [...(this.#data.get(queue)?.messages.values() ?? [])]
+      .filter((message) => terms.every((term) => message.terms?.includes(term)))
+      .slice(0, max)
+      .map(({ attempt, body, dueMs, id }) => ({ id, body, attempt, dueMs }))
+  }
+
   countDelayed(queue: string, nowMs: number, max: number): number {
     const of = this.#data.get(queue)
     const isDelayed = ({ dueMs }: Message): boolean => dueMs !== null && dueMs > nowMs
@@ -249,7 +258,16 @@ export class MemoryQueues implements QueueStore {
   #add(
     queue: string,
     body: string,
-    { dueMs, fingerprint, keep, rank, repeatKey, replaceable, sentMs }: Omit<NewMessage, 'body'>,
+    {
+      dueMs,
+      fingerprint,
+      keep,
+      rank,
+      repeatKey,
+      replaceable,
+      sentMs,
+      terms,
+    }: Omit<NewMessage, 'body'>,
   ): Added {
     const of = this.#find(queue)
     const isKept =
@@ -269,6 +287,7 @@ export class MemoryQueues implements QueueStore {
       id,
       rank,
       body,
+      terms,
       attempt: 0,
       dueMs,
       isTaken: isKept,

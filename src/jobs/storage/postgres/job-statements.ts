@@ -34,7 +34,10 @@ export interface PostgresJob {
   readonly outcomes: string | null
 }
 
-export interface PostgresScannedJob extends ScannedJob, Pick<PostgresJob, 'reason'> {}
+export interface PostgresScannedJob extends Omit<ScannedJob, 'tags'>, Pick<PostgresJob, 'reason'> {
+  /** JSON text. */
+  readonly tags: string | null
+}
 
 export interface PostgresStoredJob extends PostgresScannedJob {
   /** A JSON list of `[attempt, worker, started, ended, error]`, including a running attempt. */
@@ -96,7 +99,7 @@ export const timeAt = (ms: string) =>
   `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
 const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
   j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
-  ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs"`
+  ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs", j.tags::text AS tags`
 
 /** Release 0.3.0 keeps the results of dependencies in the column `results` instead of in parts. */
 const partsOf = (queue: string, id: string) => `(
@@ -160,7 +163,7 @@ const scanBy = (condition: string) =>
     SELECT ${SCANNED}
     FROM (
       SELECT one.* FROM unnest(@values::text[]) AS wanted (value), LATERAL (
-        SELECT queue, name, state, key, trace, cause, error, reason, attempts, submitted, ended
+        SELECT queue, name, state, key, trace, cause, error, reason, attempts, submitted, ended, tags
         FROM mpreg.job
         WHERE ${condition} AND submitted >= ${timeAt('@sinceMs')}
           AND (submitted, name) < (${timeAt('@beforeMs')}, @beforeId::text)
@@ -172,6 +175,27 @@ const scanBy = (condition: string) =>
 export const scanByIds = scanBy('queue = @queue AND name = wanted.value')
 export const scanByKeys = scanBy('queue + 0 = @queue AND key = wanted.value')
 export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value')
+
+/**
+ * Reads the newest entries of each tag, and returns the jobs of the tag whose entries reach furthest
+ * back. `sparsest` does the same for SQLite.
+ */
+export const scanByTags = statement<ScanParameters, PostgresScannedJob>(`
+  WITH entries AS MATERIALIZED (
+    SELECT one.* FROM unnest(@values::text[]) AS wanted (value), LATERAL (
+      SELECT term, submitted, job FROM mpreg.job_tag
+      WHERE queue = @queue AND term = wanted.value AND submitted >= ${timeAt('@sinceMs')}
+        AND (submitted, job) < (${timeAt('@beforeMs')}, @beforeId::text)
+      ORDER BY submitted DESC, job DESC LIMIT @max) one),
+  sparsest AS (
+    SELECT value FROM unnest(@values::text[]) AS wanted (value)
+    LEFT JOIN entries ON term = value
+    GROUP BY value ORDER BY count(job), min(submitted) LIMIT 1)
+  SELECT ${SCANNED}
+  FROM entries, LATERAL (SELECT * FROM mpreg.job WHERE queue = @queue AND name = entries.job LIMIT 1) j
+  ${WITH_MESSAGE}
+  WHERE term = (SELECT value FROM sparsest)
+  ORDER BY j.submitted DESC, j.name DESC`)
 
 export const runningJobs = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.message

@@ -6,6 +6,7 @@
 import { gathered } from '../../../core/storage/postgres/gather.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import { termsOf } from '../../wire/index.ts'
 import {
   JOBS_PRUNED_AT_ONCE,
   type JobPart,
@@ -88,9 +89,10 @@ export class PostgresJobTables {
   }
 
   scan(queue: number, scan: JobScan): Promise<readonly sql.PostgresScannedJob[]> {
-    const { before, ids, key, max, sinceMs, states } = scan
+    const { before, ids, key, max, sinceMs, states, tags } = scan
     const bounds = { queue, beforeMs: before.submittedMs, beforeId: before.id, sinceMs, max }
     if (ids !== undefined) return sql.scanByIds(this.#query, { ...bounds, values: ids })
+    if (tags !== undefined) return sql.scanByTags(this.#query, { ...bounds, values: termsOf(tags) })
     if (key === undefined) return sql.scanByStates(this.#query, { ...bounds, values: states })
     return sql.scanByKeys(this.#query, { ...bounds, values: [storableText(key)] })
   }

@@ -41,6 +41,7 @@ const enqueueAgain = (rows: string): string => `
     SET state = 'queued', ${FORGET_OUTCOME}, ${END_DEPENDENCIES},
         message = NULL, is_closed = false, key = coalesce(job.key, excluded.key),
         trace = excluded.trace, parent = excluded.parent, slot_rivals = excluded.slot_rivals,
+        tags = coalesce(excluded.tags, job.tags),
         deadline = CASE WHEN job.state = 'suspended' THEN job.deadline ELSE excluded.deadline END,
         slot_stage = CASE
           WHEN job.state = 'suspended' OR job.slot_stage = 'cancelling' AND job.state <> 'failed'
@@ -61,9 +62,9 @@ export const EVENTS = {
 
   /** Callers use it through {@link enqueueAdded} or {@link enqueueRedriven}. */
   enqueue: (rows: string, ids: Ids) => `
-    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, deadline)
+    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, deadline)
     SELECT e.queue, e.name, 'queued', coalesce(e.key, nullif(e.fair_key, ''), e.replace_key),
-      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals',
+      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags,
       clock_timestamp() + (e.facts->>'timeoutMs')::float8 * interval '1 ms'
     FROM ${rows} e ${ids === 'new' ? '' : enqueueAgain(rows)}`,
 
@@ -205,7 +206,8 @@ export const keepStart = (rows: string): string => `
     ${jobsOf(rows, QUEUED)} AND job.started IS NULL`
 
 const enteringColumns = (facts: string): string => `${EVENT_COLUMNS},
-      m.id, m.key, m.fair_key, m.replace_key, CASE WHEN ${isJob('m')} THEN ${facts} END AS facts`
+      m.id, m.key, m.fair_key, m.replace_key, m.tags,
+      CASE WHEN ${isJob('m')} THEN ${facts} END AS facts`
 
 /** The columns of a message `m` that enters its queue. */
 export const ENTERING_COLUMNS = enteringColumns(factsOf('m'))

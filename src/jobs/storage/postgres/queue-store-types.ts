@@ -1,4 +1,5 @@
 /** The request and result types of the queue store in PostgreSQL. */
+import type { Tags } from '../../wire/index.ts'
 
 /** @param state The state after the previous decision, or null if this is the first one. */
 export type Decide = (state: string | null) => { readonly choice: string; readonly state: string }
@@ -63,6 +64,7 @@ export interface PostgresMessage {
   readonly body: string
   /** Set if the message is a job. */
   readonly jobFacts?: PostgresJobFacts | undefined
+  readonly tags?: Tags | undefined
   /** These two options set `rank` and `deliveriesMax` again after a redrive. */
   readonly priority?: number
   readonly maxRetries?: number

@@ -7,6 +7,7 @@
 
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import type { Tags } from '../../wire/index.ts'
 import { AcknowledgementBatches } from './acknowledgements.ts'
 import { createAdds } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
@@ -50,6 +51,7 @@ import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
+import { findTaggedLetters, findTaggedMessages, type PostgresTagged } from './statements/tagged.ts'
 import type { Wakes } from './wakes.ts'
 
 /** Returns the name under which an operator's move reserves messages. */
@@ -124,6 +126,12 @@ export class PostgresQueueTables {
     const found = await queues.listQueues(this.#query, { ...this.#scope, queue })
     if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
     return found
+  }
+
+  /** Unlike {@link list}, this counts no messages. */
+  async names(): Promise<string[]> {
+    const rows = await queues.listQueueNames(this.#query, { cluster: this.#deps.cluster })
+    return rows.map(({ name }) => name)
   }
 
   /** Creates a queue. Resolves with false if the name is taken. */
@@ -438,6 +446,10 @@ export class PostgresQueueTables {
       .length
   }
 
+  taggedMessages(queue: number, tags: Tags, max: number): Promise<readonly PostgresTagged[]> {
+    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max })
+  }
+
   /** Lists the waiting messages in the order of delivery, with the delayed ones last. */
   peek(queue: number, max: number): Promise<readonly PostgresWaiting[]> {
     return backlog.peekMessages(this.#query, { ...this.#scope, queue, max })
@@ -512,6 +524,11 @@ export class PostgresQueueTables {
     ids?: readonly string[],
   ): Promise<readonly PostgresLetter[]> {
     return deadLetters.listLetters(this.#query, { queue, max, ids })
+  }
+
+  async taggedLetters(queue: number, tags: Tags, max: number): Promise<string[]> {
+    const rows = await findTaggedLetters(this.#query, { queue, tags: JSON.stringify(tags), max })
+    return rows.map(({ name }) => name)
   }
 
   /** Lists all dead letters without their bodies. */

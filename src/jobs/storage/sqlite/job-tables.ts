@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
-import { JOB_ATTEMPTS_KEPT } from '../../wire/index.ts'
+import { JOB_ATTEMPTS_KEPT, tagsOfTerms, termsOf } from '../../wire/index.ts'
 import {
   type DueJobs,
   dueAmong,
@@ -29,6 +29,7 @@ import {
   type ScannedJob,
   type SuspendedGroup,
   scanned,
+  sparsest,
 } from '../job-table.ts'
 
 /**
@@ -42,6 +43,9 @@ const SET_ASIDE = "has_ended = 0 AND state NOT IN ('blocked', 'queued', 'suspend
  */
 const IS_TICKET = `+name = '${JOB_PARTS.ticket}'`
 const IS_DEADLINE = `+name = '${JOB_PARTS.deadline}'`
+const IS_TAG = "+name >= 'tag/' AND +name < 'tag0'"
+/** The value of a tag's part is the time of its job's submission, by which the index is ordered. */
+const TAG_TIME = 'CAST(value AS INTEGER)'
 const IS_OPEN_OR_ARRIVING = "+state IN ('blocked', 'queued', 'suspended', 'arriving')"
 
 /**
@@ -69,6 +73,7 @@ export const JOB_TABLES = `
   ) STRICT;
   CREATE INDEX IF NOT EXISTS job_ticket ON job_part (queue) WHERE ${IS_TICKET};
   CREATE INDEX IF NOT EXISTS job_deadline ON job_part (queue) WHERE ${IS_DEADLINE};
+  CREATE INDEX IF NOT EXISTS job_tag ON job_part (queue, name, ${TAG_TIME}, id) WHERE ${IS_TAG};
 
   -- Counting a million rows for each round of pruning would take too long.
   CREATE TABLE IF NOT EXISTS job_count (queue INTEGER PRIMARY KEY, ended INTEGER NOT NULL) STRICT;
@@ -129,6 +134,13 @@ const STATEMENTS = {
   byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
   byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
     WHERE queue = ? AND state = ? AND ${BACKWARDS}`,
+  byTag: `SELECT id, ${TAG_TIME} AS submittedMs FROM job_part INDEXED BY job_tag
+    WHERE queue = ? AND name = ? AND ${IS_TAG} AND ${TAG_TIME} BETWEEN ? AND ?
+      AND (${TAG_TIME} < ? OR id < ?)
+    ORDER BY ${TAG_TIME} DESC, id DESC LIMIT ?`,
+  anyTag: `SELECT id FROM job_part INDEXED BY job_tag WHERE queue = ? AND ${IS_TAG} LIMIT 1`,
+  writeTag: `INSERT OR IGNORE INTO job_part
+    SELECT queue, id, ?, CAST(submitted AS TEXT) FROM job WHERE queue = ? AND id = ?`,
   cause: `SELECT ${SCANNED} FROM job INDEXED BY job_caused
     WHERE queue = ? AND cause IS NOT NULL AND id > ? ORDER BY id LIMIT ?`,
   isUnhandled: `SELECT ${SCANNED} FROM job INDEXED BY job_unhandled
@@ -221,10 +233,29 @@ export class SqliteJobTables implements JobTable {
     const bounds = [sinceMs, before.submittedMs, before.id, max]
     let rows: Columns[]
     if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
+    else if (scan.tags !== undefined) rows = this.#scanTags(number, scan)
     else if (key !== undefined) rows = byKey.all(number, JSON.stringify(key), ...bounds)
     else rows = states.flatMap((state) => byState.all(number, state, ...bounds))
     const first = scanned(rows as unknown as ScannedJob[], scan)
-    return (first as unknown as Columns[]).map(scannedOf)
+    const jobs = (first as unknown as Columns[]).map(scannedOf)
+    return this.#sql.anyTag.get(number) ? jobs.map((job) => this.#withTags(queue, job)) : jobs
+  }
+
+  #scanTags(queue: number | null, { before, max, sinceMs, tags }: JobScan): Columns[] {
+    const { byId, byTag } = this.#sql
+    const bounds = [sinceMs, before.submittedMs, before.submittedMs, before.id, max]
+    const scans = termsOf(tags).map((term) => byTag.all(queue, JOB_PARTS.tag + term, ...bounds))
+    // The next scan continues from the time in the index, so the job is reported with that time.
+    return sparsest(scans as unknown as JobScan['before'][][], max).map((entry) => ({
+      ...byId.get(queue, entry.id),
+      ...entry,
+    }))
+  }
+
+  #withTags(queue: string, job: ScannedJob): ScannedJob {
+    const { tag } = JOB_PARTS
+    const terms = this.jobPartSizes(queue, job.id, tag).map(({ name }) => name.slice(tag.length))
+    return terms.length === 0 ? job : { ...job, tags: tagsOfTerms(terms) }
   }
 
   flaggedJobs(queue: string, flag: JobFlag, afterId: string, max: number): ScannedJob[] {
@@ -308,6 +339,7 @@ export class SqliteJobTables implements JobTable {
     // Pruning sets the job aside again if it has another hold.
     if (mayEndHold(name, value)) takeBack.run(queue, id)
     if (value === null) return void removePart.run(queue, id, name)
+    if (name.startsWith(JOB_PARTS.tag)) return void this.#sql.writeTag.run(name, queue, id)
     writePart.run(name, value, queue, id)
     const { attempt } = JOB_PARTS
     if (!name.startsWith(attempt)) return

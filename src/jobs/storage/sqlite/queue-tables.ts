@@ -20,11 +20,13 @@ import {
   type Replaceable,
   type StoredLetter,
   type StoredQueue,
+  type TaggedRow,
   type Taken,
   type TakenMessage,
   type Unparked,
 } from '../queue-store.ts'
 import { SqliteJobTables } from './job-tables.ts'
+import { MessageTags } from './message-tags.ts'
 import { ParkedIndex } from './parked-index.ts'
 import { ReplaceKeys } from './replace-keys.ts'
 
@@ -125,6 +127,7 @@ export class SqliteQueueTables implements QueueStore {
   readonly #leftovers
   readonly #replaceKeys: ReplaceKeys
   readonly #parked: ParkedIndex
+  readonly #tags: MessageTags
   readonly #served = new Map<string, Served>()
   #lastId = 0
   #hasEnded
@@ -134,8 +137,10 @@ export class SqliteQueueTables implements QueueStore {
     this.#sql = prepared(db, STATEMENTS)
     this.#replaceKeys = new ReplaceKeys(db)
     this.#parked = new ParkedIndex(db)
+    this.#tags = new MessageTags(db, onRollback)
     this.jobs = new SqliteJobTables(db, (queue) => this.#served.get(queue)?.number ?? null)
-    this.#leftovers = ['message', 'delivery', 'letter', 'replaceable', 'parked'].map((table) =>
+    const tables = ['message', 'delivery', 'letter', 'replaceable', 'parked', 'message_tag']
+    this.#leftovers = tables.map((table) =>
       db.prepare(
         `DELETE FROM ${table} WHERE id IN (SELECT id FROM ${table} WHERE queue = ? LIMIT ${REMOVED_AT_ONCE})`,
       ),
@@ -286,6 +291,11 @@ export class SqliteQueueTables implements QueueStore {
       return null
     })
     return { messages, next }
+  }
+
+  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[] {
+    const of = this.#served.get(queue)
+    return of === undefined ? [] : this.#tags.find(of.number, terms, max, CHARACTERS_MAX)
   }
 
   countDelayed(queue: string, nowMs: number, max: number): number {
@@ -451,7 +461,8 @@ export class SqliteQueueTables implements QueueStore {
   }
 
   #placeAndReplace(of: Served, id: number, message: Omit<NewMessage, 'body'>): Added {
-    const { job } = message
+    const { job, terms } = message
+    if (terms !== undefined) this.#tags.add(of.number, id, terms)
     if (job !== undefined)
       for (const change of changesFor(job, id)) this.jobs.change(of.number, change)
     const added = this.#place(of, id, message)
@@ -500,6 +511,7 @@ export class SqliteQueueTables implements QueueStore {
     this.#sql.removeDeliveries.run(firstId, lastId)
     this.#replaceKeys.remove(firstId, lastId)
     this.#parked.remove(firstId, lastId)
+    this.#tags.remove(firstId, lastId)
   }
 
   /**
@@ -526,6 +538,7 @@ export class SqliteQueueTables implements QueueStore {
     if (message === undefined) return
     this.#sql.removeDeliveries.run(id, id)
     this.#replaceKeys.remove(id, id)
+    this.#tags.remove(id, id)
     this.#sql.bury.run(id, queue, this.#nextId(0), letter, message.body)
   }
 }

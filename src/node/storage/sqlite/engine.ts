@@ -85,6 +85,7 @@ const LIGHT: ReadonlySet<string> = new Set([
   'park',
   'takeParked',
   'bodies',
+  'tagged',
   'get',
   'list',
   'page',

@@ -40,8 +40,8 @@ export function packCalls(calls: readonly Call[]): Packed {
   return packed
 }
 
-function isFrequent({ fingerprint, job, replaceable }: NewMessage): boolean {
-  return (fingerprint ?? replaceable ?? job) === undefined
+function isFrequent({ fingerprint, job, replaceable, terms }: NewMessage): boolean {
+  return (fingerprint ?? replaceable ?? job ?? terms) === undefined
 }
 
 function isRemoval([what]: QueueChange): boolean {

@@ -3,9 +3,10 @@
  * affected.
  */
 
-import type { QueueMessage, WaitingQueueMessage } from '../../../wire/index.ts'
+import type { QueueMessage, Tags, WaitingQueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../../front/and-then.ts'
 import { comesBefore } from '../../front/message-heap.ts'
+import type { TaggedMessage } from '../../front/message-operations.ts'
 import { fitting } from '../../front/message-size.ts'
 import type { Contents } from '../../front/queue.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
@@ -112,6 +113,17 @@ export class LocalContents implements Contents {
       await fetching
       backlog?.checkReadable()
     }
+  }
+
+  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
+    if (this.#store !== undefined) return this.#store.tagged(tags, max)
+    return this.#state.messages.tagged(tags, max).map((stored) => ({
+      message: stored.message,
+      attempts: stored.attempt,
+      readyAt: this.#shown(stored, stored.message).ready_at,
+      isInFlight: !this.isWaiting(stored),
+      row: undefined,
+    }))
   }
 
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {

@@ -1,5 +1,5 @@
 /** Operations on individual messages of a local queue. */
-import type { DeadLetter, DeathRecord, QueueMessage } from '../../../wire/index.ts'
+import type { DeadLetter, DeathRecord, QueueMessage, Tags } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import {
@@ -9,6 +9,7 @@ import {
   type LetterNote,
   type MessageOperations,
   type SentMessage,
+  type TaggedMessage,
 } from '../../front/message-operations.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
@@ -55,6 +56,14 @@ export class LocalOperations implements MessageOperations {
       error: errorOf(letter),
       diedAt: letter.died_at,
     }))
+  }
+
+  async taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
+    return this.#state.deadLetters.tagged(tags, max)
+  }
+
+  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {
+    return this.#contents.tagged(tags, max)
   }
 
   async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {

@@ -3,13 +3,14 @@
  * queue. The references never change.
  */
 
-import { type Clock, copiedText, TransientMap } from '../../../../core/base/index.ts'
+import { type Clock, copiedText } from '../../../../core/base/index.ts'
 import type { QueueProgress } from '../../../wire/index.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
+import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'
 import { RoundScheduler } from './round-scheduler.ts'
 import { Journal, type QueuePlace } from './storage/journal.ts'
@@ -22,7 +23,7 @@ export interface LocalQueueInit extends QueueInit {
 
 export class LocalQueueState extends QueueState {
   /** All messages that wait in memory or are in flight, by id. */
-  readonly messages = new TransientMap<StoredMessage>()
+  readonly messages = new IndexedMessages()
   readonly deadLetters: DeadLetters
   /** Set only if the queue is durable. */
   readonly journal: Journal | undefined

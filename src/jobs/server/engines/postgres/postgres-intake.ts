@@ -18,6 +18,7 @@ import {
   type QueueSendResult,
   RUN_NESTED_HEADER,
   RUN_REPLACES_HEADER,
+  tagsIn,
 } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
@@ -287,6 +288,7 @@ export class PostgresIntake implements Intake {
       jobFacts: isJob(message)
         ? { ...jobFactsOf(message), isRelease: isRelease || undefined }
         : undefined,
+      tags: tagsIn(options.headers),
       priority: options.priority,
       maxRetries: options.max_retries,
       delaySeconds: options.delay_seconds,

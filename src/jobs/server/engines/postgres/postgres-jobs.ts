@@ -232,7 +232,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   async scan(scan: JobScan): Promise<ScannedJob[]> {
     const jobs = await this.#store.scan(this.#queue.number, scan)
-    return jobs.map((job) => ({ ...job, error: errorIn(job) }))
+    return jobs.map((job) => ({ ...job, error: errorIn(job), tags: tagsOf(job) }))
   }
 
   runningIds(): Promise<string[]> {
@@ -245,6 +245,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return {
       ...job,
       error: errorIn(job),
+      tags: tagsOf(job),
       attemptLog: (JSON.parse(job.attemptLog) as LoggedAttempt[]).map(attemptOf),
       children: JSON.parse(job.children ?? '[]'),
       token: job.token ?? undefined,
@@ -439,6 +440,10 @@ function reportOf(id: string, job: PostgresJob | undefined): JobReport {
 
 function errorIn({ error, reason }: Pick<PostgresJob, 'error' | 'reason'>): string | null {
   return reason === null ? error : errorOf({ reason: reason as DeadLetterReason, detail: error })
+}
+
+function tagsOf({ tags }: { readonly tags: string | null }): ScannedJob['tags'] {
+  return tags === null ? undefined : JSON.parse(tags)
 }
 
 function textsOf({ after, ...message }: BlockedJob) {

@@ -7,6 +7,7 @@ import type {
   DeadLetterReason,
   DeathRecord,
   QueueMessage,
+  Tags,
 } from '../../../wire/index.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
@@ -18,6 +19,7 @@ import {
   type LetterNote,
   type MessageOperations,
   type SentMessage,
+  type TaggedMessage,
 } from '../../front/message-operations.ts'
 
 export interface PostgresOperationsDeps {
@@ -59,6 +61,19 @@ export class PostgresOperations implements MessageOperations {
       id,
       error: errorOf({ detail, reason: reason as DeadLetterReason }),
       diedAt,
+    }))
+  }
+
+  taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
+    return this.#deps.store.taggedLetters(this.#deps.number, tags, max)
+  }
+
+  async taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {
+    const { defaults, number, store } = this.#deps
+    return (await store.taggedMessages(number, tags, max)).map(({ body, ...delivery }) => ({
+      ...delivery,
+      message: messageIn(body, defaults()),
+      row: undefined,
     }))
   }
 

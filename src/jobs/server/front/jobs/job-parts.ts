@@ -9,6 +9,8 @@ import {
   type QueueSendOptions,
   RUN_TIMEOUT_HEADER,
   referenceText,
+  tagsIn,
+  termsOf,
 } from '../../../wire/index.ts'
 import { messageIn } from '../message-format.ts'
 import type { JobHold, JobStore, StoredJobMessage } from './job-store.ts'
@@ -80,6 +82,12 @@ export function holdPart({ job_id: id, key }: JobHold): JobPart & { readonly id:
 export function announcedHolds({ headers }: QueueSendOptions): JobPart[] {
   const waiter = headers?.[JOB_WAITER_HEADER]
   return waiter ? [{ name: JOB_PARTS.announcedHold, value: JOB_PARTS.parent + waiter }] : []
+}
+
+/** Returns the parts in which a local queue keeps the tags of a job. */
+export function tagParts({ headers }: QueueSendOptions): JobPart[] {
+  const terms = termsOf(tagsIn(headers ?? undefined))
+  return terms.map((term) => ({ name: JOB_PARTS.tag + term, value: '' }))
 }
 
 /** Returns the dependencies for which no part with an outcome exists. */

@@ -3,7 +3,7 @@ import { StorageError } from '../../../../core/storage/errors.ts'
 import type { Query } from '../../../../core/storage/postgres/query.ts'
 import type { PostgresQueueDefinition, PostgresQueueState } from '../queue-store-types.ts'
 import { type PostgresQueueStore, PostgresQueueTables } from '../queues.ts'
-import { findDefinition, findQueue, listClusters, listQueueNames } from '../statements/queues.ts'
+import { findDefinition, findQueue, listClusters } from '../statements/queues.ts'
 import { CLIENT } from '../wakes.ts'
 import { ClientWakes } from './client-wakes.ts'
 import { ageMs, type Moment, now } from './moment.ts'
@@ -94,7 +94,7 @@ export class ClientStore {
   /** Returns the names of the cluster's queues. Rejects like {@link find}. */
   async names(): Promise<string[]> {
     await this.#knowledge.schema.run(this.#query)
-    return (await listQueueNames(this.#query, { cluster: this.cluster })).map(({ name }) => name)
+    return this.tables.names()
   }
 
   async #checkCluster(): Promise<void> {

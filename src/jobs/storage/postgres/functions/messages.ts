@@ -55,7 +55,7 @@ BEGIN
   SELECT *, "isJob" AS is_job INTO given FROM json_to_record(prepared) AS members (
     id text, topic text, rank bigint, key text, "fairKey" text, "replaceKey" text, body text,
     "isJob" boolean, "jobFacts" jsonb, priority bigint, "maxRetries" bigint, "delaySeconds" float8,
-    "deliveriesMax" integer, "pulledSeconds" float8, "pushedSeconds" float8);
+    "deliveriesMax" integer, "pulledSeconds" float8, "pushedSeconds" float8, tags jsonb);
   message_id := given.id;
   IF ${isJob('given')}
     AND EXISTS (SELECT FROM mpreg.job WHERE queue = to_queue AND name = message_id)
@@ -82,10 +82,10 @@ BEGIN
 
   IF outcome = 'added' THEN
     INSERT INTO mpreg.message (
-      queue, name, topic, rank, key, fair_key, replace_key, body, is_job, job_facts,
+      queue, name, topic, rank, key, fair_key, replace_key, body, is_job, job_facts, tags,
       priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, sent, due)
     SELECT to_queue, message_id, given.topic, given.rank, given.key, given."fairKey",
-      given."replaceKey", given.body, given.is_job, given."jobFacts",
+      given."replaceKey", given.body, given.is_job, given."jobFacts", given.tags,
       given.priority, given."maxRetries", given."delaySeconds",
       given."deliveriesMax", given."pulledSeconds", given."pushedSeconds", clock,
       CASE WHEN given."delaySeconds" > 0 THEN clock + given."delaySeconds" * interval '1 s' END

@@ -15,6 +15,7 @@ import {
 } from '../life-cycle.ts'
 import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
 import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
+import { tagsInText } from './tags.ts'
 
 /** The delivery that an update has ended or extended. */
 const DELIVERY = `(
@@ -58,6 +59,7 @@ $$;
 CREATE OR REPLACE FUNCTION mpreg.message_filled() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   NEW.is_job := ${isJob('NEW')};
+  NEW.tags := ${tagsInText('split_part(NEW.body, chr(10), 1)')};
   NEW.reason_code := ${codeOfReason('NEW.reason')};
   RETURN NEW;
 END $$;

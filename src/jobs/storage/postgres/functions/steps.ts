@@ -62,9 +62,9 @@ BEGIN
   m.body := j.message;
   time_start := ${timeOffsetOf('m')} + 1;
   INSERT INTO mpreg.message (queue, name, topic, rank, key, fair_key, is_job, job_facts,
-    priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, body)
+    priority, max_retries, delay_seconds, deliveries_max, pulled_for, pushed_for, tags, body)
   SELECT j.queue, j.name, m.topic, m.rank, m.key, m.fair_key, true, m.job_facts,
-    m.priority, m.max_retries, 0, m.deliveries_max, m.pulled_for, m.pushed_for,
+    m.priority, m.max_retries, 0, m.deliveries_max, m.pulled_for, m.pushed_for, j.tags,
     overlay(m.body PLACING extract(epoch FROM now()) || ','
       FROM time_start FOR strpos(substr(m.body, time_start, 40), ','))
   WHERE ${APPLIES_EVENTS}

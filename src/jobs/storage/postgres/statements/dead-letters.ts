@@ -69,11 +69,11 @@ export const insertLetter = statement<
   PostgresMessage & PostgresLetter & { queue: number; reasonCode: string | undefined }
 >(`
   INSERT INTO mpreg.message (
-    queue, name, topic, rank, key, fair_key, body, job_facts,
+    queue, name, topic, rank, key, fair_key, body, job_facts, tags,
     deliveries_max, pulled_for, pushed_for, attempt, reason, detail,
     reason_code, is_job, priority, max_retries, delay_seconds, consumers, died)
   SELECT
-    @queue, @id, @topic, @rank, @key, @fairKey, @body, @jobFacts::jsonb,
+    @queue, @id, @topic, @rank, @key, @fairKey, @body, @jobFacts::jsonb, @tags::jsonb,
     @deliveriesMax, @pulledSeconds, @pushedSeconds, @attempts, @reason, @detail,
     @reasonCode, @jobFacts::jsonb IS NOT NULL, @priority, @maxRetries, @delaySeconds,
     ARRAY(SELECT json_array_elements_text(@consumers::json)), to_timestamp(@diedAt::float8)

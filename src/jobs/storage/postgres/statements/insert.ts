@@ -35,6 +35,7 @@ export const NEW_MESSAGES = {
   pulled_for: '@pulledSeconds float8',
   pushed_for: '@pushedSeconds float8',
   job_facts: '@jobFacts jsonb',
+  tags: '@tags jsonb',
   priority: '@priorities bigint',
   max_retries: '@maxRetries bigint',
 } as const
@@ -51,6 +52,7 @@ export function columnsOf(messages: readonly PostgresMessage[]) {
     pulledSeconds: column(messages, ({ pulledSeconds }) => pulledSeconds),
     pushedSeconds: column(messages, ({ pushedSeconds }) => pushedSeconds),
     jobFacts: column(messages, ({ jobFacts }) => jobFacts && JSON.stringify(jobFacts)),
+    tags: column(messages, ({ tags }) => tags && JSON.stringify(tags)),
     priorities: column(messages, ({ priority }) => priority),
     maxRetries: column(messages, ({ maxRetries }) => maxRetries),
   }

@@ -15,6 +15,7 @@ import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
 import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'
 import { STEP_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/steps.ts'
+import { TAG_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/tags.ts'
 import { COORDINATION_FUNCTIONS } from './coordination.ts'
 import { EPOCH_FUNCTIONS } from './epochs.ts'
 
@@ -24,6 +25,7 @@ export const FUNCTIONS: string = [
   STEP_FUNCTIONS,
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
+  TAG_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,

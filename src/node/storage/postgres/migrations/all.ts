@@ -30,6 +30,7 @@ import { partialStateIndex } from './114-partial-state-index.ts'
 import { slotAncestors } from './117-slot-ancestors.ts'
 import { deliveryTimes } from './119-delivery-times.ts'
 import { messageColumns } from './121-message-columns.ts'
+import { tags } from './122-tags.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -84,5 +85,6 @@ export const MIGRATIONS: readonly Migration[] = [
   deliveryTimes,
   { number: 120, name: 'functions', locks: {}, sql: '' },
   messageColumns,
+  tags,
   functions,
 ]

@@ -29,6 +29,7 @@ import {
   type JobState,
   type QueueMessage,
   RUN_TIMEOUT_HEADER,
+  TAGS_HEADER,
 } from '../../../../wire/index.ts'
 import type { RunMeters } from '../../../front/counts/run-meters.ts'
 import type { KnownSlots } from '../../../front/intake.ts'
@@ -46,7 +47,7 @@ import {
   type JobWrite,
   LIFE_CYCLE,
 } from '../../../front/jobs/job-life-cycle.ts'
-import { announcedHolds, keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
+import { announcedHolds, keyOf, tagParts, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import { type BlockedListener, isJob } from '../../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../../front/jobs/job-watchers.ts'
 import { storedText } from '../../../front/message-format.ts'
@@ -280,6 +281,7 @@ export class JobRecords {
 
   #firstPartsOf(message: QueueMessage): JobPart[] {
     const parts = announcedHolds(message.options)
+    if (TAGS_HEADER in message.options.headers) parts.push(...tagParts(message.options))
     if (RUN_TIMEOUT_HEADER in message.options.headers)
       parts.push(...(this.deadlines?.partsFor(message) ?? []))
     return parts

@@ -16,11 +16,13 @@ import {
   type JobState,
   type JobsSummary,
   referenceText,
+  type Tags,
+  tagsOfTerms,
 } from '../../../../wire/index.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
-import { jobMessageIn, keyOf, placeOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
+import { jobMessageIn, keyOf, placeOf, tagParts, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import {
   type BlockAnswer,
   type BlockedJob,
@@ -209,7 +211,7 @@ export class LocalJobs implements JobStore, JobMessages {
     const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
     records.apply('block', newRow(id, 'unknown', records.nowMs()), {
       row,
-      parts: [...blockedParts(job), ...(history ? partsOf(history) : [])],
+      parts: [...blockedParts(job), ...tagParts(job.options), ...(history ? partsOf(history) : [])],
     })
     try {
       await this.#state.journal?.written()
@@ -291,6 +293,12 @@ export class LocalJobs implements JobStore, JobMessages {
     return jobs.map((job) => this.#withDelivery(job))
   }
 
+  async #tagsOf(id: string): Promise<Tags | undefined> {
+    const { tag } = JOB_PARTS
+    const terms = (await this.partSizes(id, tag)).map(({ name }) => name.slice(tag.length))
+    return terms.length === 0 ? undefined : tagsOfTerms(terms)
+  }
+
   async runningIds(): Promise<string[]> {
     return this.#records.attempts.ids()
   }
@@ -299,18 +307,20 @@ export class LocalJobs implements JobStore, JobMessages {
     const { defaults, name } = this.#state
     this.#endLost([id])
     this.#records.attempts.writeAll()
-    const [[row], attempts, children, kept, wait] = await Promise.all([
+    const [[row], attempts, children, kept, wait, tags] = await Promise.all([
       this.#table().then((table) => table.readJobs(name, [id])),
       this.parts(id, JOB_PARTS.attempt, ''),
       this.#part(id, JOB_PARTS.children),
       this.#part(id, JOB_PARTS.message),
       this.#part(id, JOB_PARTS.wait),
+      this.#tagsOf(id),
     ])
     if (row === undefined) return undefined
     const isLeased = this.#records.isLeased(id)
     const text = kept ?? (await this.#messageText(row))
     return {
       ...this.#withDelivery(row),
+      ...(tags && { tags }),
       attemptLog: attempts.map(({ value }) => JSON.parse(value)),
       children: JSON.parse(children ?? '[]'),
       message: text === undefined ? undefined : jobMessageIn(text, defaults),

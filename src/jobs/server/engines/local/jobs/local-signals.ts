@@ -17,7 +17,7 @@ import {
   SIGNALS_MAX,
   type SignalOrigin,
 } from '../../../front/jobs/job-life-cycle.ts'
-import { keyOf, traceIdOf } from '../../../front/jobs/job-parts.ts'
+import { keyOf, tagParts, traceIdOf } from '../../../front/jobs/job-parts.ts'
 import type { BlockAnswer, BlockedJob } from '../../../front/jobs/job-store.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
@@ -113,7 +113,12 @@ export class LocalSignals implements SignalStore {
       const fresh = newRow(id, 'blocked', records.nowMs())
       records.apply('start', known ?? { ...fresh, state: 'unknown' }, {
         row: { ...fresh, key: keyOf(options), traceId: traceIdOf(options), wakeMs: 0 },
-        parts: [...blockedParts(job), ...inherited, ...this.#partsOf(signal, inherited.length)],
+        parts: [
+          ...blockedParts(job),
+          ...tagParts(options),
+          ...inherited,
+          ...this.#partsOf(signal, inherited.length),
+        ],
       })
       await journal?.written()
       return { isNew: true }

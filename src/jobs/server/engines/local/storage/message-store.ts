@@ -6,10 +6,18 @@
 
 import { type Outcome, readIntact } from '../../../../../core/storage/index.ts'
 import type { Added, NewJob, NewMessage, TakenMessage } from '../../../../storage/index.ts'
-import type { DeadLetter, QueueConfig, QueueMessage } from '../../../../wire/index.ts'
+import {
+  type DeadLetter,
+  type QueueConfig,
+  type QueueMessage,
+  type Tags,
+  tagsIn,
+  termsOf,
+} from '../../../../wire/index.ts'
 import { REPEAT_WINDOW_MS } from '../../../front/idempotent-sends.ts'
 import { orderKeyIn } from '../../../front/key-options.ts'
 import { messageIn, storedText } from '../../../front/message-format.ts'
+import type { TaggedMessage } from '../../../front/message-operations.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
 import { BLOCKED_MAX, type PendingMessages } from '../pending-messages.ts'
@@ -277,6 +285,28 @@ export class MessageStore {
     return removed
   }
 
+  /** Finds messages by their tags, in memory or not. Rejects with `StorageError`. */
+  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
+    const { env, journal, log, messages, name } = this.#state
+    await journal?.flushed()
+    const rows = await this.#storage.queues.tagged(name, termsOf(tags), max)
+    return rows.flatMap(({ attempt, body, dueMs, id }) => {
+      const message = readIntact(log, `message ${id} of queue ${name}`, () =>
+        this.#messageIn(body, true),
+      )
+      if (message === undefined) return []
+      const held = messages.get(message.message_id)
+      const delayMs = dueMs === null ? 0 : dueMs - this.#nowMs()
+      return {
+        message,
+        attempts: held?.attempt ?? attempt,
+        readyAt: delayMs > 0 ? env.clock.wall() + delayMs / 1000 : null,
+        isInFlight: held?.place === 'in_flight' || held?.place === 'recording',
+        row: id,
+      }
+    })
+  }
+
   /** Loads a message from the backlog into memory. */
   #enqueue({ attempt, body, dueMs, id, rank, sentMs }: TakenMessage, isPinned: boolean): void {
     const { log, name } = this.#state
@@ -344,12 +374,14 @@ export class MessageStore {
     { fingerprint, mustReplace = false, repeatKey, replaceKey }: DuplicateKeys,
   ): Omit<NewMessage, 'body'> {
     const sentMs = this.#nowMs()
-    const place = {
+    const plain = {
       rank: this.#state.rankOf(message),
       sentMs,
       dueMs: delaySeconds > 0 ? Math.ceil(sentMs + delaySeconds * 1000) : null,
       keep: this.#pending.fairShare !== undefined || this.#hasRoom(characters),
     }
+    const tags = tagsIn(message.options.headers)
+    const place = tags === undefined ? plain : { ...plain, terms: termsOf(tags) }
     if (fingerprint === undefined && repeatKey === undefined && replaceKey === undefined)
       return place
     const known = (text: string, forMs: number) => ({ text, endsMs: Math.ceil(sentMs + forMs) })

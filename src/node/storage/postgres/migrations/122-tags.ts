@@ -1,0 +1,31 @@
+import type { Migration } from './migration.ts'
+
+/**
+ * Gives tags to messages and jobs. A row without tags is in neither index.
+ *
+ * Jobs are listed by time, which a GIN index cannot do, so they have a table. It has no foreign key,
+ * because that would cost a query for each job that is pruned.
+ */
+export const tags: Migration = {
+  number: 122,
+  name: 'tags',
+  locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE' },
+  sql: `
+ALTER TABLE mpreg.message ADD COLUMN IF NOT EXISTS tags jsonb;
+ALTER TABLE mpreg.job ADD COLUMN IF NOT EXISTS tags jsonb;
+
+CREATE INDEX IF NOT EXISTS message_tags ON mpreg.message USING gin (tags jsonb_path_ops)
+  WITH (fastupdate = off) WHERE tags IS NOT NULL;
+
+CREATE TABLE IF NOT EXISTS mpreg.job_tag (
+  queue     integer NOT NULL,
+  term      text COLLATE "C" NOT NULL, -- NAME=VALUE
+  submitted timestamptz NOT NULL,
+  job       text COLLATE "C" NOT NULL,
+  PRIMARY KEY (queue, term, submitted, job)
+);
+
+-- The table outlives its jobs if the dump of an earlier release is restored.
+DELETE FROM mpreg.job_tag t
+WHERE NOT EXISTS (SELECT FROM mpreg.job WHERE queue = t.queue AND name = t.job AND tags IS NOT NULL)`,
+}
