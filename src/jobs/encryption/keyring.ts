@@ -1,6 +1,7 @@
 /** The keys of a process. Those that a function supplies are cached, so that most uses need no wait. */
+import { strictErrorText } from '../../core/telemetry/index.ts'
 import { type Env, withTimeLimit } from '../../core/base/index.ts'
-import { errorLine, strictErrorForm } from '../../core/wire/index.ts'
+import { errorLine } from '../../core/wire/index.ts'
 import { EncryptionError, isKeyId, type Tags } from '../wire/index.ts'
 import { DataKey } from './data-key.ts'
 import { checkEncryption, type EncryptionOptions, ID_WANTED, KEY_WANTED, secretIn } from './options.ts'
@@ -55,7 +56,7 @@ export class Keyring {
       const id = this.#keyFor?.({ queue, tags }) ?? this.current
       if (isKeyId(id)) return id
     } catch (error) {
-      why = `it threw ${strictErrorForm(errorLine(error))}`
+      why = `it threw ${strictErrorText(errorLine(error))}`
     }
     throw new EncryptionError('key_unavailable', 'keyFor()', why)
   }
@@ -88,7 +89,7 @@ export class Keyring {
       found =
         error instanceof EncryptionError
           ? error
-          : unavailable(`keys() threw ${strictErrorForm(errorLine(error))}`)
+          : unavailable(`keys() threw ${strictErrorText(errorLine(error))}`)
     }
     this.#lookups.delete(id)
     this.#keys.delete(id)

@@ -15,11 +15,6 @@ export function ciphertextIn(text: string): string | undefined {
   return start === -1 ? undefined : text.slice(start)
 }
 
-export function withoutCiphertext(text: string): string {
-  const start = text.lastIndexOf(` ${CIPHERTEXT_START}`)
-  return start === -1 ? text : text.slice(0, start)
-}
-
 /** Cuts an error for the storage. An encrypted one was cut before, and must stay whole. */
 export function cutError(text: string, max: number = ERROR_TEXT_MAX): string {
   return text.slice(0, text.includes(CIPHERTEXT_START) ? ENCRYPTED_TEXT_MAX : max)

@@ -1,6 +1,6 @@
 /** Operations on individual messages of a local queue. */
 import { withId } from '../../front/encryption/encrypted-content.ts'
-import type { DeadLetter, DeathRecord, QueueMessage } from '../../../wire/index.ts'
+import type { DeadLetter, DeathRecord, QueueMessage, Tags } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import {
@@ -10,6 +10,7 @@ import {
   type LetterNote,
   type MessageOperations,
   type SentMessage,
+  type TaggedMessage,
 } from '../../front/message-operations.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
@@ -56,6 +57,14 @@ export class LocalOperations implements MessageOperations {
       error: errorOf(letter),
       diedAt: letter.died_at,
     }))
+  }
+
+  async taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
+    return this.#state.deadLetters.tagged(tags, max)
+  }
+
+  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {
+    return this.#contents.tagged(tags, max)
   }
 
   async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {

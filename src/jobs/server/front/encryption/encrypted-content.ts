@@ -7,7 +7,7 @@ import {
   type QueueMessage,
   type QueueSendOptions,
 } from '../../../wire/index.ts'
-import type { Headers, QueueCipher } from './queue-cipher.ts'
+import type { QueueCipher } from './queue-cipher.ts'
 
 /** A message, a blocked job or a schedule. */
 export interface Content {
@@ -95,7 +95,7 @@ function textOf(payload: Content['payload']): string {
   return typeof payload === 'string' ? payload : payload.text
 }
 
-function replaced<T extends Content>(content: T, text: string, headers: Headers): T {
+function replaced<T extends Content>(content: T, text: string, headers: Record<string, string>): T {
   const payload = typeof content.payload === 'string' ? text : new RawJson(text)
   return { ...content, payload, options: { ...content.options, headers } }
 }

@@ -4,7 +4,6 @@
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
-import { isConsumerFailure } from '../dead-letters.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { MessageOperations } from '../message-operations.ts'
 import type { BlockingEngine, QueueEngine, Settlements } from '../queue-engine.ts'
@@ -83,13 +82,14 @@ function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): Mes
         error: cipher.decryptText(note.id, 'error', note.error),
       })),
     lettersOf: async (ids) => decryptAll(cipher, inner.lettersOf(ids), decryptLetter),
+    taggedMessages: async (...filter) => decryptAll(cipher, inner.taggedMessages(...filter), decryptListed),
     reserve: async (...choice) => decryptAll(cipher, inner.reserve(...choice), decryptMessage),
     reserveLetters: async (...choice) =>
       decryptAll(cipher, inner.reserveLetters(...choice), decryptLetter),
     async addLetter(sent, death) {
       const { id, options } = sent
       if (isEncrypted(sent)) throw cipher.refusal(id, ciphertextOf(sent))
-      const keyId = cipher.choose(options.headers)
+      const keyId = cipher.choose(options)
       if (keyId === undefined) return inner.addLetter(sent, death)
       const message = await cipher.withKeys(() => encryptContent(cipher, keyId, id, sent))
       const detail = death.detail && cipher.encryptError(keyId, id, death.detail)
@@ -102,7 +102,7 @@ function encryptRejection(job: JobEncrypter, given: Rejection): Rejection {
   const { detail = null, error } = given
   return {
     ...withStoredToken(given),
-    detail: detail && isConsumerFailure(detail) ? job.error(detail) : detail,
+    detail: detail && job.error(detail, error),
     error: error && job.thrown(error),
   }
 }

@@ -183,7 +183,7 @@ async function encryptNew<T>(
   others: (encrypter: JobEncrypter | undefined) => T,
 ): Promise<[BlockedJob, T]> {
   if (isEncrypted(job)) throw cipher.refusal(id, ciphertextOf(job))
-  const keyId = cipher.choose(job.options.headers)
+  const keyId = cipher.choose(job.options)
   cipher.remember(id, keyId)
   return cipher.withKeys(() => [
     encryptContent(cipher, keyId, id, job),

@@ -12,7 +12,6 @@ import {
   ENCRYPTED_PART,
   type JobHistoryPage,
   LENDERS_SIGNAL,
-  RUN_TIMED_OUT,
   type SignalRecord,
   type StepRecord,
 } from '../../../wire/index.ts'
@@ -59,8 +58,8 @@ export class JobEncrypter {
     return `\t"${this.text(place, text)}"`
   }
 
-  error(text: string): string {
-    return text === RUN_TIMED_OUT ? text : this.#cipher.encryptError(this.#keyId, this.#id, text)
+  error(text: string, thrown?: StoredError): string {
+    return this.#cipher.encryptError(this.#keyId, this.#id, text, thrown)
   }
 
   thrown(error: StoredError): StoredError & { readonly encrypted: string } {

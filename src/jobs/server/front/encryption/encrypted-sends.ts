@@ -22,7 +22,7 @@ function encrypted<T extends Sent>({ cipher, env }: QueueState, given: T): T {
   if (given.isRelease && isEncrypted(given)) return given
   const send = isEncrypted(given) ? decryptTick(cipher, given) : given
   if (send.guarantee === 'fire_and_forget') return send
-  const keyId = send.isRelease ? keyIdOf(send) : cipher.choose(send.options.headers)
+  const keyId = send.isRelease ? keyIdOf(send) : cipher.choose(send.options)
   if (keyId === undefined) return send
   const { fingerprint, id = env.random.ulid() } = send
   return {
@@ -37,7 +37,7 @@ export function encryptSchedule<T extends Content & { readonly name: string }>(
   cipher: QueueCipher,
   schedule: T,
 ): T {
-  const keyId = cipher.choose(schedule.options.headers)
+  const keyId = cipher.choose(schedule.options)
   return encryptContent(cipher, keyId, scheduleId(schedule.name), schedule)
 }
 

@@ -3,16 +3,16 @@
  * or message, and to its place there. A process without keys has a cipher too, which reports what
  * it cannot read.
  */
+import { withTagsHeader } from '../tag-options.ts'
+import { strictErrorText } from '../../../../core/telemetry/index.ts'
 import type { Env } from '../../../../core/base/index.ts'
-import { ciphertextIn, ERROR_TEXT_MAX, strictErrorForm } from '../../../../core/wire/index.ts'
+import { ciphertextIn, ERROR_TEXT_MAX, type StoredError } from '../../../../core/wire/index.ts'
 import type { DataKey, Keyring } from '../../../encryption/index.ts'
-import { EncryptionError, isKeyId, keyIdIn, tagsIn } from '../../../wire/index.ts'
+import { EncryptionError, isKeyId, keyIdIn, type QueueSendOptions, tagsIn } from '../../../wire/index.ts'
 import type { MaybePromise } from '../intake.ts'
 import { KeyFaults } from './key-faults.ts'
 
-export type Headers = Readonly<Record<string, string>>
 
-const FORM_CHARACTERS_MAX = 300
 const REMEMBERED_MAX = 10_000
 
 export class QueueCipher {
@@ -34,16 +34,16 @@ export class QueueCipher {
    * Returns the id of the key for new work, or undefined if it is not encrypted.
    * @throws {EncryptionError}
    */
-  choose(headers: Headers | undefined): string | undefined {
-    return this.keyring?.choose(this.queue, tagsIn(headers))
+  choose(options: QueueSendOptions): string | undefined {
+    return this.keyring?.choose(this.queue, tagsIn(withTagsHeader(this.queue, options).headers))
   }
 
   /**
    * Looks up the key for new work, for a caller that cannot use {@link withKeys}.
    * @throws {EncryptionError}
    */
-  load(headers: Headers | undefined): Promise<void> | undefined {
-    const keyId = this.choose(headers)
+  load(options: QueueSendOptions): Promise<void> | undefined {
+    const keyId = this.choose(options)
     return keyId === undefined ? undefined : this.keyring?.load(keyId)
   }
 
@@ -117,8 +117,8 @@ export class QueueCipher {
   }
 
   /** Without the key, only the form is kept. A cancellation must work after a key was destroyed. */
-  encryptError(keyId: string, id: string, text: string): string {
-    const form = strictErrorForm(text).slice(0, FORM_CHARACTERS_MAX)
+  encryptError(keyId: string, id: string, text: string, thrown?: StoredError): string {
+    const form = strictErrorText(text, thrown).slice(0, ERROR_TEXT_MAX)
     if (form === text) return text
     try {
       return `${form} ${this.encrypt(keyId, id, 'error', text.slice(0, ERROR_TEXT_MAX))}`
