@@ -140,6 +140,7 @@ export {
   zoneOf,
   zonePath,
 } from './federation/hubs/formulas/index.ts'
+export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'
 export {
   type Attachment,
   type AttachOptions,
@@ -178,4 +179,3 @@ export {
   type Users,
   type WorkerFunction,
 } from './node/app/index.ts'
-export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'

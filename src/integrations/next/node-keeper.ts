@@ -244,7 +244,10 @@ export class NodeKeeper {
   }
 }
 
-async function createDurableNode(given: SettingsInput, deps: Pick<KeptOptions, 'contract' | 'encryption'>): Promise<Node> {
+async function createDurableNode(
+  given: SettingsInput,
+  deps: Pick<KeptOptions, 'contract' | 'encryption'>,
+): Promise<Node> {
   const node = await createNode(given, deps)
   // The keeper tries again itself, so that requests, reloads and the stop need not wait.
   lifecycleOf(node).skipDatabaseWait()

@@ -166,8 +166,16 @@ class ServerlessKeeper {
 
   async #create(): Promise<Opened> {
     if (isNextBuild()) throw new NodeUnavailableError(NO_NODE_IN_BUILD)
-    const { contract, databaseUrl, encryption, separateWorkers, serverless, settings, setup, ...login } =
-      this.#options
+    const {
+      contract,
+      databaseUrl,
+      encryption,
+      separateWorkers,
+      serverless,
+      settings,
+      setup,
+      ...login
+    } = this.#options
     const { node, worker } = await createServerlessNode(
       { defaults: '0.6', databaseUrl, ...settings, ...settingsFromEnvironment() },
       contract,

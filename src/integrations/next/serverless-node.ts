@@ -3,7 +3,7 @@
  * its jobs and workflows. Its functions and logins are those of a node without a network, storage
  * or peers, which a freeze cannot harm.
  */
-import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
+
 import { consoleLogWith, createLiteEnv, unlessAborted } from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import {
@@ -14,6 +14,7 @@ import {
 import type { Call } from '../../core/rpc/index.ts'
 import type { SocketNetwork } from '../../core/transport/index.ts'
 import { InvalidOptionError, RPC_CODES, RpcError } from '../../core/wire/index.ts'
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS } from '../../jobs/wire/index.ts'
 import {
   createNode,

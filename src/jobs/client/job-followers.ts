@@ -2,6 +2,7 @@
  * Watches jobs for a client or a consumer. All watched jobs of a queue share a few long polls of
  * `queue_job_status`.
  */
+import { thrownClassOf } from '../../core/wire/browser.ts'
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
 import { copyValue, MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
@@ -186,7 +187,7 @@ function versionsOf(followers: readonly Follower[]): Record<string, string> {
  */
 export function isRetryable(error: unknown, wasSeen: boolean): boolean {
   if (error instanceof RpcError && error.rpcCode === RPC_CODES.executionFailed)
-    return wasSeen || !lacksJobs(error)
+    return (wasSeen || !lacksJobs(error)) && thrownClassOf(error) !== 'EncryptionError'
   return error instanceof TooManyPendingError || isTransientError(error, wasSeen)
 }
 

@@ -1,9 +1,9 @@
 /** The types of the client that needs only PostgreSQL. */
 
-import type { EncryptionOptions } from '../encryption/index.ts'
 import type { ClientOptions } from '../../core/client/options.ts'
 import type { JobListing } from '../client/job-api.ts'
 import type { TypedQueueMethods } from '../client/typed-queues.ts'
+import type { EncryptionOptions } from '../encryption/index.ts'
 import type { PostgresPool } from '../storage/index.ts'
 import type { WorkflowClient } from '../workflows/start-api.ts'
 

@@ -1,5 +1,5 @@
 /** Checks the options of the database client, and creates it. */
-import { createKeyring } from '../encryption/index.ts'
+
 import {
   consoleLogWith,
   createRealEnv,
@@ -11,6 +11,7 @@ import {
 } from '../../core/base/index.ts'
 import { contractRule } from '../../core/client/check-options.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
+import { createKeyring } from '../encryption/index.ts'
 import { ClientDatabase } from '../storage/for-clients.ts'
 import type { DatabaseClientOptions } from './api.ts'
 import { PostgresClient } from './database-client.ts'

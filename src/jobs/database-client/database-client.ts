@@ -71,11 +71,7 @@ export class PostgresClient extends SendingClient {
     this.#env = env
     this.#timers = new DormantTimers(env.clock)
     this.#database = database
-    this.#queues = new ClientQueues(
-      { ...env, timers: this.#timers },
-      database.store,
-      options,
-    )
+    this.#queues = new ClientQueues({ ...env, timers: this.#timers }, database.store, options)
     this.#options = options
     this.#activeMs = env.clock.monotonic()
   }

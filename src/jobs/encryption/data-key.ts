@@ -3,6 +3,7 @@
  * 800-38D, section 8.3), which a busy cluster reaches in days. So the secret only derives subkeys,
  * each from a random salt with HKDF (RFC 5869), and each ciphertext names its salt.
  */
+import type { Random } from '../../core/base/index.ts'
 import {
   createCipheriv,
   createDecipheriv,
@@ -10,7 +11,6 @@ import {
   createSecretKey,
   hkdfSync,
   type KeyObject,
-  randomBytes,
 } from 'node:crypto'
 import { CIPHERTEXT_START } from '../../core/wire/index.ts'
 import { EncryptionError } from '../wire/index.ts'
@@ -19,7 +19,9 @@ const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
 const SALT_BYTES = 12
-/** The salt is followed by this many derived bytes, which tell a wrong secret from a changed value. */
+/**
+ * The salt is followed by this many derived bytes, which tell a wrong secret from a changed value.
+ */
 const CHECK_BYTES = 3
 const USES_MAX = 2 ** 24
 const SUBKEYS_MAX = 256
@@ -33,13 +35,15 @@ interface Subkey {
 export class DataKey {
   readonly id: string
   readonly #secret: Buffer
+  readonly #random: Random
   readonly #start: string
   readonly #subkeys = new Map<string, Subkey>()
   #own: Subkey | undefined
   #uses = 0
   #ofDigests: Buffer | undefined
 
-  constructor(id: string, secret: Buffer) {
+  constructor(id: string, secret: Buffer, random: Random) {
+    this.#random = random
     this.id = id
     this.#secret = secret
     this.#start = `${CIPHERTEXT_START}${id}:`
@@ -52,8 +56,8 @@ export class DataKey {
   /** @param place Where the value is stored. It can be decrypted only for the same place. */
   encrypt(text: string, place: string): string {
     if (this.#own === undefined || ++this.#uses % USES_MAX === 0)
-      this.#own = this.#derive(randomBytes(SALT_BYTES))
-    const nonce = randomBytes(NONCE_BYTES)
+      this.#own = this.#derive(this.#random.bytes(SALT_BYTES))
+    const nonce = this.#random.bytes(NONCE_BYTES)
     const cipher = createCipheriv(CIPHER, this.#own.key, nonce).setAAD(Buffer.from(place))
     const data = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()])
     return `${this.#start}${this.#own.label}:${data.toString('base64url')}`
@@ -76,8 +80,9 @@ export class DataKey {
       decipher.final()
       return text.toString()
     } catch {
-      throw new EncryptionError('value_changed', this.id)
+      // The cipher's own error says only that the data could not be authenticated.
     }
+    throw new EncryptionError('value_changed', this.id)
   }
 
   /** Returns a hash that only a holder of the key can compare with a guess. */
@@ -86,7 +91,7 @@ export class DataKey {
     return createHmac('sha256', this.#ofDigests).update(text).digest('base64')
   }
 
-  #derive(salt: Buffer): Subkey {
+  #derive(salt: Uint8Array): Subkey {
     const bytes = Buffer.from(hkdfSync('sha256', this.#secret, salt, this.#start, 32 + CHECK_BYTES))
     const label = Buffer.concat([salt, bytes.subarray(32)]).toString('base64url')
     const subkey = { key: createSecretKey(bytes.subarray(0, 32)), label }

@@ -8,11 +8,12 @@ import type { EncryptionOptions } from './options.ts'
 
 const SECRET = Buffer.alloc(32, 7)
 const env = createRealEnv({ log: silentLog })
+const keyOf = (secret: Buffer) => new DataKey('k', secret, env.random)
 const anyText = fc.string({ unit: 'binary' })
 const withFault = (fault: string) => expect.objectContaining({ code: 'encryption_failed', fault })
 
 it('another process reads a value for its place, and for no other', () => {
-  const [writer, reader] = [new DataKey('k', SECRET), new DataKey('k', SECRET)]
+  const [writer, reader] = [keyOf(SECRET), keyOf(SECRET)]
   fc.assert(
     fc.property(anyText, anyText, (text, place) => {
       const ciphertext = writer.encrypt(text, place)
@@ -24,12 +25,14 @@ it('another process reads a value for its place, and for no other', () => {
 })
 
 it('refuses a ciphertext with any changed bit, or cut at any place', () => {
-  const key = new DataKey('k', SECRET)
+  const key = keyOf(SECRET)
   const fields = key.encrypt('a secret', 'here').split(':')
   const data = Buffer.from(fields.pop() as string, 'base64url')
   expect(data).toHaveLength(12 + 8 + 16)
   for (let bit = 0; bit < 8 * data.length; bit++) {
-    const flipped = Buffer.from(data.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit % 8)) : byte)))
+    const flipped = Buffer.from(
+      data.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit % 8)) : byte)),
+    )
     for (const changed of [flipped, data.subarray(0, bit >> 3)]) {
       const text = [...fields, changed.toString('base64url')].join(':')
       expect(() => key.decrypt(text, 'here')).toThrow(withFault('value_changed'))
@@ -38,16 +41,20 @@ it('refuses a ciphertext with any changed bit, or cut at any place', () => {
 })
 
 it('tells a wrong secret from a changed value', () => {
-  const ciphertext = new DataKey('k', SECRET).encrypt('a', 'here')
-  const other = new DataKey('k', Buffer.alloc(32, 8))
+  const ciphertext = keyOf(SECRET).encrypt('a', 'here')
+  const other = keyOf(Buffer.alloc(32, 8))
   expect(() => other.decrypt(ciphertext, 'here')).toThrow(withFault('key_wrong'))
 })
 
 it('writes the format that the reference describes', () => {
-  const [name, version, id, label = '', text = ''] = new DataKey('k', SECRET).encrypt('é', 'here').split(':')
+  const [name, version, id, label = '', text = ''] = keyOf(SECRET)
+    .encrypt('é', 'here')
+    .split(':')
   expect([name, version, id]).toEqual(['mpreg-encrypted', '1', 'k'])
   const [salt, data] = [Buffer.from(label, 'base64url'), Buffer.from(text, 'base64url')]
-  const derived = Buffer.from(hkdfSync('sha256', SECRET, salt.subarray(0, 12), 'mpreg-encrypted:1:k:', 35))
+  const derived = Buffer.from(
+    hkdfSync('sha256', SECRET, salt.subarray(0, 12), 'mpreg-encrypted:1:k:', 35),
+  )
   expect(salt.subarray(12)).toEqual(derived.subarray(32))
   const decipher = createDecipheriv('aes-256-gcm', derived.subarray(0, 32), data.subarray(0, 12))
   decipher.setAAD(Buffer.from('here')).setAuthTag(data.subarray(-16))
@@ -56,7 +63,8 @@ it('writes the format that the reference describes', () => {
 
 it.each([SECRET.toString('hex'), `${SECRET.toString('base64')}\n`, SECRET.toString('base64url')])(
   'takes a key as the text %j',
-  (k) => expect(new Keyring(env, { current: 'k', keys: { k } }).get('k').hasSecret(SECRET)).toBe(true),
+  (k) =>
+    expect(new Keyring(env, { current: 'k', keys: { k } }).get('k').hasSecret(SECRET)).toBe(true),
 )
 
 it.each([

@@ -1,10 +1,19 @@
-/** The keys of a process. Those that a function supplies are cached, so that most uses need no wait. */
-import { strictErrorText } from '../../core/telemetry/index.ts'
+/**
+ * The keys of a process. Those that a function supplies are cached, so that most uses need no wait.
+ */
+
 import { type Env, withTimeLimit } from '../../core/base/index.ts'
+import { strictErrorText } from '../../core/telemetry/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 import { EncryptionError, isKeyId, type Tags } from '../wire/index.ts'
 import { DataKey } from './data-key.ts'
-import { checkEncryption, type EncryptionOptions, ID_WANTED, KEY_WANTED, secretIn } from './options.ts'
+import {
+  checkEncryption,
+  type EncryptionOptions,
+  ID_WANTED,
+  KEY_WANTED,
+  secretIn,
+} from './options.ts'
 
 /** A key that was destroyed stays usable in this process for at most this long. */
 const KEPT_MS = 60_000
@@ -21,19 +30,22 @@ interface CachedKey {
 type KeyFinder = Extract<EncryptionOptions['keys'], (id: string) => unknown>
 
 /** @throws {InvalidOptionError} If an option is invalid. */
-export function createKeyring(env: Pick<Env, 'clock' | 'timers'>, options: EncryptionOptions | undefined): Keyring | undefined {
+export function createKeyring(
+  env: Env,
+  options: EncryptionOptions | undefined,
+): Keyring | undefined {
   return options === undefined ? undefined : new Keyring(env, options)
 }
 
 export class Keyring {
   readonly current: string | undefined
-  readonly #env: Pick<Env, 'clock' | 'timers'>
+  readonly #env: Env
   readonly #keyFor: EncryptionOptions['keyFor']
   readonly #find: KeyFinder | undefined
   readonly #keys = new Map<string, CachedKey>()
   readonly #lookups = new Map<string, Promise<void>>()
 
-  constructor(env: Pick<Env, 'clock' | 'timers'>, options: EncryptionOptions) {
+  constructor(env: Env, options: EncryptionOptions) {
     checkEncryption(options)
     const { current, keyFor, keys } = options
     this.#env = env
@@ -61,7 +73,9 @@ export class Keyring {
     throw new EncryptionError('key_unavailable', 'keyFor()', why)
   }
 
-  /** Brings {@link get} up to date. It returns no promise if that needs no wait, and never rejects. */
+  /**
+   * Brings {@link get} up to date. It returns no promise if that needs no wait, and never rejects.
+   */
   load(id: string): Promise<void> | undefined {
     if (this.#find === undefined || !isKeyId(id)) return undefined
     if ((this.#keys.get(id)?.untilMs ?? 0) > this.#nowMs()) return undefined
@@ -104,7 +118,7 @@ export class Keyring {
     if (secret === undefined)
       return new EncryptionError('key_unavailable', id, `keys() must return ${KEY_WANTED}`)
     const known = this.#keys.get(id)?.found
-    return known instanceof DataKey && known.hasSecret(secret) ? known : new DataKey(id, secret)
+    return known instanceof DataKey && known.hasSecret(secret) ? known : new DataKey(id, secret, this.#env.random)
   }
 
   #nowMs(): number {

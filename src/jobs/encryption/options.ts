@@ -32,7 +32,8 @@ export const ID_WANTED = '1 to 100 letters, digits and the characters _ - . @ /'
 const KEY_BYTES = 32
 
 export function secretIn(given: unknown): Buffer | undefined {
-  if (given instanceof Uint8Array) return given.length === KEY_BYTES ? Buffer.from(given) : undefined
+  if (given instanceof Uint8Array)
+    return given.length === KEY_BYTES ? Buffer.from(given) : undefined
   const text = typeof given === 'string' ? given.trim() : ''
   if (/^[\da-f]{64}$/i.test(text)) return Buffer.from(text, 'hex')
   return /^[\w+/-]{43}=?$/.test(text) ? Buffer.from(text, 'base64') : undefined

@@ -1,7 +1,7 @@
 /** Chooses the engine for a node's queues by its storage, and loads only that one. */
 
-import type { Keyring } from '../encryption/index.ts'
 import type { SystemHost } from '../../cluster/contract/index.ts'
+import type { Keyring } from '../encryption/index.ts'
 import type { LocalQueueStorage, PostgresQueueStorage } from '../storage/index.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { roomWithin } from './front/frame-room.ts'
@@ -16,7 +16,8 @@ let postgres: typeof import('./registry/postgres-catalog.ts')
 export const isShared = (settings: EngineSettings): boolean =>
   settings.persistenceConfig?.mode === 'postgres'
 
-export const keyringOf = (host: SystemHost): Keyring | undefined => host.keyring as Keyring | undefined
+export const keyringOf = (host: SystemHost): Keyring | undefined =>
+  host.keyring as Keyring | undefined
 
 export function isEngineLoaded(settings: EngineSettings): boolean {
   return (isShared(settings) ? postgres : local) !== undefined

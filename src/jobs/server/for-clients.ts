@@ -3,8 +3,8 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
-import type { Keyring } from '../encryption/index.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
+import type { Keyring } from '../encryption/index.ts'
 import type { ClientStore } from '../storage/index.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
@@ -55,7 +55,12 @@ export class ClientQueues {
 
   /** @param env Its timers must not keep the process alive. */
   constructor(env: Env, store: ClientStore, { defaults, keyring }: ClientQueuesOptions) {
-    const catalog = new ClientCatalog({ env, keyring, store, messageBytesMax: roomWithin(FRAME_BYTES_MAX) })
+    const catalog = new ClientCatalog({
+      env,
+      keyring,
+      store,
+      messageBytesMax: roomWithin(FRAME_BYTES_MAX),
+    })
     const queues = new QueueRegistry(catalog)
     const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX, defaults }
     const host = { env, settings, nodeId: () => 'client' }

@@ -3,9 +3,9 @@
  * the background work of a node, but no fabric.
  */
 
-import type { Keyring } from '../encryption/index.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
+import type { Keyring } from '../encryption/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
 import { QUEUES_PRESETS } from './front/config.ts'

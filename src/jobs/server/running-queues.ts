@@ -12,7 +12,13 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
-import { type EngineSettings, isEngineLoaded, isShared, keyringOf, loadEngine } from './engine-choice.ts'
+import {
+  type EngineSettings,
+  isEngineLoaded,
+  isShared,
+  keyringOf,
+  loadEngine,
+} from './engine-choice.ts'
 import type { ClusterDeclaration } from './functions/declarations/cluster-declaration.ts'
 import { CreatorChoice } from './functions/declarations/creator-choice.ts'
 import { type DeclaringNode, declareFunction } from './functions/declarations/declare-function.ts'

@@ -3,7 +3,6 @@
  * loaded only for the first such node of a process, so that other nodes start faster.
  */
 
-import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
@@ -13,6 +12,7 @@ import type { PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
 import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
 import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
+import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'

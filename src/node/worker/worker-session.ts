@@ -2,7 +2,7 @@
  * The connections, queues, client and measurements of a worker, for one call of `work` or one
  * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
  */
-import type { Keyring } from '../../jobs/encryption/index.ts'
+
 import type { Cancel, Env, Timers } from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
@@ -10,6 +10,7 @@ import { type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
 import { errorLine, InvalidOptionError, type WorkInterval } from '../../core/wire/index.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import { callError } from '../../jobs/database-client/index.ts'
+import type { Keyring } from '../../jobs/encryption/index.ts'
 import { CALL_MS, WorkerQueues } from '../../jobs/server/for-workers.ts'
 import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
 import { DependencyMeters } from '../../observe/recording/dependency-meters.ts'

@@ -1,9 +1,10 @@
 /** The options and operations of a simulated fabric. sim-fabric.ts implements them. */
-import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
+
 import type { Env, Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import type { Connection, DialOptions } from '../../core/transport/index.ts'
 import type { Problem } from '../../core/wire/index.ts'
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import type { Contract, Node, SettingsInput } from '../../node/app/index.ts'
 import type { Conditions } from './conditions.ts'
 import type { NodeView } from './node-view.ts'

@@ -39,6 +39,7 @@ const HARMLESS = new Set([
   'Microtask',
   'AsyncLocalStorage',
   'bound-anonymous-fn',
+  'DERIVEBITSREQUEST',
   'RANDOMBYTESJOB',
   'SIGNREQUEST',
   // Writes to a pipe that was already open, such as console output or messages to the parent

@@ -214,7 +214,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     const started = inStep(incarnation, async () => {
       const node = await createNode(this.#settings(index), {
         contract: this.#options.contract,
-encryption: this.#options.encryption,
+        encryption: this.#options.encryption,
         env: incarnation.env,
         network: this.network.of(incarnation),
         ...(this.#options.monitored && { machine: place.machine }),

@@ -2,7 +2,7 @@
  * A fabric on real sockets, in the test's own process. Its nodes exchange exactly what they would
  * between separate hosts. Only reachability is simulated, at the point where a node dials another.
  */
-import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
+
 import { createRealEnv, silentLog } from '../../core/base/index.ts'
 import {
   type Connection,
@@ -10,6 +10,7 @@ import {
   type Listener,
   type Network,
 } from '../../core/transport/index.ts'
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import {
   type Contract,
   createNode,
@@ -200,7 +201,7 @@ class RunningFabric implements SocketFabric {
     const node = await createNode(this.#settings(index), {
       ...this.#options.deps,
       contract: this.#options.contract,
-encryption: this.#options.encryption,
+      encryption: this.#options.encryption,
       network: this.#networkOf(index),
     })
     this.#options.prepare?.(node, index)

@@ -19,39 +19,42 @@ async function setUp() {
     keys: (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
   }
   const settings = { defaults: '0.7', enableDefaultQueue: true } as const
-  const fabric = await createTestFabric({ nodes: 1, monitored: true, encryption, settings })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1, monitored: true, encryption, settings })
   onTestFinished(() => fabric.close())
   const pause = (ms: number) => new Promise<void>((end) => fabric.env(0).timers.after(ms, end))
   return { fabric, node: fabric.node(0), pause, vault }
 }
 
-it.each(Object.entries(FAULTS))('a run waits while its node %s its key, and others go on', async (words, fault) => {
-  const { fabric, node, vault } = await setUp()
-  const steps: string[] = []
-  const worker = node.workflow('greet', async (run, name: string) => {
-    await run.step('first', () => steps.push(name))
-    await run.sleep('pause', 100_000)
-    return `Hello, ${name}`
-  })
-  await fabric.settle(worker.ready)
-  const run = await fabric.settle(node.workflows.start('greet', 'Ada', ACME))
-  const other = await fabric.settle(node.workflows.start('greet', 'Bob'))
-  vault.fault = fault
-  await fabric.advance(600_000)
-  expect(await fabric.settle(other.result())).toBe('Hello, Bob')
-  expect(fabric.problems(0)).toMatchObject([
-    {
-      code: 'encryption_key_unusable',
-      severity: 'critical',
-      summary: expect.stringContaining(`${words} the encryption key 'acme'`),
-    },
-  ])
-  vault.fault = undefined
-  expect(await fabric.settle(run.result(), 120_000)).toBe('Hello, Ada')
-  expect(steps).toEqual(['Ada', 'Bob'])
-  await fabric.advance(150_000)
-  expect(fabric.problems(0).map(({ code }) => code)).not.toContain('encryption_key_unusable')
-})
+it.each(Object.entries(FAULTS))(
+  'a run waits while its node %s its key, and others go on',
+  async (words, fault) => {
+    const { fabric, node, vault } = await setUp()
+    const steps: string[] = []
+    const worker = node.workflow('greet', async (run, name: string) => {
+      await run.step('first', () => steps.push(name))
+      await run.sleep('pause', 100_000)
+      return `Hello, ${name}`
+    })
+    await fabric.settle(worker.ready)
+    const run = await fabric.settle(node.workflows.start('greet', 'Ada', ACME))
+    const other = await fabric.settle(node.workflows.start('greet', 'Bob'))
+    vault.fault = fault
+    await fabric.advance(600_000)
+    expect(await fabric.settle(other.result())).toBe('Hello, Bob')
+    expect(fabric.problems(0)).toMatchObject([
+      {
+        code: 'encryption_key_unusable',
+        severity: 'critical',
+        summary: expect.stringContaining(`${words} the encryption key 'acme'`),
+      },
+    ])
+    vault.fault = undefined
+    expect(await fabric.settle(run.result(), 120_000)).toBe('Hello, Ada')
+    expect(steps).toEqual(['Ada', 'Bob'])
+    await fabric.advance(150_000)
+    expect(fabric.problems(0).map(({ code }) => code)).not.toContain('encryption_key_unusable')
+  },
+)
 
 it('a job whose key goes while it runs uses no attempt', async () => {
   const { fabric, node, pause, vault } = await setUp()
@@ -84,7 +87,9 @@ it('a destroyed key gives clear errors, and its runs can still be cancelled', as
     () => node.workflows.start('ask', false, ACME),
     () => node.call('queue_job_export', ended.queue, ended.id),
   ])
-    await expect(fabric.settle<unknown>(ask(), 120_000)).rejects.toThrow("lacks the encryption key 'acme'")
+    await expect(fabric.settle<unknown>(ask(), 120_000)).rejects.toThrow(
+      "lacks the encryption key 'acme'",
+    )
   const details = await fabric.settle(node.call('queue_job_details', ended.queue, ended.id))
   expect(details).toMatchObject({ state: 'completed', steps: [{ name: 'say' }] })
   expect(JSON.stringify(details)).not.toContain('a secret')

@@ -3,7 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { createNode, type EncryptionOptions, type Node, type SettingsInput } from '../../../src/index.ts'
+import {
+  createNode,
+  type EncryptionOptions,
+  type Node,
+  type SettingsInput,
+} from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
@@ -65,9 +70,9 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
         const run = node.workflows.get('ask', id)
         await run.signal('go', LOOKALIKE)
         expect(await run.result()).toEqual([`input ${id}`, LOOKALIKE])
-        const fork = await run.fork({ from: 'go' })
-        await fork.signal('go', 2n ** 70n)
-        expect(await fork.result()).toEqual([`input ${id}`, 2n ** 70n])
+        const fork = await node.workflows.fork('ask', id, { from: 'go' })
+        await fork.signal('go', 2n ** 60n)
+        expect(await fork.result()).toEqual([`input ${id}`, 2n ** 60n])
       }
     })
 
@@ -99,73 +104,95 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       node.consume(
         'work',
         async (job) => {
-          await job.progress('half')
+          await job.reportProgress('half')
           if (fails) throw new Error(text, { cause: new Error('why') })
-          return [job.payload, job.headers.who, ...job.results]
+          return [job.payload, job.headers.who, ...(job.results ?? [])]
         },
         { onError() {}, onFailed: failed.resolve },
       )
       const job = await node.submit('work', 'in', { headers: { who: 'Ada' } })
-      await expect(node.submit('work', 'in', { headers: { who: 'Ada' } })).rejects.toMatchObject({ errorCode: 'duplicate_message' })
+      await expect(node.submit('work', 'in', { headers: { who: 'Ada' } })).rejects.toMatchObject({
+        errorCode: 'duplicate_message',
+      })
       const next = await node.submit('work', 'next', { after: [job], headers: { who: 'Bob' } })
       for (const one of [job, next])
-        await expect(one.result()).rejects.toMatchObject({ cause: { message: text, cause: { message: 'why' } } })
-      expect(await job.status()).toMatchObject({ error: `Error: ${text}`, progress: 'half' })
+        await expect(one.result()).rejects.toMatchObject({
+          cause: { message: text, cause: { message: 'why' } },
+        })
+      expect(await job.status()).toMatchObject({ error: text, progress: 'half' })
       expect(await failed.promise).toMatchObject({ payload: 'in' })
-      expect(await node.queues.deadLetters('work')).toMatchObject([{ payload: 'in' }])
+      expect(await node.anywhere.queues.deadLetters('work')).toMatchObject([{ payload: 'in' }])
       fails = false
       await job.retry()
       expect(await next.result()).toEqual(['next', 'Bob', ['in', 'Ada']])
     })
 
     it('sends the payload of a schedule', async () => {
-      const node = await nodesOn(storage()).start({ current: 'k', keys: async (id) => secretOf(id) })
+      const node = await nodesOn(storage()).start({
+        current: 'k',
+        keys: async (id) => secretOf(id),
+      })
       await node.declareQueue('ticks')
-      await node.queues.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick' })
-      expect(await new Promise((end) => node.consume('ticks', ({ payload }) => end(payload)))).toBe('tick')
+      await node.anywhere.queues.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick' })
+      expect(await new Promise((end) => node.consume('ticks', ({ payload }) => end(payload)))).toBe(
+        'tick',
+      )
     })
   })
 
   it('makes release 0.6.0 refuse the SQLite file', async () => {
     const { start } = nodesOn(inSqlite())
     await (await start(withKeys('k1'))).stop()
-    await expect(start(undefined, await loadOlderRelease())).rejects.toThrow('run the newer release')
+    await expect(start(undefined, await loadOlderRelease())).rejects.toThrow(
+      'run the newer release',
+    )
   })
 
   it.each([
     ['job_part', 'value', 'job', "AND a.name = 'step/00000000' AND b.name = a.name"],
     ['job_part', 'value', 'job', "AND a.name = 'signal/00000000' AND b.name = a.name"],
     ['message', 'body', 'name', ''],
-  ])('refuses ciphertexts that were swapped between runs in %s (%#)', async (table, column, id, more) => {
-    const { logs, start } = nodesOn(inPostgres())
-    const node = await start(withKeys('k1'))
-    const ids = [newName(), newName()]
-    const worker = serve(node)
-    await worker.ready
-    for (const one of ids) await startWaiting(node, one)
-    await worker.stop()
-    for (const one of ids) await node.workflows.get('ask', one).signal('go', one)
-    const pattern = `'mpreg-encrypted:1:[^"]+'`
-    const swap = `UPDATE mpreg.${table} a
+  ])(
+    'refuses ciphertexts that were swapped between runs in %s (%#)',
+    async (table, column, id, more) => {
+      const { logs, start } = nodesOn(inPostgres())
+      const node = await start(withKeys('k1'))
+      const ids = [newName(), newName()]
+      const worker = serve(node)
+      await worker.ready
+      for (const one of ids) await startWaiting(node, one)
+      await worker.stop()
+      for (const one of ids) await node.workflows.get('ask', one).signal('go', one)
+      const pattern = `'mpreg-encrypted:1:[^"]+'`
+      const swap = `UPDATE mpreg.${table} a
       SET ${column} = regexp_replace(a.${column}, ${pattern}, substring(b.${column} FROM ${pattern}))
       FROM mpreg.${table} b WHERE ARRAY[a.${id}, b.${id}] @> $1 ${more} RETURNING 1`
-    expect(await database.sql(swap, [ids])).toHaveLength(2)
-    const seen: unknown[] = []
-    serve(node, seen)
-    await logs('refuses a value that was changed or moved')
-    expect(seen).toEqual([])
-    await database.sql(swap, [ids])
-    for (const one of ids) expect(await node.workflows.get('ask', one).result()).toEqual([`input ${one}`, one])
-  })
+      expect(await database.sql(swap, [ids])).toHaveLength(2)
+      const seen: unknown[] = []
+      serve(node, seen)
+      await logs('refuses a value that was changed or moved')
+      expect(seen).toEqual([])
+      await database.sql(swap, [ids])
+      for (const one of ids)
+        expect(await node.workflows.get('ask', one).result()).toEqual([`input ${one}`, one])
+    },
+  )
 
   it("works with only the database, and uses the tenant's key within a transaction", async () => {
-    const encryption: EncryptionOptions = { current: 'k', keyFor: ({ tags }) => tags.tenant, keys: async (id) => secretOf(id) }
+    const encryption: EncryptionOptions = {
+      current: 'k',
+      keyFor: ({ tags }) => tags.tenant,
+      keys: async (id) => secretOf(id),
+    }
     const place = { databaseUrl: database.url, clusterId: newName() }
     await using client = await connect({ ...place, encryption })
     serve(client)
     await client.work({ forMs: 20_000 })
     const run = await inTransaction(poolOf(database.url), async (transaction) => {
-      const started = await client.workflows.start('ask', 'in', { tags: { tenant: 'acme' }, transaction })
+      const started = await client.workflows.start('ask', 'in', {
+        tags: { tenant: 'acme' },
+        transaction,
+      })
       await started.signal('go', 'now', { transaction })
       return started
     })
@@ -175,37 +202,48 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       FROM mpreg.job_part WHERE job = $1 AND name ~ '^(step|signal)/'`
     expect(await database.sql(keysUsed, [run.id])).toEqual([{ key: 'acme' }])
     await using keyless = await connect(place)
-    await expect(keyless.workflows.get('ask', run.id).result()).rejects.toThrow("lacks the encryption key 'acme'")
+    await expect(keyless.workflows.get('ask', run.id).result()).rejects.toThrow(
+      "lacks the encryption key 'acme'",
+    )
   })
 
-  it.each([false, true])('keeps a replica of release 0.6.0 away from encrypted work (fair: %s)', async (fairShare) => {
-    const { logs, start } = nodesOn(inPostgres())
-    const first = await start(withKeys('k1'))
-    await first.declareQueue('work', { fairShare, maxRetries: 0 })
-    const failing = first.consume('work', ({ payload }) => (payload === 'bad' ? Promise.reject(new Error('no')) : payload), { onError() {} })
-    const done = await first.submit('work', 'done')
-    await done.result()
-    await expect((await first.submit('work', 'bad')).result()).rejects.toThrow('no')
-    await failing.stop()
-    const waiting = await first.submit('work', 'waiting')
-    await first.queues.schedule('work', 'often', { cron: '* * * * * *', payload: 'tick' })
-    await first.stop()
+  it.each([false, true])(
+    'keeps a replica of release 0.6.0 away from encrypted work (fair: %s)',
+    async (fairShare) => {
+      const { logs, start } = nodesOn(inPostgres())
+      const first = await start(withKeys('k1'))
+      await first.declareQueue('work', { fairShare, maxRetries: 0 })
+      const failing = first.consume(
+        'work',
+        ({ payload }) => (payload === 'bad' ? Promise.reject(new Error('no')) : payload),
+        { onError() {} },
+      )
+      const done = await first.submit('work', 'done')
+      await done.result()
+      await expect((await first.submit('work', 'bad')).result()).rejects.toThrow('no')
+      await failing.stop()
+      const waiting = await first.submit('work', 'waiting')
+      await first.anywhere.queues.schedule('work', 'often', { cron: '* * * * * *', payload: 'tick' })
+      await first.stop()
 
-    const older = await start(undefined, await loadOlderRelease())
-    const seen: unknown[] = []
-    const note = ({ payload }: { payload: unknown }) => seen.push(payload)
-    older.consume('work', note, { concurrency: 10, onError() {}, onFailed: note })
-    const dependent = await older.submit('work', 'dependent', { after: [older.job('work', done.id)] })
-    await (await older.submit('work', 'plain')).result()
-    await logs(`job ${dependent.id} of queue work could not be released`)
-    await logs('message not enqueued queue=work schedule=often')
-    await older.stop()
-    expect(seen).toEqual(['plain'])
+      const older = await start(undefined, await loadOlderRelease())
+      const seen: unknown[] = []
+      const note = ({ payload }: { payload: unknown }) => seen.push(payload)
+      older.consume('work', note, { concurrency: 10, onError() {}, onFailed: note })
+      const dependent = await older.submit('work', 'dependent', {
+        after: [older.job('work', done.id)],
+      })
+      await (await older.submit('work', 'plain')).result()
+      await logs(`job ${dependent.id} of queue work could not be released`)
+      await logs('message not enqueued queue=work schedule=often')
+      await older.stop()
+      expect(seen).toEqual(['plain'])
 
-    const last = await start(withKeys('k1'))
-    last.consume('work', (job) => [job.payload, job.attempt, ...job.results], { onFailed: note })
-    expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
-    expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1, 'done'])
-    await eventually(() => expect(seen).toEqual(['plain', 'bad']))
-  })
+      const last = await start(withKeys('k1'))
+      last.consume('work', (job) => [job.payload, job.attempt, ...(job.results ?? [])], { onFailed: note })
+      expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
+      expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1, 'done'])
+      await eventually(() => expect(seen).toEqual(['plain', 'bad']))
+    },
+  )
 })

@@ -2,15 +2,17 @@
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
  * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused limits
  * of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts) or for a slot that
- * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), and missing keys (encryption-doctor.ts).
+ * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), and missing keys
+ * (encryption-doctor.ts).
  */
-import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
+
 import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
 import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocked-runs.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
+import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
 import { type FailingHookFacts, failingHookFacts, hookFailing } from './failing-hooks.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'

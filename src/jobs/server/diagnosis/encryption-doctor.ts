@@ -1,5 +1,12 @@
 /** Reports work that waits for an encryption key, and values that are stored without encryption. */
-import { commands, type Examination, type FactsOf, factsOf, rule, subjects } from '../../../core/telemetry/index.ts'
+import {
+  commands,
+  type Examination,
+  type FactsOf,
+  factsOf,
+  rule,
+  subjects,
+} from '../../../core/telemetry/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { ENCRYPTION_REMEDIES, type EncryptionFault, encryptionFaultText } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
@@ -52,7 +59,7 @@ const keyUnusable = rule({
   subjects: ({ by, queue }) => [subjects.queue(by.cluster_id, queue)],
   since: ({ since }) => since,
   summary: ({ by, fault, key, queue }) =>
-    `${workOf(queue)} cannot go on at node ${by.name}, because it ${encryptionFaultText(fault, key)}.`,
+    `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}.`,
   evidence: ({ by, example }) => [`${by.node_id}: the latest case is ${example}`],
   remedy: ({ fault }) =>
     `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`,
@@ -72,14 +79,15 @@ const incomplete = rule({
   subjects: ({ by, queue }) => [subjects.queue(by.cluster_id, queue)],
   summary: ({ by, plain, queue }) =>
     plain === undefined
-      ? `Node ${by.name} stores values without encryption, although other nodes of its cluster encrypt them.`
+      ? `Node ${by.node_id} stores values without encryption, although other nodes of its cluster encrypt them.`
       : `${workOf(queue)} are stored without encryption, because the process that sends them has no keys.`,
   evidence: ({ by, other, plain }) => [
     plain === undefined
       ? `${other?.node_id}: has the option encryption, and ${by.node_id} has not`
       : `${by.node_id}: has delivered ${plain.example}, which is new and not encrypted`,
   ],
-  remedy: 'Give the option encryption to every node that has queues, and to every client of mpreg/postgres.',
+  remedy:
+    'Give the option encryption to every node that has queues, and to every client of mpreg/postgres.',
   command: ({ by, queue }) => commands.queueInfo(queue, by.node_id),
 })
 

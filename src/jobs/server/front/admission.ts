@@ -14,10 +14,7 @@
  * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
  * behind it, so a burst gets the same results as the same sends made one after another.
  */
-import { InOrder } from './encryption/in-order.ts'
-import { encryptSend } from './encryption/encrypted-sends.ts'
-import { isEncrypted, withId } from './encryption/encrypted-content.ts'
-import { EncryptionError } from '../../wire/index.ts'
+
 import { isThenable } from '../../../core/base/index.ts'
 import {
   errorLine,
@@ -26,8 +23,12 @@ import {
   type RawJson,
 } from '../../../core/wire/index.ts'
 import type { QueueMessage, QueueSendResult } from '../../wire/index.ts'
+import { EncryptionError } from '../../wire/index.ts'
 import { andThen } from './and-then.ts'
 import { fingerprintOf } from './deduplication.ts'
+import { isEncrypted, withId } from './encryption/encrypted-content.ts'
+import { encryptSend } from './encryption/encrypted-sends.ts'
+import { InOrder } from './encryption/in-order.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
 import { isJob } from './jobs/job-store.ts'
 import { rawOf } from './message-format.ts'
@@ -190,7 +191,10 @@ export class Admission {
     const id = this.#intake.freeId(send.id)
     const forMs = this.#state.config.deduplication_window_seconds * 1000
     return {
-      message: withId(this.#state.createMessage(send.id ?? id, topic, payload, guarantee, options), id),
+      message: withId(
+        this.#state.createMessage(send.id ?? id, topic, payload, guarantee, options),
+        id,
+      ),
       fingerprint: text === undefined ? undefined : { text, forMs },
       repeatKey,
       replaceKey: options.replace_key,

@@ -2,12 +2,13 @@
  * Holds the dead letters of a queue. The oldest are dropped to make room for newer ones. Each has a
  * number that identifies it in the store of a durable queue.
  */
-import { cutError } from '../../../core/wire/index.ts'
+
 import { copiedText } from '../../../core/base/index.ts'
 import {
   CONSUMER_DISCONNECTED,
   CONSUMER_SILENT,
   CONSUMER_STOPPED,
+  cutError,
 } from '../../../core/wire/index.ts'
 import { TagIndex } from '../../storage/index.ts'
 import {

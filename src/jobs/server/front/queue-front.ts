@@ -2,8 +2,7 @@
  * The rules of a queue that hold on every storage: the checks of requests, the admission of
  * messages, waiting receivers, pausing and statistics. A {@link QueueEngine} keeps the messages.
  */
-import { isEncrypted } from './encryption/encrypted-content.ts'
-import { QueueEncryption } from './encryption/queue-encryption.ts'
+
 import { isThenable } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
 import type {
@@ -21,6 +20,8 @@ import { checkExtension, checkProgress } from './config.ts'
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
+import { isEncrypted } from './encryption/encrypted-content.ts'
+import { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
@@ -98,7 +99,8 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   subscribe(subscription: QueueSubscriptionInit): string {
     const id = this.#state.env.random.ulid()
     const { deliver: handle, subscriberId } = subscription
-    const deliver = typeof handle === 'function' ? this.encryption.pushing(subscriberId, handle) : handle
+    const deliver =
+      typeof handle === 'function' ? this.encryption.pushing(subscriberId, handle) : handle
     this.#state.subscriptions.add(id, { ...subscription, deliver })
     this.#engine.subscribed()
     return id

@@ -2,10 +2,10 @@
  * The state that a queue has on every storage, and that both its front and its engine use: the
  * configuration, the consumers, the gate and the tally. Each part changes only through its methods.
  */
-import { QueueCipher } from './encryption/queue-cipher.ts'
-import type { Keyring } from '../../encryption/index.ts'
+
 import { copiedText, type Env, type LogScope } from '../../../core/base/index.ts'
 import { type QueueRefusal, queueRefusal, RawJson } from '../../../core/wire/index.ts'
+import type { Keyring } from '../../encryption/index.ts'
 import type {
   ConcreteQueueOptions,
   QueueConfig,
@@ -18,6 +18,7 @@ import { Arrivals } from './arrivals.ts'
 import { defaultOptions, deliveriesMax, sendOptions } from './config.ts'
 import { type QueueObserver, QueueTally } from './counts/queue-tally.ts'
 import { Deduplication } from './deduplication.ts'
+import { QueueCipher } from './encryption/queue-cipher.ts'
 import { IdempotentSends } from './idempotent-sends.ts'
 import { type BlockedJob, PLAIN_JOB } from './jobs/job-store.ts'
 import { isFair } from './key-options.ts'

@@ -1,6 +1,5 @@
 /** The interface of a queue. `QueueFront` implements it for every storage. */
 
-import type { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { QueueRefusal, QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import type { PostgresService } from '../../storage/index.ts'
 import type {
@@ -17,6 +16,7 @@ import type {
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
+import type { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { OutgoingMessage } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'

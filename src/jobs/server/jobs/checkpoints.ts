@@ -3,13 +3,13 @@
  * once, so a save adds a version and then deletes the lower ones. The highest version counts, which
  * makes a write harmless that arrives after a later one.
  */
-import type { Queue } from '../front/queue.ts'
-import { ENCRYPTED_PART } from '../../wire/index.ts'
+
 import { createHash } from 'node:crypto'
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
-import { type CheckpointAnswer, JOB_PLACE_MAX } from '../../wire/index.ts'
+import { type CheckpointAnswer, ENCRYPTED_PART, JOB_PLACE_MAX } from '../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
+import type { Queue } from '../front/queue.ts'
 
 export interface CheckpointAddress {
   readonly generation: number

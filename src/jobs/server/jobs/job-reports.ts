@@ -2,10 +2,11 @@
  * Reports the status of the jobs in a queue on this node, either immediately or as soon as one
  * changes.
  */
-import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
+
 import type { Env } from '../../../core/base/index.ts'
 import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
+import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
 import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'

@@ -1,7 +1,5 @@
 /** Stores the requests to runs, and finds their outcomes. See jobs/wire/run-answers.ts. */
 
-import { unreadIn } from '../front/encryption/encrypted-parts.ts'
-import { readablePart } from '../../wire/index.ts'
 import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../storage/index.ts'
 import {
@@ -11,8 +9,10 @@ import {
   type JobReport,
   REQUEST_SIGNAL_PREFIX,
   type RequestReport,
+  readablePart,
   type StepRecord,
 } from '../../wire/index.ts'
+import { unreadIn } from '../front/encryption/encrypted-parts.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
@@ -138,8 +138,8 @@ async function hasStartedOver(jobs: JobStore, id: string): Promise<boolean> {
 /** Returns whether the run has the signal of a request, whichever keys it remembers. */
 async function isKept(jobs: JobStore, request: RunRequest): Promise<boolean> {
   const start = `"value":{"key":${JSON.stringify(keyOf(request))},`
+  // A signal that this node cannot decrypt may be the one.
   for await (const text of numberedParts(jobs, request.run, JOB_PARTS.signal))
-    // A signal that this node cannot decrypt may be the one.
     if (text.includes(start) || unreadIn({ signals: [text], steps: [] })) return true
   return false
 }

@@ -5,10 +5,10 @@
  * A worker that crashes cannot take its chunks back. So whichever node next reads or writes the
  * output decides from the job itself which attempts have counted, and adds the mark.
  */
-import { readablePart } from '../../wire/index.ts'
+
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import type { JobReport, OutputChange, OutputPosition, StepRecord } from '../../wire/index.ts'
-import { OUTPUT_BYTES_MAX } from '../../wire/index.ts'
+import { OUTPUT_BYTES_MAX, readablePart } from '../../wire/index.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'

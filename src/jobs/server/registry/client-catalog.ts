@@ -2,9 +2,10 @@
  * The queues in PostgreSQL, as a client without a node sees them. It reads a queue when a call
  * needs it, and leaves all upkeep to the nodes: it polls nothing, and sends no scheduled messages.
  */
-import type { Keyring } from '../../encryption/index.ts'
+
 import type { Env } from '../../../core/base/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
+import type { Keyring } from '../../encryption/index.ts'
 import type { ClientStore, FoundQueue } from '../../storage/index.ts'
 import type { QueueSchedule } from '../../wire/index.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'

@@ -3,7 +3,6 @@
  * it is stored, and throws `StorageError` if that fails.
  */
 
-import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
 import type { Coordination, LogScope } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import type { LocalQueueStorage, StoredQueue } from '../../storage/index.ts'
@@ -21,6 +20,7 @@ import {
   sendOptions,
   storedConfig,
 } from '../front/config.ts'
+import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import type { Queue } from '../front/queue.ts'
 import { sendResult } from '../front/send-result.ts'

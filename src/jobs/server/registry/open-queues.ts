@@ -1,8 +1,9 @@
 /** The queues that are open on this node, with their topic routes, observers and totals. */
-import type { Keyring } from '../../encryption/index.ts'
+
 import type { Env, LogScope } from '../../../core/base/index.ts'
 import type { Exchange } from '../../../core/pubsub/index.ts'
 import { type QueueRefusal, queueRefusal } from '../../../core/wire/index.ts'
+import type { Keyring } from '../../encryption/index.ts'
 import type { QueueConfig, QueueSendResult, QueueTotals } from '../../wire/index.ts'
 import { checkGuarantee, type QueuesConfig, queueConfig } from '../front/config.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'

@@ -2,7 +2,7 @@
  * The recurring messages of the queues in PostgreSQL. Every node has a timer for every schedule, so
  * no tick depends on one node. The database records which tick is due next.
  */
-import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
+
 import type { Clock, Env } from '../../../core/base/index.ts'
 import { queueRefusal, RawJson } from '../../../core/wire/index.ts'
 import type {
@@ -14,6 +14,7 @@ import type { QueueSchedule, QueueSendResult } from '../../wire/index.ts'
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
+import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import { sendResult } from '../front/send-result.ts'
 import type { FoundSchedule } from './queue-catalog.ts'

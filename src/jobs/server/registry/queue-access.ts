@@ -60,8 +60,8 @@ export interface OutputRelay {
 export interface QueueLocation {
   readonly name: string
   /**
-   * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`. Rejects
-   * with `QueueUnreachableError`, or with the error of the other node.
+   * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`.
+   * Rejects with `QueueUnreachableError`, or with the error of the other node.
    */
   ask<T>(call: Call, kwargs: Arguments, run: (queue: Queue) => Promise<T>): Promise<T>
 }

@@ -3,7 +3,6 @@
  * Consumers with long-running work can extend their deadline and report progress.
  */
 
-import { KNOWS_ENCRYPTION_TAG } from '../../wire/index.ts'
 import { copiedText, type NestedStep, STEPS_MAX } from '../../../core/base/index.ts'
 import { type Call, originOf, RunningCall } from '../../../core/rpc/calls.ts'
 import {
@@ -19,6 +18,7 @@ import {
 } from '../../../core/wire/index.ts'
 import {
   type ConcreteQueueOptions,
+  KNOWS_ENCRYPTION_TAG,
   QUEUE_RECEIVE_MAX,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueInput,

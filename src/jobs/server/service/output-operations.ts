@@ -30,9 +30,11 @@ export function outputOperations(
   const { outputs } = jobs
   return [
     readOperation(access, jobs, deps),
-    operationAtQueue(access, 'queue_job_output_mark', (queue, input) => {
+    operationAtQueue(access, 'queue_job_output_mark', async (queue, input) => {
       checkPlaces(queue.name, input.job_id, { attempt: input.attempt })
-      return outputs.change(queue, claimOf(input), changeIn(queue.name, input.job_id, input.change))
+      const claim = claimOf(input)
+      const mark = () => outputs.change(queue, claim, changeIn(queue.name, input.job_id, input.change))
+      return (await queue.encryption.keys.orGiveBack(claim, mark)) ?? { is_held: false as const }
     }),
     operationAtQueue(access, 'queue_job_output_store', async (queue, input) => {
       const { after, attempt, job_id: id, lines } = input

@@ -50,7 +50,9 @@ export function signalOperations(
         checkPlaces(queue.name, id, {})
         const { cipher, keys } = queue.encryption
         const plain = { name: name.toWellFormed(), value: checkedSignal(input) }
-        const signal = cipher.keyring ? await keys.encrypt({ id }, plain, (job) => job.signal(plain)) : plain
+        const signal = cipher.keyring
+          ? await keys.encrypt({ id }, plain, (job) => job.signal(plain))
+          : plain
         const row = encodeJson({
           id,
           key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),

@@ -50,9 +50,10 @@ export function stepOperations(
       checkPlaces(queue.name, id, { attempt })
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
       const [start] = recordsIn(queue.name, records)
-      await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
+      const claim = claimOf(input)
+      await queue.encryption.keys.orGiveBack(claim, () => jobs.outputs.settleBeforeRestart(queue, claim))
       if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
-      const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
+      const stored = await queue.jobs.steps.restart(claim, records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
     closeOperation(access),

@@ -6,7 +6,6 @@
  * same moment, the index `message_turn` refuses the second, and that node fetches again.
  */
 
-import { KNOWS_ENCRYPTION } from './functions/encrypted-work.ts'
 import { randomBytes } from 'node:crypto'
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
 import { isOfOneCall } from '../../../core/storage/errors.ts'
@@ -16,6 +15,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import type { Statement } from '../../../core/storage/postgres/statement.ts'
 import type { AcknowledgementBatches } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
+import { KNOWS_ENCRYPTION } from './functions/encrypted-work.ts'
 import { type MessageOffer, Offers } from './offers.ts'
 import type {
   PostgresAdded,

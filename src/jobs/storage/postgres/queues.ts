@@ -328,7 +328,9 @@ export class PostgresQueueTables {
    */
   async release(queue: number, claim: PostgresClaim, seconds?: number): Promise<boolean> {
     const claimed = this.#claimed(queue, claim)
-    const released = await (seconds === undefined ? deliveries.releaseMessage(this.#query, claimed) : deliveries.deferMessage(this.#query, { ...claimed, seconds }))
+    const released = await (seconds === undefined
+      ? deliveries.releaseMessage(this.#query, claimed)
+      : deliveries.deferMessage(this.#query, { ...claimed, seconds }))
     await this.#removeReplaced(released)
     return released.length === 1
   }

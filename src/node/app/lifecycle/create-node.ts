@@ -7,7 +7,6 @@
  * await node.start()
  */
 
-import { createKeyring } from '../../../jobs/encryption/index.ts'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { SystemDefinition } from '../../../cluster/contract/index.ts'
 import { checkOwnPortUsers } from '../../../cluster/users/index.ts'
@@ -41,6 +40,7 @@ import {
 import { createDiagnostics, createLog } from '../../../core/telemetry/index.ts'
 import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
+import { createKeyring } from '../../../jobs/encryption/index.ts'
 import type { ExactWorkflows } from '../../../jobs/workflows/workflow-api.ts'
 import type { MetersDeps } from '../../../observe/recording/index.ts'
 import {
@@ -148,7 +148,9 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
       'a contract is not a setting: write createNode(settings, { contract })',
     )
   if (memberAt(input, 'encryption') !== undefined)
-    throw new InvalidOptionError("'encryption' is not a setting: write createNode(settings, { encryption })")
+    throw new InvalidOptionError(
+      "'encryption' is not a setting: write createNode(settings, { encryption })",
+    )
   if (memberAt(input, 'users') !== undefined)
     throw new InvalidOptionError(`'users' is not a setting: ${USERS_ADVICE}`)
   const declarations = declarationsOf(deps.systems)

@@ -1,6 +1,5 @@
 /** The API of a node that runs in this process, and the node's dependencies. */
 
-import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { Server } from 'node:net'
 import type { FollowedCallOptions } from '../../../cluster/commands/index.ts'
 import type { SystemDefinition } from '../../../cluster/contract/index.ts'
@@ -14,6 +13,7 @@ import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
 import type { Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
+import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { ManagementViews } from '../../../observe/http-api/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
 import type { Client } from '../../client/api.ts'

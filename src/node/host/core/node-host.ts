@@ -3,7 +3,6 @@
  * let a node run functions, publish and host queues on its own. `join` adds access to other nodes.
  */
 
-import type { Keyring } from '../../../jobs/encryption/index.ts'
 import { Visibility } from '../../../cluster/authorization/index.ts'
 import { ENTRIES_PER_OWNER_MAX } from '../../../cluster/fabric/index.ts'
 import type { NodePresence } from '../../../cluster/presence/index.ts'
@@ -32,6 +31,7 @@ import {
   WorkTable,
 } from '../../../core/telemetry/index.ts'
 import type { ClientLoss } from '../../../core/wire/index.ts'
+import type { Keyring } from '../../../jobs/encryption/index.ts'
 import type { QueueStorage } from '../../../jobs/storage/index.ts'
 import type { Meters, MetersDeps } from '../../../observe/recording/index.ts'
 import { type FabricFunctions, FabricPlacement } from '../placement/fabric-placement.ts'

@@ -17,7 +17,11 @@ export async function loadDatabase({ persistenceConfig: config }: StorageSetting
 }
 
 /** The code of its database must have been loaded. */
-export function openStorage(settings: Settings, wait: DatabaseWait, { isEncrypted = false } = {}): QueueStorage | undefined {
+export function openStorage(
+  settings: Settings,
+  wait: DatabaseWait,
+  { isEncrypted = false } = {},
+): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
   if (config.mode === 'postgres') {

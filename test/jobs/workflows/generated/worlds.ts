@@ -3,7 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createRealEnv, type Env, silentLog } from '../../../../src/core/base/index.ts'
-import { createNode, type EncryptionOptions, type Node, type SettingsInput } from '../../../../src/index.ts'
+import {
+  createNode,
+  type EncryptionOptions,
+  type Node,
+  type SettingsInput,
+} from '../../../../src/index.ts'
 import { createTestFabric } from '../../../../src/testing.ts'
 import { freePorts } from '../../../../src/tools/testing/index.ts'
 import { StallingProxy } from './stalling-proxy.ts'
@@ -37,11 +42,7 @@ export interface WorldOptions {
 }
 
 export interface OpenWorld {
-  (
-    seed: number,
-    beginsApart: boolean,
-    options?: WorldOptions,
-  ): Promise<World>
+  (seed: number, beginsApart: boolean, options?: WorldOptions): Promise<World>
   /** The world that this one varies. */
   readonly base?: OpenWorld
 }

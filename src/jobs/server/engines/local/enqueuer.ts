@@ -4,12 +4,12 @@
  * afterwards. Only a consumer that is already waiting can get it earlier (see early-delivery.ts).
  */
 
-import { withId } from '../../front/encryption/encrypted-content.ts'
 import { isNothingToReplace, type Outcome } from '../../../../core/storage/index.ts'
 import { errorLine, queueRefusal } from '../../../../core/wire/index.ts'
 import type { Added, NewJob } from '../../../storage/index.ts'
 import type { DeadLetter, QueueMessage, QueueSendResult } from '../../../wire/index.ts'
 import { EarlyDelivery } from '../../front/early-delivery.ts'
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import type { Admitted, Intake, KnownSlots, LookedUp, MaybePromise } from '../../front/intake.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import { orderKeyIn } from '../../front/key-options.ts'

@@ -1,8 +1,9 @@
 /** Operations on individual messages of a local queue. */
-import { withId } from '../../front/encryption/encrypted-content.ts'
+
 import type { DeadLetter, DeathRecord, QueueMessage, Tags } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import {
   type ChosenMessages,
   IN_FLIGHT_MAX,

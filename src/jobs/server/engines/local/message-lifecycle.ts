@@ -9,7 +9,6 @@
  * delivery-rounds.ts decides when a message is delivered, and to which consumer.
  */
 
-import { withId } from '../../front/encryption/encrypted-content.ts'
 import { backoffMs, DeadlineQueue, isThenable } from '../../../../core/base/index.ts'
 import { errorLine } from '../../../../core/wire/index.ts'
 import type {
@@ -28,6 +27,7 @@ import {
   SUBSCRIBER_GONE,
   TIMED_OUT,
 } from '../../front/dead-letters.ts'
+import { withId } from '../../front/encryption/encrypted-content.ts'
 import { orderKeyIn } from '../../front/key-options.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import { type ConsumerDelivery, deliveriesTo, StoredMessage } from '../../front/stored-message.ts'

@@ -1,8 +1,5 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
-import { encryptSend } from '../../front/encryption/encrypted-sends.ts'
-import { EncryptionError } from '../../../wire/index.ts'
-import { isEncrypted, keyIdOf, withId } from '../../front/encryption/encrypted-content.ts'
 import { storableText } from '../../../../core/storage/index.ts'
 import {
   encodeJson,
@@ -14,6 +11,7 @@ import {
 import type { PostgresJobFacts, PostgresMessage } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
+  EncryptionError,
   JOB_WAITER_HEADER,
   type QueueMessage,
   type QueueMessageGuarantee,
@@ -25,6 +23,8 @@ import {
 } from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
+import { isEncrypted, keyIdOf, withId } from '../../front/encryption/encrypted-content.ts'
+import { encryptSend } from '../../front/encryption/encrypted-sends.ts'
 import { SharedQueueError } from '../../front/errors.ts'
 import { REPEAT_WINDOW_MS } from '../../front/idempotent-sends.ts'
 import type { Admitted, Intake, LookedUp, Send } from '../../front/intake.ts'
@@ -205,7 +205,12 @@ export class PostgresIntake implements Intake {
     const { deduplication_window_seconds: windowSeconds, enable_deduplication } = state.config
     const all = sendOptions(state.name, given, state.defaults)
     const content = enable_deduplication ? fingerprintOf(topic, value, all.headers) : undefined
-    const send = encryptSend(state, { fingerprint: content, id: asked, options: all, payload: value })
+    const send = encryptSend(state, {
+      fingerprint: content,
+      id: asked,
+      options: all,
+      payload: value,
+    })
     if (send instanceof EncryptionError) return { problem: errorLine(send), code: 'storage_failed' }
     const { fingerprint: text, options, payload } = send
     const refusal =

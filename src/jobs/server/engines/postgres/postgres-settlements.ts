@@ -2,8 +2,9 @@
  * Stores in PostgreSQL what consumers report about their messages. A consumer that received a
  * message may report to any node. A subscriber reports to the node that pushed the message to it.
  */
-import { cutError } from '../../../../core/wire/index.ts'
+
 import { isOfOneCall } from '../../../../core/storage/index.ts'
+import { cutError } from '../../../../core/wire/index.ts'
 import type { PostgresClaim, PostgresOutcome, PostgresRemoved } from '../../../storage/index.ts'
 import type { DeadLetterReason } from '../../../wire/index.ts'
 import { errorOf, GIVEN_BACK, isPostponed, isUnseen, TIMED_OUT } from '../../front/dead-letters.ts'

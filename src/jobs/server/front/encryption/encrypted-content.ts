@@ -1,4 +1,6 @@
-/** The encrypted form of a message: one ciphertext has its payload and the application's headers. */
+/**
+ * The encrypted form of a message: one ciphertext has its payload and the application's headers.
+ */
 import { RawJson } from '../../../../core/wire/index.ts'
 import {
   ENCRYPTED_HEADER,

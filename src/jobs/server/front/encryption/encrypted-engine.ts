@@ -16,14 +16,18 @@ import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
-export function encryptedEngine(engine: QueueEngine, cipher: QueueCipher, keys: JobKeys): QueueEngine {
+export function encryptedEngine(
+  engine: QueueEngine,
+  cipher: QueueCipher,
+  keys: JobKeys,
+): QueueEngine {
   return overriding(engine, {
     jobs: encryptedJobs(engine.jobs, cipher, keys),
     settlements: encryptedSettlements(engine.settlements, keys),
     operations: encryptedOperations(engine.operations, cipher),
     ...(engine.blocking && { blocking: encryptedBlocking(engine.blocking, cipher) }),
     deadLetters: (...limits) => decryptAll(cipher, engine.deadLetters(...limits), decryptLetter),
-    peek: async (...limits) => decryptAll(cipher, engine.peek(...limits), decryptListed),
+    peek: async (...limits) => decryptAll(cipher, engine.peek(...limits), decryptMessage),
     progress: () =>
       engine.progress().map((note) => ({
         ...note,
@@ -82,7 +86,8 @@ function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): Mes
         error: cipher.decryptText(note.id, 'error', note.error),
       })),
     lettersOf: async (ids) => decryptAll(cipher, inner.lettersOf(ids), decryptLetter),
-    taggedMessages: async (...filter) => decryptAll(cipher, inner.taggedMessages(...filter), decryptListed),
+    taggedMessages: async (...filter) =>
+      decryptAll(cipher, inner.taggedMessages(...filter), decryptListed),
     reserve: async (...choice) => decryptAll(cipher, inner.reserve(...choice), decryptMessage),
     reserveLetters: async (...choice) =>
       decryptAll(cipher, inner.reserveLetters(...choice), decryptLetter),
@@ -115,11 +120,14 @@ function decryptAll<T>(
   return andThen(stored, (all) => cipher.withKeys(() => all.map((one) => decrypt(cipher, one))))
 }
 
-function decryptMessage(cipher: QueueCipher, message: QueueMessage): QueueMessage {
+function decryptMessage<T extends QueueMessage>(cipher: QueueCipher, message: T): T {
   return decryptContent(cipher, message.message_id, message)
 }
 
-function decryptListed<T extends { readonly message: QueueMessage }>(cipher: QueueCipher, one: T): T {
+function decryptListed<T extends { readonly message: QueueMessage }>(
+  cipher: QueueCipher,
+  one: T,
+): T {
   return { ...one, message: decryptMessage(cipher, one.message) }
 }
 

@@ -10,7 +10,13 @@ import { andThen } from '../and-then.ts'
 import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
 import type { SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
-import { ciphertextOf, decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
+import {
+  ciphertextOf,
+  decryptContent,
+  encryptContent,
+  isEncrypted,
+  keyIdOf,
+} from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
 import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
@@ -191,7 +197,11 @@ async function encryptNew<T>(
   ])
 }
 
-function decryptError<T extends Pick<JobReport, 'error'>>(cipher: QueueCipher, id: string, of: T): T {
+function decryptError<T extends Pick<JobReport, 'error'>>(
+  cipher: QueueCipher,
+  id: string,
+  of: T,
+): T {
   return of.error === null ? of : { ...of, error: cipher.decryptText(id, 'error', of.error) }
 }
 

@@ -87,7 +87,10 @@ export class JobEncrypter {
     if (name === LENDERS_SIGNAL) return signal
     if (name === CANCEL_SIGNAL) {
       const request = JSON.parse(value) as CancelRequest
-      return { ...signal, value: JSON.stringify({ ...request, reason: this.error(request.reason) }) }
+      return {
+        ...signal,
+        value: JSON.stringify({ ...request, reason: this.error(request.reason) }),
+      }
     }
     const members = start === undefined ? value : `${value},"start":${start}`
     return { ...signal, value: this.json(`signal ${name}`, members), start: start && '{}' }

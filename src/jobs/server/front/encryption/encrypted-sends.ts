@@ -2,7 +2,14 @@
 import { EncryptionError } from '../../../wire/index.ts'
 import type { Send } from '../intake.ts'
 import type { QueueState } from '../queue-state.ts'
-import { type Content, ciphertextOf, decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
+import {
+  type Content,
+  ciphertextOf,
+  decryptContent,
+  encryptContent,
+  isEncrypted,
+  keyIdOf,
+} from './encrypted-content.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
 type Sent = Pick<Send, 'fingerprint' | 'id' | 'options' | 'payload'> & Partial<Send>

@@ -64,13 +64,18 @@ export class JobKeys {
   }
 
   /** Like {@link encrypt}. Without the key, it ends the delivery and resolves with undefined. */
-  async encryptOrReturn<T>(
+  encryptOrReturn<T>(
     delivered: Delivered,
     plain: T,
     encrypt: (job: JobEncrypter) => T,
   ): Promise<T | undefined> {
+    return this.orGiveBack(delivered, () => this.encrypt(delivered, plain, encrypt))
+  }
+
+  /** Does work for a delivery. If that needs a missing key, it ends the delivery instead. */
+  async orGiveBack<T>(delivered: Delivered, work: () => MaybePromise<T>): Promise<T | undefined> {
     try {
-      return await this.encrypt(delivered, plain, encrypt)
+      return await work()
     } catch (error) {
       if (!(error instanceof EncryptionError)) throw error
       this.#cipher.faults.note(error, delivered.id)

@@ -42,7 +42,10 @@ export class KeyFaults {
     this.#faults.set(key, { fault: { queue, key, fault, example, since: since ?? at }, at })
   }
 
-  /** Returns when to offer work again. That is soon at first, since another process may have the key. */
+  /**
+   * Returns when to offer work again. That is soon at first, since another process may have the
+   * key.
+   */
   retrySeconds({ keyId }: EncryptionError): number {
     const lasted = this.#env.clock.wall() - (this.#faults.get(keyId)?.fault.since ?? 0)
     return Math.min(RETRY_SECONDS.max, RETRY_SECONDS.min + Math.max(0, lasted) / 10)

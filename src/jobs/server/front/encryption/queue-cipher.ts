@@ -3,15 +3,21 @@
  * or message, and to its place there. A process without keys has a cipher too, which reports what
  * it cannot read.
  */
-import { withTagsHeader } from '../tag-options.ts'
-import { strictErrorText } from '../../../../core/telemetry/index.ts'
+
 import type { Env } from '../../../../core/base/index.ts'
+import { strictErrorText } from '../../../../core/telemetry/index.ts'
 import { ciphertextIn, ERROR_TEXT_MAX, type StoredError } from '../../../../core/wire/index.ts'
 import type { DataKey, Keyring } from '../../../encryption/index.ts'
-import { EncryptionError, isKeyId, keyIdIn, type QueueSendOptions, tagsIn } from '../../../wire/index.ts'
+import {
+  EncryptionError,
+  isKeyId,
+  keyIdIn,
+  type QueueSendOptions,
+  tagsIn,
+} from '../../../wire/index.ts'
 import type { MaybePromise } from '../intake.ts'
+import { withTagsHeader } from '../tag-options.ts'
 import { KeyFaults } from './key-faults.ts'
-
 
 const REMEMBERED_MAX = 10_000
 
@@ -35,7 +41,7 @@ export class QueueCipher {
    * @throws {EncryptionError}
    */
   choose(options: QueueSendOptions): string | undefined {
-    return this.keyring?.choose(this.queue, tagsIn(withTagsHeader(this.queue, options).headers))
+    return this.keyring?.choose(this.queue, tagsIn(withTagsHeader(this.queue, options).headers ?? undefined))
   }
 
   /**

@@ -80,7 +80,9 @@ export class QueueEncryption {
   refusalOf(
     id: string,
     read: Partial<
-      Pick<JobHistoryPage, 'signals' | 'steps'> & Pick<StoredJob, 'message'> & Pick<JobReport, 'result'>
+      Pick<JobHistoryPage, 'signals' | 'steps'> &
+        Pick<StoredJob, 'message'> &
+        Pick<JobReport, 'result'>
     >,
   ): EncryptionError | undefined {
     const { message, result, signals = [], steps = [] } = read

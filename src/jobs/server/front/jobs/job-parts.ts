@@ -1,14 +1,16 @@
 /** The formats of the parts that a job keeps beside its row, which all storages share. */
-import { ENCRYPTED_PART, readablePart } from '../../../wire/index.ts'
+
 import { RawJson, type StoredError } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   type DependencyOutcome,
+  ENCRYPTED_PART,
   JOB_WAITER_HEADER,
   type JobReference,
   type QueueSendOptions,
   RUN_TIMEOUT_HEADER,
+  readablePart,
   referenceText,
   tagsIn,
   termsOf,

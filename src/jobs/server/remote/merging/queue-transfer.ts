@@ -6,10 +6,10 @@
  * can accept their acknowledgements and rejections.
  */
 
-import { KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Env, LogScope } from '../../../../core/base/index.ts'
 import type { QueueEntry, RawJson } from '../../../../core/wire/index.ts'
+import { KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
 import type { HeldQueue } from '../../diagnosis/division-doctor.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
@@ -227,7 +227,9 @@ export class QueueTransfer {
     const offers = this.#deps.fabric.catalog.functionsNamed('queue_nack')
     const offer = offers.find(({ node_id }) => node_id === this.target)
     if (offer !== undefined && !offer.tags.includes(KNOWS_ENCRYPTION_TAG))
-      throw new Error('its messages may be encrypted, and that node runs a release without encryption; upgrade it')
+      throw new Error(
+        'its messages may be encrypted, and that node runs a release without encryption; upgrade it',
+      )
   }
 
   /** Sends the repeat keys, because repeated sends go to the target from now on. */

@@ -1,6 +1,5 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
 
-import { isEncrypted, KNOWS_ENCRYPTION } from './encrypted-work.ts'
 import {
   APPLIES_EVENTS,
   ENTERING_COLUMNS,
@@ -10,6 +9,7 @@ import {
   jobsIn,
 } from '../life-cycle.ts'
 import { isJob } from '../older-rows.ts'
+import { isEncrypted, KNOWS_ENCRYPTION } from './encrypted-work.ts'
 import { BY_LOOKUP, deliveriesMax } from './fragments.ts'
 
 export const MESSAGE_FUNCTIONS = `

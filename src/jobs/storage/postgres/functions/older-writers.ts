@@ -4,7 +4,7 @@
  * `life-cycle.ts`. They also serve an operator who changes messages by hand. They do not run for
  * the statements of this release.
  */
-import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
+
 import {
   ENTERING_COLUMNS,
   EVENTS,
@@ -15,6 +15,7 @@ import {
   REDRIVEN_COLUMNS,
 } from '../life-cycle.ts'
 import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
+import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
 import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
 import { tagsInText } from './tags.ts'
 

@@ -70,7 +70,10 @@ interface OfFetches {
 }
 
 /** Returns messages in flight to their queues, without counting the attempt. */
-export const giveBack = (condition: string, changes = `attempt = attempt - 1, due = ${DUE_IF_REPLACED}`): string => `
+export const giveBack = (
+  condition: string,
+  changes = `attempt = attempt - 1, due = ${DUE_IF_REPLACED}`,
+): string => `
   WITH returned AS (
     UPDATE mpreg.message m
     SET ${changes}, owner = NULL, consumers = NULL

@@ -6,10 +6,10 @@
  * The rows of open jobs are also kept in memory. Ended jobs, and the parts of all jobs, are only in
  * the {@link JobArchive}.
  */
-import { cutError } from '../../../../../core/wire/index.ts'
+
 import { type Cancel, copiedText, type Env } from '../../../../../core/base/index.ts'
 import { readIntact } from '../../../../../core/storage/index.ts'
-import { type StoredError, workflowOfQueue } from '../../../../../core/wire/index.ts'
+import { cutError, type StoredError, workflowOfQueue } from '../../../../../core/wire/index.ts'
 import {
   hasEnded,
   INTERRUPTED_NOTE,
