@@ -1,4 +1,5 @@
 /** The one place where benchmarks create nodes, so that every figure describes what users run. */
+import { randomBytes } from 'node:crypto'
 import { root } from '../scripts/bootstrap.mjs'
 import type { Node, SettingsInput } from '../src/index.ts'
 
@@ -16,6 +17,7 @@ export interface NodeVariant {
   readonly checkout?: string | undefined
   /** False for the contender that shows what monitoring costs. */
   readonly monitored?: boolean | undefined
+  readonly encrypted?: boolean | undefined
 }
 
 export const UNMONITORED = { monitored: false } as const satisfies NodeVariant
@@ -29,7 +31,10 @@ export async function createBenchNode(
   const { monitored = true } = variant
   return createNode(
     { ...NODE_SETTINGS, ...(!monitored && { monitoringEnabled: false }), ...settings },
-    { logSink },
+    {
+      logSink,
+      ...(variant.encrypted && { encryption: { current: 'k1', keys: { k1: randomBytes(32) } } }),
+    },
   )
 }
 

@@ -1,7 +1,7 @@
 /**
- * Measures workflows in three parts: steps in PostgreSQL beside DBOS, what waiting runs cost a
- * node, and whether a step gets more expensive in a long run. The variables WAITING and LONG_STEPS
- * make the last two parts smaller.
+ * Measures workflows in three parts: steps in PostgreSQL beside DBOS and with encryption, what
+ * waiting runs cost a node, and whether a step gets more expensive in a long run. The variables
+ * WAITING and LONG_STEPS make the last two parts smaller.
  */
 import { Pool } from 'pg'
 import { createPostgresServer } from '../test/node/storage/postgres-server.ts'
@@ -24,19 +24,48 @@ const LONG_RUNS_MAX = 6
 /** A sleep of less than 100 ms would keep its worker, and this one must suspend the run. */
 const SLEEP_MS = 120
 
+interface Contender extends NodeVariant {
+  readonly name: string
+  readonly role: string
+}
+
+interface Comparison {
+  readonly ours: Contender
+  readonly theirs: Contender
+  readonly aim: string
+}
+
+const MPREG: Contender = { name: 'mpreg', role: 'workflow-node' }
+const WITH_DBOS: Comparison = {
+  ours: MPREG,
+  theirs: { name: 'dbos', role: 'dbos-workflows' },
+  aim: '>= 7',
+}
+const WITH_ENCRYPTION: Comparison = {
+  ours: { ...MPREG, name: 'encrypted', encrypted: true },
+  theirs: { ...MPREG, name: 'plain' },
+  aim: '>= 0.9',
+}
+
 export async function benchWorkflows(options: BenchOptions): Promise<void> {
   const report = new Report('workflows')
   const wanted = (options.only ?? '').split(',')
   const isWanted = (name: string): boolean => wanted.some((part) => name.includes(part))
   const loads = [IN_FLIGHT, 1].filter((inFlight) => isWanted(`dbos_${inFlight}`))
-  if (loads.length > 0) await compareWithDbos(report, loads, options)
+  if (loads.length > 0) await compareSteps(report, WITH_DBOS, loads, options)
+  if (isWanted('encryption')) await compareSteps(report, WITH_ENCRYPTION, [IN_FLIGHT], options)
+  if (options.beside !== undefined && isWanted('beside')) {
+    const theirs = { name: 'beside', role: 'workflow-node', checkout: options.beside }
+    await compareSteps(report, { ours: MPREG, theirs, aim: 'about 1' }, [IN_FLIGHT], options)
+  }
   if (isWanted('waiting')) await measureWaiting(report, options)
   if (isWanted('long')) await measureLongRuns(report, options)
   report.print()
 }
 
-async function compareWithDbos(
+async function compareSteps(
   report: Report,
+  pair: Comparison,
   loads: readonly number[],
   { monitoringCost, runs, seconds }: BenchOptions,
 ): Promise<void> {
@@ -45,17 +74,21 @@ async function compareWithDbos(
   const roles: Role<WorkflowLoad>[] = []
   try {
     const admin = new Pool({ connectionString: server.url })
-    async function start(name: string, variant: NodeVariant = {}): Promise<Role<WorkflowLoad>> {
+    async function start({
+      name: _,
+      role: file,
+      ...variant
+    }: Contender): Promise<Role<WorkflowLoad>> {
       const database = `bench_${roles.length}`
       await admin.query(`CREATE DATABASE ${database}`)
       const databaseUrl = server.url.replace(/postgres$/, database)
-      const started = await startRole<WorkflowLoad>(role(name), { databaseUrl, ...variant })
+      const started = await startRole<WorkflowLoad>(role(file), { databaseUrl, ...variant })
       roles.push(started)
       return started
     }
-    const ours = await start('workflow-node')
-    const theirs = await start('dbos-workflows')
-    const unmonitored = monitoringCost ? await start('workflow-node', UNMONITORED) : undefined
+    const ours = await start(pair.ours)
+    const theirs = await start(pair.theirs)
+    const unmonitored = monitoringCost ? await start({ ...pair.ours, ...UNMONITORED }) : undefined
     await admin.end()
     for (const inFlight of loads) {
       for (const one of roles) await one.ask('throughput', { inFlight, seconds: WARM_UP_SECONDS })
@@ -64,16 +97,16 @@ async function compareWithDbos(
         return inFlight === 1 ? 1000 / rate : rate
       }
       report.pair(
-        `mpreg_vs_dbos_${inFlight}`,
+        `${pair.ours.name}_vs_${pair.theirs.name}_${inFlight}`,
         inFlight === 1 ? 'ms/step' : 'steps/s',
-        [`mpreg_${inFlight}`, `dbos_${inFlight}`],
+        [`${pair.ours.name}_${inFlight}`, `${pair.theirs.name}_${inFlight}`],
         await measurePairs(
           runs,
           measure(ours),
           measure(theirs),
           unmonitored && measure(unmonitored),
         ),
-        inFlight === 1 ? '<= 1' : '>= 7',
+        inFlight === 1 ? '<= 1' : pair.aim,
       )
     }
   } finally {

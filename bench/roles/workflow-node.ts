@@ -20,11 +20,11 @@ const MONTH_MS = 30 * 86_400_000
 /** The number of runs that `fill` starts concurrently. */
 const LANES = 500
 
-const { monitored, ...storage } = roleInput<WorkflowStorage & Pick<NodeVariant, 'monitored'>>()
+const { checkout, encrypted, monitored, ...storage } = roleInput<WorkflowStorage & NodeVariant>()
 // The sources are loaded first, so that their import does not count as a part of the start.
-await loadCheckout({})
+await loadCheckout({ checkout })
 const beganMs = performance.now()
-const node = await createBenchNode(storage, { monitored })
+const node = await createBenchNode(storage, { checkout, encrypted, monitored })
 await node.start()
 let waits = 0
 const workers = [

@@ -2,10 +2,16 @@
  * Watches jobs for a client or a consumer. All watched jobs of a queue share a few long polls of
  * `queue_job_status`.
  */
-import { thrownClassOf } from '../../core/wire/browser.ts'
+
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
 import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
-import { copyValue, MISSING_FUNCTION_TEXT, RPC_CODES, RpcError } from '../../core/wire/browser.ts'
+import {
+  copyValue,
+  MISSING_FUNCTION_TEXT,
+  RPC_CODES,
+  RpcError,
+  thrownClassOf,
+} from '../../core/wire/browser.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../wire/browser.ts'
 import type { JobId } from './job-api.ts'
 

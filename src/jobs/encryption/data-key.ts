@@ -3,20 +3,23 @@
  * 800-38D, section 8.3), which a busy cluster reaches in days. So the secret only derives subkeys,
  * each from a random salt with HKDF (RFC 5869), and each ciphertext names its salt.
  */
-import type { Random } from '../../core/base/index.ts'
+
 import {
   createCipheriv,
   createDecipheriv,
   createHmac,
   createSecretKey,
+  hash,
   hkdfSync,
   type KeyObject,
 } from 'node:crypto'
+import type { Random } from '../../core/base/index.ts'
 import { CIPHERTEXT_START } from '../../core/wire/index.ts'
 import { EncryptionError } from '../wire/index.ts'
 
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
+const SEED_BYTES = 16
 const TAG_BYTES = 16
 const SALT_BYTES = 12
 /**
@@ -57,7 +60,10 @@ export class DataKey {
   encrypt(text: string, place: string): string {
     if (this.#own === undefined || ++this.#uses % USES_MAX === 0)
       this.#own = this.#derive(this.#random.bytes(SALT_BYTES))
-    const nonce = this.#random.bytes(NONCE_BYTES)
+    // Processes that were restored from one snapshot may draw the same random bytes. The hash still
+    // gives them different nonces for different values.
+    const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString('hex')
+    const nonce = hash('sha256', `${seed}${place}\0${text}`, 'buffer').subarray(0, NONCE_BYTES)
     const cipher = createCipheriv(CIPHER, this.#own.key, nonce).setAAD(Buffer.from(place))
     const data = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()])
     return `${this.#start}${this.#own.label}:${data.toString('base64url')}`

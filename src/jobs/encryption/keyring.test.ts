@@ -47,9 +47,7 @@ it('tells a wrong secret from a changed value', () => {
 })
 
 it('writes the format that the reference describes', () => {
-  const [name, version, id, label = '', text = ''] = keyOf(SECRET)
-    .encrypt('é', 'here')
-    .split(':')
+  const [name, version, id, label = '', text = ''] = keyOf(SECRET).encrypt('é', 'here').split(':')
   expect([name, version, id]).toEqual(['mpreg-encrypted', '1', 'k'])
   const [salt, data] = [Buffer.from(label, 'base64url'), Buffer.from(text, 'base64url')]
   const derived = Buffer.from(

@@ -118,7 +118,9 @@ export class Keyring {
     if (secret === undefined)
       return new EncryptionError('key_unavailable', id, `keys() must return ${KEY_WANTED}`)
     const known = this.#keys.get(id)?.found
-    return known instanceof DataKey && known.hasSecret(secret) ? known : new DataKey(id, secret, this.#env.random)
+    return known instanceof DataKey && known.hasSecret(secret)
+      ? known
+      : new DataKey(id, secret, this.#env.random)
   }
 
   #nowMs(): number {

@@ -19,7 +19,13 @@ async function setUp() {
     keys: (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
   }
   const settings = { defaults: '0.7', enableDefaultQueue: true } as const
-  const fabric = await createTestFabric({ nodes: 1, seed: 1, monitored: true, encryption, settings })
+  const fabric = await createTestFabric({
+    nodes: 1,
+    seed: 1,
+    monitored: true,
+    encryption,
+    settings,
+  })
   onTestFinished(() => fabric.close())
   const pause = (ms: number) => new Promise<void>((end) => fabric.env(0).timers.after(ms, end))
   return { fabric, node: fabric.node(0), pause, vault }

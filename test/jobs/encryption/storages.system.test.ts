@@ -133,7 +133,10 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
         keys: async (id) => secretOf(id),
       })
       await node.declareQueue('ticks')
-      await node.anywhere.queues.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick' })
+      await node.anywhere.queues.schedule('ticks', 'often', {
+        cron: '* * * * * *',
+        payload: 'tick',
+      })
       expect(await new Promise((end) => node.consume('ticks', ({ payload }) => end(payload)))).toBe(
         'tick',
       )
@@ -223,7 +226,10 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       await expect((await first.submit('work', 'bad')).result()).rejects.toThrow('no')
       await failing.stop()
       const waiting = await first.submit('work', 'waiting')
-      await first.anywhere.queues.schedule('work', 'often', { cron: '* * * * * *', payload: 'tick' })
+      await first.anywhere.queues.schedule('work', 'often', {
+        cron: '* * * * * *',
+        payload: 'tick',
+      })
       await first.stop()
 
       const older = await start(undefined, await loadOlderRelease())
@@ -240,7 +246,9 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       expect(seen).toEqual(['plain'])
 
       const last = await start(withKeys('k1'))
-      last.consume('work', (job) => [job.payload, job.attempt, ...(job.results ?? [])], { onFailed: note })
+      last.consume('work', (job) => [job.payload, job.attempt, ...(job.results ?? [])], {
+        onFailed: note,
+      })
       expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
       expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1, 'done'])
       await eventually(() => expect(seen).toEqual(['plain', 'bad']))

@@ -212,6 +212,32 @@ describe('the doctor on queues', () => {
     expect(found[0]?.unexplained).toBe("It waits for signal 'approval'.")
   })
 
+  it.each([
+    { facts: { encrypts: true }, finds: [] },
+    { facts: {}, finds: [] },
+    {
+      facts: { encrypts: true, unencrypted: [{ queue: 'mails', example: 'm1' }] },
+      finds: ['warning encryption_incomplete b'],
+    },
+    {
+      facts: {
+        key_faults: [{ queue: 'mails', key: 'k1', fault: 'key_wrong', example: 'm1', since: 0 }],
+      },
+      finds: ['critical encryption_key_unusable mails k1'],
+    },
+  ])('judges the keys of a node (%#)', ({ facts, finds }) => {
+    const first = { node_id: 'a', cluster_id: 'c', wall_clock: 60 }
+    const found = queueDoctor.examine(
+      examination([
+        { ...first, encrypts: true },
+        { ...first, node_id: 'b', ...facts },
+      ]),
+    )
+    expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+      finds,
+    )
+  })
+
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {
     const failing_hooks = [{ queue: 'mails', job: 'j1', times: 3, since: 0 }]
     const found = queueDoctor.examine(

@@ -1,4 +1,5 @@
 /** Reports work that waits for an encryption key, and values that are stored without encryption. */
+
 import {
   commands,
   type Examination,
@@ -6,11 +7,13 @@ import {
   factsOf,
   rule,
   subjects,
+  UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { ENCRYPTION_REMEDIES, type EncryptionFault, encryptionFaultText } from '../../wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueListFacts } from './doctor-rules.ts'
+import { delaysIn } from './limit-doctor.ts'
 
 const { flag, listOf, optional, record, text, time } = factsOf
 
@@ -58,6 +61,8 @@ const keyUnusable = rule({
   subject: ({ key, queue }) => `${queue} ${key}`,
   subjects: ({ by, queue }) => [subjects.queue(by.cluster_id, queue)],
   since: ({ since }) => since,
+  causes: ({ by, queue }) => delaysIn(by.cluster_id, [queue]),
+  explainsCases: UNSERVED_CASES,
   summary: ({ by, fault, key, queue }) =>
     `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}.`,
   evidence: ({ by, example }) => [`${by.node_id}: the latest case is ${example}`],

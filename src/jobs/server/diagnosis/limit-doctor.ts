@@ -112,7 +112,7 @@ function waitsBehind({
   return [`limit '${waitName(name)}'`, ...queues.map((queue) => jobWaitReason(waitName(queue)))]
 }
 
-function delaysIn(cluster: string, queues: readonly string[]) {
+export function delaysIn(cluster: string, queues: readonly string[]) {
   return queues.flatMap((queue) => [
     faults.consumersFailing(cluster, queue),
     faults.awaited(jobWaitReason(queue)),

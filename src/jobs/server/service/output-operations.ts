@@ -33,7 +33,8 @@ export function outputOperations(
     operationAtQueue(access, 'queue_job_output_mark', async (queue, input) => {
       checkPlaces(queue.name, input.job_id, { attempt: input.attempt })
       const claim = claimOf(input)
-      const mark = () => outputs.change(queue, claim, changeIn(queue.name, input.job_id, input.change))
+      const mark = () =>
+        outputs.change(queue, claim, changeIn(queue.name, input.job_id, input.change))
       return (await queue.encryption.keys.orGiveBack(claim, mark)) ?? { is_held: false as const }
     }),
     operationAtQueue(access, 'queue_job_output_store', async (queue, input) => {

@@ -51,7 +51,9 @@ export function stepOperations(
       for (const place of dropped) checkPlaces(queue.name, id, { dropped: place })
       const [start] = recordsIn(queue.name, records)
       const claim = claimOf(input)
-      await queue.encryption.keys.orGiveBack(claim, () => jobs.outputs.settleBeforeRestart(queue, claim))
+      await queue.encryption.keys.orGiveBack(claim, () =>
+        jobs.outputs.settleBeforeRestart(queue, claim),
+      )
       if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
       const stored = await queue.jobs.steps.restart(claim, records, dropped)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }

@@ -41,7 +41,10 @@ export class QueueCipher {
    * @throws {EncryptionError}
    */
   choose(options: QueueSendOptions): string | undefined {
-    return this.keyring?.choose(this.queue, tagsIn(withTagsHeader(this.queue, options).headers ?? undefined))
+    return this.keyring?.choose(
+      this.queue,
+      tagsIn(withTagsHeader(this.queue, options).headers ?? undefined),
+    )
   }
 
   /**
