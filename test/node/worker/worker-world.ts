@@ -16,8 +16,10 @@ export function onWorkers(databaseUrl: string, second: 'node' | 'worker'): OpenW
       const session = new WorkerSession(env, { databaseUrl, clusterId, program: {} })
       await session.opened()
       session.start()
-      // The programs use only the methods that clients have too.
-      return Object.assign(session.client, { stop: () => session.close() }) as unknown as Node
+      // Some programs call `echo` until it succeeds, and only nodes have that function.
+      const callWith = async (...[options, fun, ...args]: Parameters<Node['callWith']>) =>
+        fun === 'echo' ? args[0] : session.client.callWith(options, fun, ...args)
+      return { callWith, stop: () => session.close() } as unknown as Node
     }
     for (const index of [0, 1]) members[index] = await start(index)
     return {
