@@ -68,7 +68,7 @@ export function connect<A extends Api = never>(
 /** Creates a client that accepts any names and values. */
 export function connect(target: string | DatabaseWorkerOptions): Promise<UntypedDatabaseWorker>
 export async function connect(target: string | DatabaseWorkerOptions): Promise<unknown> {
-  const { contract, defaults = '0.6' }: DatabaseWorkerOptions = Object(target)
-  return substituteFor({ contract, defaults }) ?? connectWorker(target)
+  const { contract, defaults = '0.6', encryption }: DatabaseWorkerOptions = Object(target)
+  return substituteFor({ contract, defaults, encryption }) ?? connectWorker(target)
 }
 export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'

@@ -6,6 +6,7 @@
 
 export interface SubstitutedNode {
   readonly contract?: unknown
+  readonly encryption?: unknown
   readonly defaults?: string | null | undefined
   /** The application's function that defines its workflows, if the node would have called it. */
   readonly setup?: ((node: never) => unknown) | undefined

@@ -44,11 +44,11 @@ export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions
   const problem = optionProblem('createNextNode', options, OPTIONS)
   if (problem !== undefined) throw new InvalidOptionError(problem)
-  const { contract, serverless, settings, setup } = options
+  const { contract, encryption, serverless, settings, setup } = options
   if (serverless !== undefined) checkServerless(serverless)
   const defaults = settings?.defaults === undefined ? '0.6' : settings.defaults
   const asWorker = (node: never) => setup?.(node, { isWorker: true })
-  const substitute = substituteFor({ contract, defaults, setup: asWorker })
+  const substitute = substituteFor({ contract, defaults, encryption, setup: asWorker })
   if (substitute !== undefined) return substitute
   const keeper = keeperWith(options)
   const current = () =>

@@ -163,7 +163,7 @@ export class JobFollowers {
   #deliverReport(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
     if (report === undefined || this.#polls.get(queue)?.has(follower) !== true) return
     const { listener } = follower
-    const isOpen = isOpenJob(report.state)
+    const isOpen = isOpenJob(report.state) && !report.unreadable
     follower.wasSeen = true
     follower.version = isOpen ? report.version : PAST_VERSION + report.version
     if (!isOpen && !listener.pastEnd) this.#remove(queue, follower)

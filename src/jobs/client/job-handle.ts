@@ -144,8 +144,7 @@ class JobHandle<R> implements Job<R> {
   }
 
   #statusOf<P = string>(report: JobReport<unknown>): JobStatus<R, P> {
-    const { attempts, error, progress, state, unreadable, waits_for } = report
-    if (unreadable) throw new OperationRefusedError(unreadable)
+    const { attempts, error, progress, state, waits_for } = readable(report)
     const { checks } = this.#jobs
     const result =
       checks === undefined ? report.result : checks.decodeFor(this.queue, report.result)
@@ -170,7 +169,8 @@ class JobHandle<R> implements Job<R> {
   ): AsyncIterableIterator<P> {
     checkHandleOptions('progress', options)
     let seen = 0
-    for await (const { progress, progress_count: count } of this.#reports(options)) {
+    for await (const report of this.#reports(options)) {
+      const { progress, progress_count: count } = readable(report)
       // The count starts over when the queue's node restarts.
       const unseen = count < seen ? count : count - seen
       seen = count
@@ -260,4 +260,9 @@ export function checkJob(what: string, given: Partial<JobId> | undefined): void 
   throw new InvalidOptionError(
     `${what} needs the name of a queue and an id of 1 to 128 visible ASCII characters, got ${String(queue)} and ${String(id)}${hint}`,
   )
+}
+
+function readable(report: JobReport<unknown>): JobReport<unknown> {
+  if (report.unreadable) throw new OperationRefusedError(report.unreadable)
+  return report
 }

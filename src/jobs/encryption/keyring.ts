@@ -2,7 +2,7 @@
  * The keys of a process. Those that a function supplies are cached, so that most uses need no wait.
  */
 
-import { type Env, withTimeLimit } from '../../core/base/index.ts'
+import { type Env, isThenable, withTimeLimit } from '../../core/base/index.ts'
 import { strictErrorText } from '../../core/telemetry/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 import { EncryptionError, isKeyId, type Tags } from '../wire/index.ts'
@@ -79,32 +79,49 @@ export class Keyring {
   load(id: string): Promise<void> | undefined {
     if (this.#find === undefined || !isKeyId(id)) return undefined
     if ((this.#keys.get(id)?.untilMs ?? 0) > this.#nowMs()) return undefined
-    const lookup = this.#lookups.get(id) ?? this.#lookUp(id, this.#find)
-    this.#lookups.set(id, lookup)
-    return lookup
+    return this.#lookups.get(id) ?? this.#lookUp(id, this.#find)
   }
 
   /** @throws {EncryptionError} If the latest {@link load} did not find the key. */
   get(id: string): DataKey {
-    const found = this.#keys.get(id)?.found ?? new EncryptionError('key_missing', id)
+    const found = this.#keys.get(id)?.found
     if (found instanceof DataKey) return found
-    throw found
+    if (this.#lookups.has(id))
+      throw new EncryptionError(
+        'key_unavailable',
+        id,
+        'a synchronous method cannot wait for keys()',
+      )
+    throw found ?? new EncryptionError('key_missing', id)
   }
 
-  async #lookUp(id: string, find: KeyFinder): Promise<void> {
+  #lookUp(id: string, find: KeyFinder): Promise<void> | undefined {
     const unavailable = (why: string) => new EncryptionError('key_unavailable', id, why)
     const late = () => unavailable(`keys() has not answered within ${LOOKUP_MS_MAX} ms`)
-    let found: CachedKey['found']
-    try {
-      const key = await withTimeLimit(this.#env.timers, LOOKUP_MS_MAX, async () => find(id), late)
-      found = this.#keyIn(id, key)
-    } catch (error) {
-      // Some key services answer with an error for a revoked key, so the cached one must go.
-      found =
+    const found = (key: unknown) => this.#keep(id, this.#keyIn(id, key))
+    // Some key services answer with an error for a revoked key, so the cached one must go.
+    const failed = (error: unknown) =>
+      this.#keep(
+        id,
         error instanceof EncryptionError
           ? error
-          : unavailable(`keys() threw ${strictErrorText(errorLine(error))}`)
+          : unavailable(`keys() threw ${strictErrorText(errorLine(error))}`),
+      )
+    try {
+      const answer = find(id)
+      if (!isThenable(answer)) return void found(answer)
+      const lookup = withTimeLimit(this.#env.timers, LOOKUP_MS_MAX, async () => answer, late).then(
+        found,
+        failed,
+      )
+      this.#lookups.set(id, lookup)
+      return lookup
+    } catch (error) {
+      return void failed(error)
     }
+  }
+
+  #keep(id: string, found: CachedKey['found']): void {
     this.#lookups.delete(id)
     this.#keys.delete(id)
     if (this.#keys.size >= KEYS_MAX) this.#keys.delete(this.#keys.keys().next().value as string)

@@ -12,6 +12,7 @@ import {
 } from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
+import type { EncryptionOptions } from '../encryption/index.ts'
 import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
 import type { RunDeps } from '../workflows/open-step.ts'
 import type { Definition } from '../workflows/run-driver.ts'
@@ -22,6 +23,7 @@ import type { RunExport } from './run-export.ts'
 
 export interface NodeOptions {
   readonly contract?: Contract | undefined
+  readonly encryption?: EncryptionOptions | undefined
   /** With `as exported`, they are inferred from the queue of the exported run. */
   readonly defaults?: DefaultsRelease | 'as exported' | null | undefined
 }
@@ -36,13 +38,16 @@ interface Defined extends Omit<DefinedWorkflow, 'flags'>, Pick<NodeOptions, 'def
 
 export class WorkflowCode {
   readonly #workflows = new Map<string, Defined>()
+  /** The keys of the application, with which a command can read its runs from the database. */
+  encryption: EncryptionOptions | undefined
 
   get names(): string[] {
     return [...this.#workflows.keys()]
   }
 
   /** Returns what the application gets in place of a node or a client. */
-  createNode({ contract, defaults }: NodeOptions): unknown {
+  createNode({ contract, defaults, encryption }: NodeOptions): unknown {
+    this.encryption ??= encryption
     const checks = contract?.createChecks(createRealEnv({ log: silentLog }))
     const workflow = (name: string, define: Definition, options: WorkflowOptions = {}) => {
       checkWorkflowOptions('workflow', options)

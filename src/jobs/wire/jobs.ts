@@ -15,6 +15,11 @@ import type { Tags } from './tags.ts'
  */
 export const JOB_HEADER = 'x-mpreg-job'
 
+export const RESERVED_HEADER_PREFIX = 'x-mpreg-'
+
+/** Records how a dead letter has failed, while it is a message of another queue. */
+export const DEATH_HEADER = 'x-mpreg-death'
+
 /** Marks the message of a retried job, so that a queue with deduplication accepts it again. */
 export const JOB_RETRY_HEADER = 'x-mpreg-job-retry'
 
@@ -129,7 +134,7 @@ export interface JobReport<Result = RawJson | null> {
    * application's users do not get it, and older nodes leave it out.
    */
   readonly error_details?: StoredError
-  /** Set if the result or the error is still encrypted. It says which key the node needs. */
+  /** Set if the node cannot decrypt the report, and says why. The job then seems to be waiting. */
   readonly unreadable?: string
   /** For a blocked job, the dependencies that have not completed yet. */
   readonly waits_for: readonly JobReference[]

@@ -9,6 +9,7 @@ import {
   thrownClassOf,
   workflowOfQueue,
 } from '../../core/wire/index.ts'
+import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import {
   checkDeploy,
   exportRun,
@@ -59,9 +60,12 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
   const options = { failureCode: EXIT_UNCHECKED, verbose: verboseWanted(flags) }
   return runBesideApplication(options, async () => {
     let outcome: readonly [string, number] = ['', EXIT_UNCHECKED]
-    // The command's own connection must exist before the application is loaded.
-    await withRuns(flags, async (source, queueNames) => {
-      const code = await loadApplication(file)
+    let loading: ReturnType<typeof loadApplication> | undefined
+    const load = () => (loading ??= loadApplication(file))
+    const keys = async () => (await load()).encryption
+    // A connection to a node must exist before the application is loaded.
+    await withRuns({ ...flags, keys }, async (source, queueNames) => {
+      const code = await load()
       const { finished, workflow: workflows = code.names } = flags
       const unknown = workflows.find((name) => !code.names.includes(name))
       if (unknown !== undefined)
@@ -85,7 +89,10 @@ export function checkCommand(file: string, flags: CheckFlags): Promise<never> {
 
 /** Reads runs from the database if there is one, so that no node has to be reachable. */
 async function withRuns(
-  flags: ConnectionFlags,
+  {
+    keys,
+    ...flags
+  }: ConnectionFlags & { readonly keys?: () => Promise<EncryptionOptions | undefined> },
   use: (source: RunSource, queueNames: () => Promise<string[]>) => Promise<void>,
 ): Promise<void> {
   const target = flags.url === undefined ? defaultTarget() : undefined
@@ -94,13 +101,21 @@ async function withRuns(
       use(client, () => queuesAt(client)).catch(explainOldNode),
     )
   const { connectToDatabase } = await import('../../jobs/database-client/index.ts')
-  const client = await connectToDatabase({ databaseUrl: target.url, clusterId: target.cluster })
+  const client = await connectToDatabase({
+    databaseUrl: target.url,
+    clusterId: target.cluster,
+    encryption: await keys?.(),
+  })
   try {
     await use(client, () => client.queueNames())
   } catch (cause) {
     if (cause instanceof CommandFailure || !(cause instanceof Error)) throw cause
+    const advice =
+      thrownClassOf(cause) === 'EncryptionError'
+        ? '. To read them through a node that has the key, pass --url.'
+        : ''
     throw new CommandFailure(
-      `The runs cannot be read through ${target.source}: ${cause.message.replace('as clusterId', 'in MPREG_CLUSTER_ID')}`,
+      `The runs cannot be read through ${target.source}: ${cause.message.replace('as clusterId', 'in MPREG_CLUSTER_ID')}${advice}`,
       { cause },
     )
   } finally {

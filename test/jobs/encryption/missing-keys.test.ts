@@ -16,7 +16,7 @@ async function setUp() {
   const encryption: EncryptionOptions = {
     current: 'shared',
     keyFor: ({ tags }) => tags.tenant,
-    keys: (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
+    keys: async (id) => (id === 'acme' && vault.fault ? vault.fault() : secretOf(id)),
   }
   const settings = { defaults: '0.7', enableDefaultQueue: true } as const
   const fabric = await createTestFabric({
@@ -109,4 +109,32 @@ it('a send that waits for its key is not overtaken', async () => {
   await fabric.settle(Promise.all([node.send('line', 1, ACME), node.send('line', 2)]))
   const waiting = await fabric.settle(node.queues.peek('line'))
   expect(waiting.map(({ payload }) => payload)).toEqual([0, 1, 2])
+})
+
+it("one tenant's unreadable failures do not hold up the hooks of others", async () => {
+  const { fabric, node, vault } = await setUp()
+  await fabric.settle(node.declareQueue('work', { maxRetries: 0 }))
+  const fail = () => Promise.reject(new Error('no'))
+  node.consume('work', fail, { onError() {} })
+  for (let at = 0; at <= 40; at++) await fabric.settle(node.submit('work', at, at < 40 ? ACME : {}))
+  vault.fault = FAULTS.lacks
+  await fabric.advance(61_000)
+  const seen: unknown[] = []
+  node.consume('work', fail, { onFailed: ({ payload }) => seen.push(payload) })
+  await fabric.advance(5_000)
+  expect(seen).toEqual([40])
+})
+
+it('a sender cannot mark its own work as encrypted', async () => {
+  const { fabric, node } = await setUp()
+  const headers = { 'x-mpreg-encrypted': 'acme' }
+  const first = await fabric.settle(node.submit('work', 1))
+  await expect(fabric.settle(node.submit('work', 2, { after: [first], headers }))).rejects.toThrow(
+    'is reserved',
+  )
+  await expect(fabric.settle(node.send('work', 3, { headers }))).rejects.toMatchObject({
+    code: 'operation_refused',
+  })
+  await fabric.advance(20_000)
+  expect(fabric.problems(0)).toEqual([])
 })

@@ -16,7 +16,8 @@ export function upgrading(url: string): OpenWorld {
     const older = await loadOlderRelease()
     const upgraded = new Set<number>()
     const releaseOf = (index: number) => (upgraded.has(index) ? undefined : older)
-    const world = await inPostgres(url)(seed, isApart, { ...options, releaseOf })
+    // The proxy that stalls statements would also cut off the migration, which contains them.
+    const world = await inPostgres(url)(seed, isApart, { ...options, canStall: false, releaseOf })
     let restarts = Promise.resolve()
     function restart(index: number): Promise<void> {
       restarts = restarts.then(() => world.restart(index))

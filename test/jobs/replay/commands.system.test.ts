@@ -1,10 +1,11 @@
 /** Follows docs/operate/jobs.md with real processes, PostgreSQL and a debugger. */
+
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import { connect, type Node, type WorkflowRun } from '../../../src/index.ts'
+import { connect, createNode, type Node, type WorkflowRun } from '../../../src/index.ts'
 import { startSite } from '../../cluster/users/users-world.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startCommand } from '../../support/run-mpreg.ts'
@@ -17,6 +18,12 @@ const MPREG = fileURLToPath(inProject('bin/mpreg'))
 const folder = mkdtempSync(join(tmpdir(), 'mpreg-replay-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
+const QUIET = {
+  host: '127.0.0.1',
+  port: 0,
+  monitoringEnabled: false,
+  logLevel: 'CRITICAL',
+} as const
 const ORDER = `async (run) => {
   const quote = await run.step('quote', () => effect({ amount: 40, currency: 'EUR' }))
   // before hold
@@ -99,6 +106,21 @@ describe.runIf(isPostgresNeeded)('with the read-only role of the guide', () => {
     onTestFinished(() => run.cancel().then(() => worker.stop()))
     const { code, stdout } = await mpreg(['check', writeWorker('same.mjs')], env)
     expect([code, stdout]).toEqual([0, expect.stringContaining('workflow refund has open runs')])
+  })
+
+  it('the check reads encrypted runs with the keys of the code, and fails without them', async () => {
+    const encryption = { current: 'k1', keys: { k1: 'ab'.repeat(32) } }
+    const databaseUrl = await database.another()
+    const node = await createNode({ ...QUIET, databaseUrl }, { encryption })
+    onTestFinished(() => node.stop())
+    await node.start()
+    await openOrders(node, ['order-1'])
+    const start = START.replace('URL })', `URL }, ${JSON.stringify({ encryption })})`)
+    const given = { DATABASE_URL: databaseUrl }
+    const checked = await mpreg(['check', writeWorker('keys.mjs', ORDER, start)], given)
+    expect([checked.code, checked.stdout]).toEqual([0, expect.stringContaining('replayed 1 open')])
+    const { code, stderr } = await mpreg(['check', writeWorker('same.mjs')], given)
+    expect([code, stderr]).toEqual([3, expect.stringMatching(/key 'k1'.* pass --url/s)])
   })
 
   it('a replay prints what the guide shows', async () => {

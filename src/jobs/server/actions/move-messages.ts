@@ -10,9 +10,11 @@
  * header {@link DEATH_HEADER} records how it failed, and makes it a dead letter again if it is
  * moved back.
  */
+
 import { mapConcurrently } from '../../../core/base/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import {
+  DEATH_HEADER,
   type DeadLetter,
   type DeathRecord,
   deathRecord,
@@ -61,7 +63,6 @@ interface Sent {
 }
 
 const AT_ONCE = 100
-const DEATH_HEADER = 'x-mpreg-death'
 /** The separator that precedes the move's id in the id of a moved message. */
 const MOVE_SEPARATOR = '~'
 /**

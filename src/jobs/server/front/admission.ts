@@ -110,7 +110,9 @@ export class Admission {
 
   /** Senders treat this refusal as temporary, so a run that starts a child waits for the key. */
   #refuseWithoutKey(send: Send, error: EncryptionError): QueueSendResult {
-    this.#state.cipher.faults.note(error, send.id ?? 'a new message')
+    // Any sender can mark a message as encrypted, which is no fault of this node.
+    if (!isEncrypted(send) || 'due_at' in send.options.headers)
+      this.#state.cipher.faults.note(error, send.id ?? 'a new message')
     return this.#refuse(send, queueRefusal('storage_failed', errorLine(error)))
   }
 

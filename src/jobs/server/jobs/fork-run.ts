@@ -1,4 +1,5 @@
 /** Stores a new run with a part of another run's history. fork-history.ts chooses that part. */
+
 import { defined } from '../../../core/base/index.ts'
 import {
   encodeJson,
@@ -14,6 +15,7 @@ import {
   isOpenJob,
   type JobState,
   type QueueSendOptions,
+  RESERVED_HEADER_PREFIX,
   RUN_INPUT_KEPT,
   type RunStart,
   type SignalRecord,
@@ -43,8 +45,6 @@ export interface ForkOrder extends ForkChoice {
  * Names the fork, so that a queue with deduplication does not take it for the original's message.
  */
 const FORK_HEADER = 'x-mpreg-run-fork'
-/** Such headers could tie the fork to the parent or the rivals of another run. */
-const RESERVED_PREFIX = 'x-mpreg-'
 
 /** Rejects with `RunNotForkableError`, `JobMovingError`, `QueueOptionError` or `StorageError`. */
 export async function forkRun(
@@ -55,7 +55,9 @@ export async function forkRun(
   const { jobs, name } = queue
   const refuse = (why: string) => new RunNotForkableError(name, originalId, why)
   if (workflowOfQueue(name) === undefined) throw refuse('only the runs of a workflow have steps')
-  const reserved = Object.keys(order.headers ?? {}).find((one) => one.startsWith(RESERVED_PREFIX))
+  const reserved = Object.keys(order.headers ?? {}).find((one) =>
+    one.startsWith(RESERVED_HEADER_PREFIX),
+  )
   if (reserved !== undefined) throw refuse(`the header ${reserved} is reserved; rename it`)
   const owner = ownerOfJob(originalId)
   if (owner === undefined && ownerOfJob(order.id) !== undefined)

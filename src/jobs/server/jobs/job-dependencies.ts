@@ -411,8 +411,8 @@ export class JobDependencies {
 
   #note(dependency: Dependency, report: JobReport | undefined): void {
     const { job, place } = dependency
+    if (report?.unreadable !== undefined && job.open.has(dependency)) return this.#park(dependency)
     if (report === undefined || isOpenJob(report.state) || !job.open.has(dependency)) return
-    if (report.unreadable !== undefined) return this.#park(dependency)
     if (job.policy === 'wait' && isRetryableJob(report.state)) return this.#park(dependency)
     this.#close(dependency)
     if (report.result !== null || job.policy === 'run')

@@ -49,6 +49,7 @@ export interface CopyReport extends JobReport {
 const REPORT_BYTES = 512
 /** The number of errors that one request reads at a time, so that it leaves room for other work. */
 const ERROR_READS_MAX = 8
+const UNREADABLE_PAUSE_MS = 250
 
 export class JobReports {
   readonly #timers: Env['timers']
@@ -78,12 +79,23 @@ export class JobReports {
     // A result that the caller has already must not take the room of other reports.
     const brief = reports.map((one) => (isSeenEnd(one, request) ? { ...one, result: null } : one))
     let sent = fitting(brief, request.bytesMax)
-    if (sent.some(mayBeEncrypted))
-      sent = await Promise.all(sent.map((one) => queue.encryption.checkReport(one)))
+    if (sent.some(mayBeEncrypted)) sent = await this.#withoutCiphertexts(queue, sent, request)
     if (request.withErrors === true && sent.some(({ state }) => state === 'failed'))
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
     return request.withCopies === true ? this.#withCopies(queue, sent, request.bytesMax) : sent
+  }
+
+  /** A caller of an earlier release asks again at once, so it has to be slowed down. */
+  async #withoutCiphertexts(
+    { encryption }: Queue,
+    reports: JobReport[],
+    { waitMs }: StatusRequest,
+  ): Promise<JobReport[]> {
+    const checked = await Promise.all(reports.map((one) => encryption.checkReport(one)))
+    if (waitMs > 0 && checked.every(({ unreadable }) => unreadable !== undefined))
+      await new Promise<void>((resolve) => this.#timers.after(UNREADABLE_PAUSE_MS, resolve))
+    return checked
   }
 
   async #withCopies(queue: Queue, reports: JobReport[], bytesMax: number): Promise<CopyReport[]> {

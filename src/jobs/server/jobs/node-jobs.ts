@@ -21,6 +21,7 @@ import {
   referenceText,
 } from '../../wire/index.ts'
 import { FailingHooks } from '../diagnosis/failing-hooks.ts'
+import { refuseEncryptedHeader } from '../front/encryption/encrypted-content.ts'
 import {
   checkJobId,
   JobMovingError,
@@ -449,6 +450,7 @@ export class NodeJobs {
   /** Submits a job with dependencies. They must already exist, which also rules out cycles. */
   async #block(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, onDependencyFailure, options, payload, topic } = job
+    refuseEncryptedHeader(queue.name, job)
     const { random } = this.#env
     const id = job.id ?? random.ulid()
     const byQueue = [...Map.groupBy(after, ({ queue_name }) => queue_name)].map(

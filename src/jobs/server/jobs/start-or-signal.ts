@@ -1,4 +1,5 @@
 /** Signals the open run of an id, or begins a new run under that id with the signal. */
+
 import type { Env } from '../../../core/base/index.ts'
 import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
@@ -11,6 +12,7 @@ import {
   RUN_INSTANCE_HEADER,
   type StepRecord,
 } from '../../wire/index.ts'
+import { refuseEncryptedHeader } from '../front/encryption/encrypted-content.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
@@ -64,6 +66,7 @@ export async function startOrSignal(
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
   const options = withTagsHeader(name, asked)
+  refuseEncryptedHeader(name, { options })
   const signal = { ...given, start: `{"input":${payload.text}}` }
   const answer = { job_id: id, error_message: null, is_new: false }
   const signalled = await jobs.signals.add(id, signal, 'sender', caller)

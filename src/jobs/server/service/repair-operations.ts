@@ -108,13 +108,21 @@ function isHold(given: unknown): given is JobHold {
   return isMessageId(hold?.job_id) && isMessageId(hold?.key)
 }
 
-async function takeFailure({ encryption, jobs }: Queue): Promise<JobFailure | null> {
+/** The failures of a tenant whose key is gone must not keep the hooks of others waiting. */
+const UNREADABLE_SKIPS_MAX = 1_000
+
+async function takeFailure(
+  queue: Queue,
+  skipsLeft = UNREADABLE_SKIPS_MAX,
+): Promise<JobFailure | null> {
+  const { encryption, jobs } = queue
   const id = await jobs.leaseFailure()
   const job = id === undefined ? undefined : await jobs.stored(id)
   // The job may have been retried in between.
   if (job?.state !== 'failed' && job?.state !== 'expired' && job?.state !== 'cancelled') return null
   // Another process may have the key, and gets the failure when this lease has ended.
-  if (encryption.refusalOf(job.id, { message: job.message }) !== undefined) return null
+  if (encryption.refusalOf(job.id, { message: job.message }) !== undefined)
+    return skipsLeft > 0 ? takeFailure(queue, skipsLeft - 1) : null
   return {
     job_id: job.id,
     receipt: String(job.sinceMs),

@@ -212,7 +212,11 @@ async function assemble(
 ): Promise<Node> {
   const { contract, machine, network } = deps
   checkDeps(deps)
-  const substitute = substituteFor({ contract, defaults: resolved.settings.defaults })
+  const substitute = substituteFor({
+    contract,
+    encryption: deps.encryption,
+    defaults: resolved.settings.defaults,
+  })
   if (substitute !== undefined) return substitute as Node
   if (resolved.settings.development)
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)

@@ -156,7 +156,7 @@ export class NodeHost {
       deps.machine,
       () => machineViews.get(settings)?.takeStorage(),
       (storage) => this.meters?.measuredStorage(storage) ?? storage,
-      { isEncrypted: deps.keyring?.current !== undefined },
+      { isEncrypted: deps.keyring !== undefined },
     )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)

@@ -1,14 +1,18 @@
 /**
  * The encrypted form of a message: one ciphertext has its payload and the application's headers.
  */
+
 import { RawJson } from '../../../../core/wire/index.ts'
 import {
+  DEATH_HEADER,
   ENCRYPTED_HEADER,
   FIRST_ID_HEADER,
   JOB_HEADER,
   type QueueMessage,
   type QueueSendOptions,
+  RESERVED_HEADER_PREFIX,
 } from '../../../wire/index.ts'
+import { QueueOptionError } from '../errors.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
 /** A message, a blocked job or a schedule. */
@@ -18,8 +22,8 @@ export interface Content {
   readonly options: QueueSendOptions
 }
 
-/** A decrypted job has this header within the node, so that it is stored with its key again. */
-const KEY_HEADER = 'x-mpreg-key'
+/** A decrypted job keeps its key among its headers, under a name that no sender can set. */
+const KEY_HEADER = Symbol('key')
 const READABLE_HEADERS: readonly string[] = ['due_at', 'schedule', 'traceparent']
 
 export function isEncrypted({ options }: Pick<Content, 'options'>): boolean {
@@ -28,7 +32,16 @@ export function isEncrypted({ options }: Pick<Content, 'options'>): boolean {
 
 /** Returns the key of a stored job, whether it has been decrypted or not. */
 export function keyIdOf({ options }: Pick<Content, 'options'>): string | undefined {
-  return options.headers?.[ENCRYPTED_HEADER] ?? options.headers?.[KEY_HEADER]
+  const headers: Partial<Record<string | symbol, string>> = options.headers ?? {}
+  return headers[ENCRYPTED_HEADER] ?? headers[KEY_HEADER]
+}
+
+/** @throws {QueueOptionError} If a sender has marked a new job as encrypted. */
+export function refuseEncryptedHeader(queue: string, job: Pick<Content, 'options'>): void {
+  if (isEncrypted(job))
+    throw new QueueOptionError(
+      `message for queue ${queue}: the header ${ENCRYPTED_HEADER} is reserved; rename it`,
+    )
 }
 
 export function ciphertextOf({ payload }: Content): string {
@@ -43,7 +56,7 @@ export function encryptContent<T extends Content>(
   content: T,
 ): T {
   if (keyId === undefined) return content
-  const { [FIRST_ID_HEADER]: _, [KEY_HEADER]: __, ...given } = content.options.headers ?? {}
+  const { [FIRST_ID_HEADER]: _, ...given } = content.options.headers ?? {}
   const { hidden = [], shown = [] } = Object.groupBy(Object.entries(given), (header) =>
     hasValue(...header) ? 'hidden' : 'shown',
   )
@@ -90,7 +103,9 @@ export function withId(message: QueueMessage, id: string): QueueMessage {
 /** Two of the queue's own headers hold values: the results of dependencies, and a moved error. */
 function hasValue(name: string, value: string): boolean {
   if (name === JOB_HEADER) return value !== '[]'
-  return name.startsWith('x-mpreg-') ? name === 'x-mpreg-death' : !READABLE_HEADERS.includes(name)
+  return name.startsWith(RESERVED_HEADER_PREFIX)
+    ? name === DEATH_HEADER
+    : !READABLE_HEADERS.includes(name)
 }
 
 function textOf(payload: Content['payload']): string {

@@ -4,19 +4,19 @@
  */
 import { isThenable } from '../../../../core/base/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
-import { JOB_PARTS, numberedPart } from '../../../storage/index.ts'
-import { ENCRYPTED_JSON, type JobReport } from '../../../wire/index.ts'
+import { JOB_PARTS, type NewJobSignal, needsNoInput, numberedPart } from '../../../storage/index.ts'
+import {
+  ENCRYPTED_JSON,
+  JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
+  type JobReport,
+  type JobState,
+} from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
-import type { SignalStore } from '../jobs/signal-store.ts'
+import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
-import {
-  ciphertextOf,
-  decryptContent,
-  encryptContent,
-  isEncrypted,
-  keyIdOf,
-} from './encrypted-content.ts'
+import { decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
 import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
@@ -28,7 +28,7 @@ export function encryptedJobs(jobs: JobStore, cipher: QueueCipher, keys: JobKeys
     ...reads(jobs, cipher),
     ...writes(jobs, cipher, keys),
     steps: encryptedSteps(jobs, cipher, keys),
-    signals: encryptedSignals(jobs.signals, cipher, keys),
+    signals: encryptedSignals(jobs, cipher, keys),
   })
 }
 
@@ -93,7 +93,7 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
     failBlocked: async (id, error, cause) =>
       jobs.failBlocked(id, await keys.encrypt({ id }, error, (job) => job.error(error)), cause),
     async block(id, given, history) {
-      const [job, parts = []] = await encryptNew(cipher, id, given, (encrypter) =>
+      const [job, parts = []] = await encryptNew(cipher, keys, id, given, (encrypter) =>
         history?.parts.map((part) => encrypter?.part(part) ?? part),
       )
       return jobs.block(id, job, history && { ...history, parts })
@@ -161,18 +161,27 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
   })
 }
 
-function encryptedSignals(signals: SignalStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
+function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
+  const { signals } = jobs
   const order = new InOrder()
+  /** If no job can take the signal, the engine is not asked: a new run may have another key. */
+  async function prepare(id: string, signal: NewJobSignal): Promise<NewJobSignal | Signalled> {
+    const job = await jobs.stored(id)
+    if (job === undefined) return { outcome: 'refused', state: 'unknown' }
+    if (!needsNoInput(job))
+      return keys.encryptWith(keys.of(id, job), id, signal, (encrypter) => encrypter.signal(signal))
+    const name = JOB_PARTS.signalKey + signal.key
+    const [known] = await jobs.partSizes(id, name)
+    return { outcome: known?.name === name ? 'repeated' : 'refused', state: job.state as JobState }
+  }
   return overriding(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(
-        id,
-        keys.encrypt({ id }, signal, (job) => job.signal(signal)),
-        (stored) => signals.add(id, stored, ...others),
+      order.pass(id, prepare(id, signal), (ready) =>
+        'outcome' in ready ? ready : signals.add(id, ready, ...others),
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),
     async start(id, given, signal, ended) {
-      const [job, { inherited, own }] = await encryptNew(cipher, id, given, (encrypter) => ({
+      const [job, { inherited, own }] = await encryptNew(cipher, keys, id, given, (encrypter) => ({
         own: encrypter?.signal(signal) ?? signal,
         inherited: ended?.signals.map((text) => encrypter?.signalRecord(text) ?? text) ?? [],
       }))
@@ -184,12 +193,14 @@ function encryptedSignals(signals: SignalStore, cipher: QueueCipher, keys: JobKe
 /** Chooses the key of a job that begins without a message, and encrypts what it begins with. */
 async function encryptNew<T>(
   cipher: QueueCipher,
+  keys: JobKeys,
   id: string,
   job: BlockedJob,
   others: (encrypter: JobEncrypter | undefined) => T,
 ): Promise<[BlockedJob, T]> {
-  if (isEncrypted(job)) throw cipher.refusal(id, ciphertextOf(job))
-  const keyId = cipher.choose(job.options)
+  // A relay holds an outcome for its run, and so shares that run's key.
+  const run = id.startsWith(JOB_RELAY_PREFIX) ? job.options.headers?.[JOB_RELAY_HEADER] : undefined
+  const keyId = run === undefined ? cipher.choose(job.options) : await keys.lookUp(run)
   cipher.remember(id, keyId)
   return cipher.withKeys(() => [
     encryptContent(cipher, keyId, id, job),

@@ -9,6 +9,7 @@ import {
   encryptContent,
   isEncrypted,
   keyIdOf,
+  refuseEncryptedHeader,
 } from './encrypted-content.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
@@ -44,6 +45,7 @@ export function encryptSchedule<T extends Content & { readonly name: string }>(
   cipher: QueueCipher,
   schedule: T,
 ): T {
+  refuseEncryptedHeader(cipher.queue, schedule)
   const keyId = cipher.choose(schedule.options)
   return encryptContent(cipher, keyId, scheduleId(schedule.name), schedule)
 }

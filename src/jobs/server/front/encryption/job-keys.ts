@@ -6,10 +6,12 @@
  * encryption does not recognise such a token. It therefore stores nothing for the worker, and tells
  * it that the delivery is over instead of handing it a history that is still encrypted.
  */
+
 import { CONSUMER_STOPPED } from '../../../../core/wire/index.ts'
 import { EncryptionError } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
+import type { StoredJob } from '../jobs/job-store.ts'
 import type { QueueEngine } from '../queue-engine.ts'
 import { keyIdOf } from './encrypted-content.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
@@ -55,12 +57,18 @@ export class JobKeys {
     plain: T,
     encrypt: (job: JobEncrypter) => T,
   ): MaybePromise<T> {
-    const cipher = this.#cipher
-    return andThen(token === undefined ? this.#lookUp(id) : token.split(SEPARATOR)[1], (keyId) =>
-      keyId === undefined
-        ? plain
-        : cipher.withKeys(() => encrypt(new JobEncrypter(cipher, keyId, id))),
-    )
+    const key = token === undefined ? this.lookUp(id) : token.split(SEPARATOR)[1]
+    return andThen(key, (keyId) => this.encryptWith(keyId, id, plain, encrypt))
+  }
+
+  encryptWith<T>(
+    keyId: string | undefined,
+    id: string,
+    plain: T,
+    encrypt: (job: JobEncrypter) => T,
+  ): MaybePromise<T> {
+    if (keyId === undefined) return plain
+    return this.#cipher.withKeys(() => encrypt(new JobEncrypter(this.#cipher, keyId, id)))
   }
 
   /** Like {@link encrypt}. Without the key, it ends the delivery and resolves with undefined. */
@@ -93,8 +101,11 @@ export class JobKeys {
     })
   }
 
-  async #lookUp(id: string): Promise<string | undefined> {
-    const message = (await this.#engine.jobs.stored(id))?.message
-    return message === undefined ? this.#cipher.recall(id) : keyIdOf(message)
+  async lookUp(id: string): Promise<string | undefined> {
+    return this.of(id, await this.#engine.jobs.stored(id))
+  }
+
+  of(id: string, job: StoredJob | undefined): string | undefined {
+    return job?.message === undefined ? this.#cipher.recall(id) : keyIdOf(job.message)
   }
 }

@@ -26,7 +26,7 @@ export class QueueCipher {
   readonly faults: KeyFaults
   readonly queue: string
   /** The keys of work that cannot be looked up: plain messages, and runs in open transactions. */
-  readonly #recentKeys = new Map<string, string | undefined>()
+  readonly #recentKeys = new Map<string, string>()
   /** The lookups that the present call of {@link withKeys} has begun. */
   #lookups: Set<Promise<void>> | undefined
 
@@ -58,12 +58,12 @@ export class QueueCipher {
 
   remember(id: string, keyId: string | undefined): void {
     if (this.#recentKeys.size >= REMEMBERED_MAX) this.#recentKeys.clear()
-    this.#recentKeys.set(id, keyId)
+    if (keyId !== undefined) this.#recentKeys.set(id, keyId)
   }
 
   /** Returns the remembered key of a message or a job, or else the current one. */
   recall(id: string): string | undefined {
-    return this.#recentKeys.has(id) ? this.#recentKeys.get(id) : this.keyring?.current
+    return this.#recentKeys.get(id) ?? this.keyring?.current
   }
 
   /**

@@ -11,7 +11,7 @@ import {
   type ReceivedQueueMessage,
 } from '../../../wire/index.ts'
 import type { DeliverMessage } from '../handler-timeout.ts'
-import type { StoredJob } from '../jobs/job-store.ts'
+import { jobReport, type StoredJob } from '../jobs/job-store.ts'
 import type { QueueEngine } from '../queue-engine.ts'
 import { ciphertextOf, decryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { encryptedEngine } from './encrypted-engine.ts'
@@ -105,11 +105,13 @@ export class QueueEncryption {
     const { job_id: id, result } = report
     // A user's text may resemble a ciphertext, so the job's message decides about those.
     const refusal = this.refusalOf(id, { result, message: (await jobs.stored(id))?.message })
-    return refusal === undefined ? report : { ...report, progress: [], unreadable: refusal.message }
+    if (refusal === undefined) return report
+    // Release 0.6.0 ignores `unreadable`, and must not take a ciphertext for the outcome.
+    return { ...jobReport(id, 'waiting'), unreadable: refusal.message }
   }
 }
 
 export function mayBeEncrypted({ error, progress, result }: JobReport): boolean {
-  if (result !== null) return result.text.startsWith(ENCRYPTED_JSON)
-  return ciphertextIn(error ?? progress.at(-1) ?? '') !== undefined
+  if (result?.text.startsWith(ENCRYPTED_JSON)) return true
+  return (ciphertextIn(error ?? '') ?? ciphertextIn(progress.at(-1) ?? '')) !== undefined
 }
