@@ -94,9 +94,24 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   )
 }
 
-function unchangedText({ answer, subject }: Facts, what: string): string {
-  if (answer === undefined || subject === null) return `Nothing has become worse about ${what}.`
+function unchangedText({ answer, chain: [first], subject }: Facts, what: string): string {
+  if (answer === undefined || subject === null)
+    return (first && hiddenGrowthText(first, what)) ?? `Nothing has become worse about ${what}.`
   return `${capitalized(what)} are no slower and fail no more often, but ${shiftText(subject.name, answer, 'the')}.`
+}
+
+/** One part can become far slower while the total hardly moves, if other waits shrink or vary. */
+function hiddenGrowthText(
+  { amount: total, measure, terms }: Link,
+  what: string,
+): string | undefined {
+  const grown = terms.find(
+    ({ amount, work }) =>
+      work !== undefined && growthOf(amount) > Math.max(2 * amount.before, total.before / 2),
+  )
+  if (measure !== 'time' || grown?.work === undefined) return undefined
+  const { before, now } = grown.amount
+  return `${capitalized(what)} are not clearly slower as a whole, but ${operationsOf(workOf(grown.work))} take ${timeText(now)} in each, up from ${timeText(before)}.`
 }
 
 export function clearDifference(cases: Facts['cases']): CaseDifference | undefined {
