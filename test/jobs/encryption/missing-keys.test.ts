@@ -128,6 +128,7 @@ it("one tenant's unreadable failures do not hold up the hooks of others", async 
 it('a sender cannot mark its own work as encrypted', async () => {
   const { fabric, node } = await setUp()
   const headers = { 'x-mpreg-encrypted': 'acme' }
+  await fabric.settle(node.declareQueue('work'))
   const first = await fabric.settle(node.submit('work', 1))
   await expect(fabric.settle(node.submit('work', 2, { after: [first], headers }))).rejects.toThrow(
     'is reserved',
