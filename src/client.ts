@@ -164,10 +164,15 @@ export type {
   JobSignal,
   JobStep,
   ListedJob,
+  ListedRun,
+  RunPage,
+  RunQuery,
   StepLimit,
+  Tags,
 } from './jobs/wire/browser.ts'
 export type {
   ForkOptions,
+  ListingWorkflowClient,
   RunHandle,
   StartOptions,
   StartOrSignalOptions,

@@ -89,6 +89,11 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    */
   readonly isShared?: boolean
   /**
+   * The functions that the action calls. Another cluster may order the action only if it may call
+   * these, and also the function `SUBJECT_NAME`.
+   */
+  readonly calls?: readonly string[]
+  /**
    * Whether the action's effect ends with the process. By default, an action that is interrupted
    * because the node is killed runs again after the restart.
    */

@@ -84,6 +84,7 @@ const GRANT: OptionRules<UserGrant> = {
   jobs: is.texts,
   submit: is.texts,
   data: is.anything,
+  tags: is.textsByName,
   limits: is.object,
 }
 

@@ -38,6 +38,7 @@ type Hook = keyof typeof SUBJECTS
 export interface AdmittedLogin {
   readonly user: User
   readonly rights: UserRights
+  readonly tags?: UserGrant['tags']
   readonly limits: Limits
   /** These two times are in Unix seconds. */
   readonly expiresAt: number | undefined
@@ -179,6 +180,7 @@ export class Logins {
     return {
       user: Object.freeze(user),
       rights: new UserRights(grant),
+      tags: grant.tags && { ...grant.tags },
       limits: withLimits(this.#limits, grant.limits),
       expiresAt: secondsOf(grant.expiresAt),
       issuedAt: secondsOf(grant.issuedAt),

@@ -64,6 +64,8 @@ export interface Login {
 export interface UserRightsGrant extends UserGrantLists {
   /** Up to 4,096 characters of JSON, which functions read as `caller.user.data`. */
   readonly data?: unknown
+  /** The tags of every job and run that the user submits. A user cannot set tags. */
+  readonly tags?: Readonly<Record<string, string>> | undefined
   /** Replaces individual `userLimits` for this user. */
   readonly limits?: UserLimits | undefined
 }

@@ -50,6 +50,10 @@ export const object: OptionRule = {
   holds: (value) => typeof value === 'object' && value !== null,
   wanted: 'an object',
 }
+export const textsByName: OptionRule = {
+  holds: (value) => object.holds(value) && Object.values(value as object).every(isText),
+  wanted: 'an object of non-empty strings',
+}
 export const anything: OptionRule = { holds: () => true, wanted: 'anything' }
 export const list: OptionRule = { holds: Array.isArray, wanted: 'a list' }
 export const texts: OptionRule = {

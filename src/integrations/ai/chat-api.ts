@@ -7,7 +7,7 @@ import type {
   UIMessageChunk,
   UIMessageStreamOptions,
 } from 'ai'
-import type { QueueOptions, StepOptions, WorkflowWorker } from '../../client.ts'
+import type { QueueOptions, StepOptions, Tags, WorkflowWorker } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 
 export interface ChatOptions<Tools extends ToolSet = ToolSet> {
@@ -30,6 +30,13 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly queue?: QueueOptions | undefined
   /** Returns the key under which a user's answers take turns. By default it is the user's id. */
   readonly fairKey?: ((user: User) => string) | undefined
+  /**
+   * Returns the tags of the runs that answer a user. The browser has chosen `chatId`, so do not
+   * take a tenant or a customer from it without a check.
+   */
+  readonly tags?:
+    | ((user: User, chatId: string) => Tags | undefined | PromiseLike<Tags | undefined>)
+    | undefined
   /**
    * Returns the id under which a chat is stored and its runs are started, such as that of the
    * user's team, or undefined to refuse the user. By default it is the user's id. The node's
@@ -75,6 +82,8 @@ export interface ChatQuestion {
   readonly text: string
   /** The function `answer` gets this JSON value. */
   readonly body?: unknown
+  /** They are added to the tags of the chat, for this answer. */
+  readonly tags?: Tags | undefined
   /** A chat takes one question under each key, and a repetition gets its answer. */
   readonly idempotencyKey?: string | undefined
   /** Aborting this signal stops waiting. It does not stop the answer. */

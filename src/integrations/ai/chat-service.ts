@@ -2,7 +2,7 @@
 import { createHash, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { UIMessage } from 'ai'
-import { NonRetryableError, type OperationRefusedError } from '../../client.ts'
+import { NonRetryableError, type OperationRefusedError, type Tags } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 import { InvalidOptionError, ownerOfJob, workflowOfQueue } from '../../core/wire/index.ts'
 import type { Node } from '../../node/app/index.ts'
@@ -44,7 +44,12 @@ export class ChatService {
   }
 
   /** Returns the id of the run that answers the request. */
-  async send(user: User, text: string, answerId: string = randomUUID()): Promise<string> {
+  async send(
+    user: User,
+    text: string,
+    answerId: string = randomUUID(),
+    moreTags?: Tags,
+  ): Promise<string> {
     const { workflows } = this.#node
     const request = await parseRequest(text)
     const { chatId } = request
@@ -59,7 +64,9 @@ export class ChatService {
     const fairKey = this.#options.fairKey?.(user) ?? user.id
     // Requests that follow the same run get the same id, so only one of them starts.
     const id = nextRunId(chatId, request.runId)
-    const start = { id, user: key.userId, replaceKey: chatId, fairKey }
+    const ofChat = await this.#options.tags?.(user, chatId)
+    const tags = moreTags === undefined ? ofChat : { ...ofChat, ...moreTags }
+    const start = { id, user: key.userId, replaceKey: chatId, fairKey, tags }
     // The run checks this again. But by then it has cancelled the answer that another tab reads.
     const check = async () => checkIsCurrent(await this.#chats.load(key), request)
     await check()
@@ -96,6 +103,7 @@ export class ChatService {
       throw new InvalidOptionError(
         'ask needs a user and a text, as in { user: { id }, chatId, text }',
       )
+    const tags = question.tags && { ...question.tags }
     const key = await this.#keyOf(user, checkChatId(chatId))
     // Browsers see the id of the message, and the key may say more than they should know.
     const id = createHash('sha256').update(idempotencyKey).digest('base64url')
@@ -121,7 +129,7 @@ export class ChatService {
       } else {
         checkNoOpenApproval(view)
         const request = requestOf(question, id, view)
-        ownRunId = await this.send(user, request, answerId).catch(ignoreConflict)
+        ownRunId = await this.send(user, request, answerId, tags).catch(ignoreConflict)
       }
     }
   }

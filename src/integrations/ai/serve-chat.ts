@@ -42,6 +42,10 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   if (typeof store?.load !== 'function' || typeof store.save !== 'function')
     throw new InvalidOptionError('serveChat needs a store with the methods load and save')
   if (typeof answer !== 'function') checkAnswerOptions(answer)
+  if (options.tags !== undefined && typeof options.tags !== 'function')
+    throw new InvalidOptionError(
+      'the option tags of serveChat must be a function, as in (user) => ({ customer: user.id })',
+    )
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
   const { cleanUps, log } = lifecycleOf(node)

@@ -24,10 +24,8 @@ export const transaction: OptionRule = {
     'the transaction of your library, or an object with query(text, values) or sql(parts, ...values); not a pool',
 }
 /** JSON drops an undefined value, so the node could not refuse it. It checks all the rest. */
-export const tags: OptionRule = {
-  holds: (value) => is.object.holds(value) && Object.values(value as object).every(is.text.holds),
-  wanted: 'an object of non-empty strings',
-}
+export const tags = is.textsByName
+
 const SEND: OptionRules<SendOptions> = {
   topic: is.text,
   priority: is.anything,
@@ -75,8 +73,9 @@ const RULES = {
     priority: is.amount,
     weight: is.amount,
   } satisfies OptionRules<RouteOptions>,
-  peek: { limit: is.count },
-  deadLetters: { limit: is.count },
+  list: { tags },
+  peek: { limit: is.count, tags },
+  deadLetters: { limit: is.count, tags },
 } as const satisfies Record<string, Rules>
 
 export const NEEDS_CRON = ['cron', "a cron expression, such as { cron: '0 2 * * *' }"] as const

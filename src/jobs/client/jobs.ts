@@ -7,6 +7,7 @@ import { OperationRefusedError, RequestTimeoutError } from '../../core/client/er
 import { InvalidOptionError, ownerOfJob, userJobId } from '../../core/wire/browser.ts'
 import type { JobDetails, JobPage } from '../wire/browser.ts'
 import { JOB_HEADER } from '../wire/browser.ts'
+import { checkJobOptions } from './check-job-options.ts'
 import type { JobListing, SubmitOptions } from './job-api.ts'
 import { type CallForJobs, lacksJobs } from './job-followers.ts'
 import { checkJob, type HandleProgram, JobHandles, onceMoved } from './job-handle.ts'
@@ -138,7 +139,10 @@ export function createJobListing(call: CallForJobs): JobListing {
     return call({ kwargs: { queue_name: queue, ...kwargs }, idempotent: true }, fun)
   }
   return {
-    list: async (queue, query = {}) => (await ask('queue_job_list', queue, { query })) as JobPage,
+    async list(queue, query = {}) {
+      checkJobOptions('list', { tags: query?.tags })
+      return (await ask('queue_job_list', queue, { query })) as JobPage
+    },
     details: async (queue, id) =>
       ((await ask('queue_job_details', queue, { job_id: id })) ?? undefined) as JobDetails<unknown>,
   }

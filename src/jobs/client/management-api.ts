@@ -144,16 +144,16 @@ export interface QueueManagement<Queues = Record<string, unknown>> {
   purge(queue: keyof Queues & string): Promise<number>
   /**
    * Lists the first waiting messages in delivery order, without removing them. `limit` defaults to
-   * 10.
+   * 10. With `tags`, it lists the oldest ones that have all of them.
    */
   peek<Q extends keyof Queues & string>(
     queue: Q,
-    options?: { readonly limit?: number | undefined },
+    options?: { readonly limit?: number | undefined; readonly tags?: Tags | undefined },
   ): Promise<readonly ListedMessage<Queues[Q]>[]>
-  /** Lists the oldest dead letters. `limit` defaults to 100. */
+  /** Lists the oldest dead letters, or those with all of the `tags`. `limit` defaults to 100. */
   deadLetters(
     queue: keyof Queues & string,
-    options?: { readonly limit?: number | undefined },
+    options?: { readonly limit?: number | undefined; readonly tags?: Tags | undefined },
   ): Promise<readonly DeadMessage[]>
   /**
    * Moves dead letters back into the queue: all of them, or only the one with `messageId`. Resolves

@@ -4,7 +4,7 @@ import type { ClientOptions } from '../../core/client/options.ts'
 import type { JobListing } from '../client/job-api.ts'
 import type { TypedQueueMethods } from '../client/typed-queues.ts'
 import type { PostgresPool } from '../storage/index.ts'
-import type { WorkflowClient } from '../workflows/start-api.ts'
+import type { ListingWorkflowClient } from '../workflows/start-api.ts'
 
 /** Give either `databaseUrl` or `pool`. */
 export interface DatabaseClientOptions extends Pick<ClientOptions, 'contract' | 'tracer'> {
@@ -23,7 +23,7 @@ export interface DatabaseClient<A = unknown>
   extends Pick<TypedQueueMethods<A>, 'job' | 'send' | 'submit'>,
     AsyncDisposable {
   /** Starts, finds and schedules runs. */
-  readonly workflows: WorkflowClient<A>
+  readonly workflows: ListingWorkflowClient<A>
   /** Lists and describes jobs. */
   readonly jobs: JobListing
   /**

@@ -201,7 +201,8 @@ export class PostgresClient extends SendingClient {
     const queues = await this.#queuesFor(options)
     const { after, queue_name: name = given.args[0] } = given.kwargs
     try {
-      await queues.lookUp(String(name), fun)
+      // A call that names no queue still needs the checks of the schema and the cluster.
+      await queues.lookUp(String(name ?? ''), fun)
       if (Array.isArray(after))
         for (const { queue_name } of after as JobReference[]) await queues.lookUp(queue_name)
     } catch (error) {

@@ -29,6 +29,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_output', 'other'],
   ['queue_job_cancel', 'other'],
   ['queue_job_list', 'other'],
+  ['queue_run_list', 'other'],
   ['queue_job_details', 'other'],
   ['queue_job_export', 'other'],
   ['queue_schedule', 'other'],

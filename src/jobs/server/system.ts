@@ -5,6 +5,7 @@ import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
+import { tagActions } from './actions/tag-actions.ts'
 import { queueDoctor } from './diagnosis/doctor.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { type QueueSystemSnapshot, queueMetrics } from './serving/metrics.ts'
@@ -40,13 +41,13 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     ]),
   ),
   changes: queueChanges,
-  actions: [...queueActions, ...jobActions, forkAction],
+  actions: [...queueActions, ...jobActions, forkAction, ...tagActions],
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],
     queue_list: ['queue_counts'],
     // The list of limits has the ids of runs.
-    queue_job_list: ['queue_limit_list'],
+    queue_job_list: ['queue_limit_list', 'queue_run_list'],
     queue_resume: ['queue_limit_resume'],
     queue_send: ['queue_prepare_send', 'queue_send_many'],
     queue_receive: [

@@ -50,8 +50,8 @@ export interface QueueStore {
    */
   bodies(queue: string, ids: readonly number[]): readonly (string | null)[]
   /**
-   * Returns up to `max` of the oldest messages that have all these tags, or fewer if they are large.
-   * It does not matter whether the store or the node holds them.
+   * Returns up to `max` of the oldest messages that have all these tags, or fewer if they are
+   * large. It does not matter whether the store or the node holds them.
    */
   tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[]
   /** Counts the messages that the store holds and whose delay is not over, up to `max`. */

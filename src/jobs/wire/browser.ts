@@ -73,7 +73,7 @@ export {
   type RequestSignal,
 } from './run-answers.ts'
 export type { ForkAnswer, ForkPlan } from './run-forks.ts'
-
+export type { ListedRun, RunPage, RunQuery } from './run-list.ts'
 export {
   LENDERS_MAX,
   LENDERS_SIGNAL,
@@ -82,7 +82,6 @@ export {
   RUN_ANCESTORS_HEADER,
   RUN_LENT_HEADER,
 } from './run-slots.ts'
-
 export type { ScheduledJob } from './schedule-operations.ts'
 export {
   CLEANUP_LANE,

@@ -32,6 +32,7 @@ import {
 } from './queue-parameters.ts'
 import type { RequestReport } from './run-answers.ts'
 import type { RunExportPage } from './run-export.ts'
+import type { RunPage } from './run-list.ts'
 import type { JobWaits, Lender } from './run-slots.ts'
 import {
   LIMITS_QUEUE,
@@ -194,6 +195,11 @@ export const JOB_OPERATIONS = {
       local_only,
     },
     output: output<object>(),
+  },
+  queue_run_list: {
+    summary: 'Lists the runs of all workflows of the cluster, the newest first.',
+    input: { query: nullable<object>('dict', 'workflow, and the filters of queue_job_list') },
+    output: output<RunPage>(),
   },
   queue_job_details: {
     summary:

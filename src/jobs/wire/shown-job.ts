@@ -25,7 +25,16 @@ const STEPS_LENGTH_MAX = 600_000
 export function shownRow(job: ListedJob): ListedJob {
   const { attempts, ended_at, error, job_id, key, state, submitted_at, trace_id } = job
   const texts = { key: cut(key, LENGTH_MAX.line), error: cut(error, LENGTH_MAX.line) }
-  return { job_id, state, trace_id, submitted_at, ended_at, attempts, ...texts }
+  return {
+    job_id,
+    state,
+    trace_id,
+    submitted_at,
+    ended_at,
+    attempts,
+    ...texts,
+    ...(job.tags && { tags: job.tags }),
+  }
 }
 
 export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withheld'> {

@@ -38,3 +38,10 @@ export function tagsOfTerms(terms: readonly string[]): Tags {
     }),
   )
 }
+
+/** Returns the form in which operators write tags, such as `tenant=acme,customer=c-17`. */
+export function tagsText(tags: Tags | undefined): string {
+  return termsOf(tags)
+    .map((term) => term.replace(/[%,\s]/g, encodeURIComponent))
+    .join(',')
+}

@@ -15,7 +15,7 @@ import type {
   WorkflowResult,
 } from '../../core/client/contract/api-types.ts'
 import type { Job, JobOwner, JobWaitOptions, SubmitOptions } from '../client/job-api.ts'
-import type { ForkPlan } from '../wire/browser.ts'
+import type { ForkPlan, RunPage, RunQuery } from '../wire/browser.ts'
 
 export interface StartOptions
   extends Omit<
@@ -104,6 +104,15 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
 }
 
 /** What nodes and clients have as `workflows`. */
+export interface ListingWorkflowClient<A = unknown> extends WorkflowClient<A> {
+  /**
+   * Lists the runs of all workflows of the cluster, such as those with `tags: { customer: 'c-17'
+   * }`. It rejects if the queue of a workflow cannot be searched.
+   */
+  list(query?: RunQuery<WorkflowName<A>>): Promise<RunPage<WorkflowName<A>>>
+}
+
+/** Starts, signals, forks and schedules runs. */
 export interface WorkflowClient<A = unknown> extends Workflows<A>, WorkflowControl<A> {
   /** Starts a run. It rejects with a `WorkflowNotFoundError` if no worker has ever defined it. */
   start<W extends WorkflowName<A>>(

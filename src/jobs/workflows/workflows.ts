@@ -5,6 +5,7 @@ import { checkName } from '../../core/client/check-options.ts'
 import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
 import { copyValue, KEEP_INSTANCES, thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import { checkJobOptions } from '../client/check-job-options.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST } from '../client/jobs.ts'
@@ -12,16 +13,16 @@ import type { QueueManagement, ScheduleOptions } from '../client/management-api.
 import { problemText } from '../client/problem-texts.ts'
 import { IS_RUN, messageOptionsOf, withRunTimeout } from '../client/queue-sender.ts'
 import { withPinnedTransaction } from '../client/transactional-send.ts'
-import { GENERATED_SIGNAL_ID, JOB_HEADER } from '../wire/browser.ts'
+import { GENERATED_SIGNAL_ID, JOB_HEADER, type RunPage, type RunQuery } from '../wire/browser.ts'
 import { askRun } from './ask-run.ts'
 import { checkWorkflowOptions } from './check-workflow-options.ts'
 import { controlOf } from './control.ts'
 import { sendSignal } from './send-signal.ts'
 import type {
+  ListingWorkflowClient,
   RunHandle,
   StartOptions,
   StartOrSignalOptions,
-  WorkflowClient,
   WorkflowControl,
   WorkflowHandle,
   WorkflowScheduleOptions,
@@ -35,7 +36,7 @@ export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks
   job(queue: string, id: string, owner?: JobOwner): Job
 }
 
-export class ClientWorkflows implements WorkflowClient {
+export class ClientWorkflows implements ListingWorkflowClient {
   readonly #env: Env
   readonly #client: WorkflowsClient
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */
@@ -115,6 +116,12 @@ export class ClientWorkflows implements WorkflowClient {
   get(name: string, id: string, owner?: JobOwner): RunHandle {
     checkName('the name of a workflow', name)
     return this.#handle(name, this.#client.job(workflowQueue(name), id, owner))
+  }
+
+  async list(query: RunQuery = {}): Promise<RunPage> {
+    checkJobOptions('list', { tags: query.tags })
+    const request = { kwargs: { query }, idempotent: true }
+    return (await this.#client.callWith(request, 'queue_run_list')) as RunPage
   }
 
   async schedule(name: string, schedule: string, options: WorkflowScheduleOptions) {

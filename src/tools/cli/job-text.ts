@@ -1,5 +1,6 @@
 /** Formats jobs for a terminal. Their texts come from applications, so all of them are escaped. */
 import type { JobDetail, JobLink, JobRow, JobValue } from '../../core/wire/index.ts'
+import { termsOf } from '../../jobs/wire/index.ts'
 import { printable } from './output/lines.ts'
 import { spanText } from './output/span-text.ts'
 import { type Cell, colors, localTime, tableText, wrappedLines } from './output/table.ts'
@@ -7,10 +8,12 @@ import { timelineLines } from './run-timeline.ts'
 
 const LINKS_SHOWN = 20
 
-export function jobListText(jobs: readonly JobRow[]): string {
+export function jobListText(jobs: readonly (JobRow & { readonly queue_name?: string })[]): string {
+  const queue = jobs[0]?.queue_name === undefined ? [] : ['Queue']
   return tableText({
-    head: ['Id', 'State', 'Submitted', 'Attempts', 'Key', 'Error'],
-    rows: jobs.map(({ attempts, error, job_id, key, state, submitted_at }) => [
+    head: [...queue, 'Id', 'State', 'Submitted', 'Attempts', 'Key', 'Error'],
+    rows: jobs.map(({ attempts, error, job_id, key, queue_name, state, submitted_at }) => [
+      ...given(queue_name ?? null),
       job_id,
       stateCell(state),
       localTime(submitted_at),
@@ -39,6 +42,7 @@ export function jobText(
       job.cancel_asked_at === undefined ? [] : [`asked for at ${localTime(job.cancel_asked_at)}`],
     ],
     ['Key', given(key)],
+    ['Tags', termsOf(job.tags)],
     ['Release', job.releases ?? []],
     ['Progress', job.progress],
     ['Waits for', [...linkLines(awaited), ...obstacleLines(job)]],

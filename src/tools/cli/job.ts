@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import { asSentence, commands } from '../../core/telemetry/index.ts'
 import type { ManagementAnswer } from '../../core/wire/index.ts'
-import { JOB_STATES } from '../../jobs/wire/index.ts'
+import { JOB_STATES, tagsText } from '../../jobs/wire/index.ts'
 import { type ActFlags, findOffered, perform } from './act.ts'
 import { type TailFlags, tailJob } from './job-tail.ts'
 import { jobListText, jobText } from './job-text.ts'
@@ -13,12 +13,14 @@ import {
   monitorClient,
   monitoringOptions,
 } from './options/monitoring-options.ts'
+import { type TagsFlag, tagsOption } from './options/tags-option.ts'
 import { printBody, printJson } from './output/body-output.ts'
 import { listAt, textAt } from './output/json-value.ts'
+import { UsageError } from './output/outcome.ts'
 import { notice } from './output/remark.ts'
 import { timeOf } from './work/local-time.ts'
 
-interface Filters {
+interface Filters extends TagsFlag {
   readonly state?: string
   readonly key?: string
   readonly error?: string
@@ -33,13 +35,20 @@ type ChangeFlags = JobFlags & Filters & Pick<ActFlags, 'dryRun' | 'reason' | 'ye
 type JobList = ManagementAnswer<'/queues/{cluster}/{name}/jobs'>
 
 export function declareJobCommands(job: Command): void {
-  const onQueue = (name: string, description: string): Command =>
+  const onQueue = (name: string, description: string, queue = '<queue>'): Command =>
     monitoringOptions(job.command(name))
       .description(description)
-      .argument('<queue>', 'name of the queue; CLUSTER/NAME if it is in another cluster')
+      .argument(queue, 'name of the queue; CLUSTER/NAME if it is in another cluster')
       .option('--json', 'print JSON')
 
-  filtering(onQueue('list', 'List and search the jobs of a queue, the newest first.'), JOB_STATES)
+  filtering(
+    onQueue(
+      'list',
+      'List and search the jobs of a queue or of all queues, the newest first.',
+      '[queue]',
+    ),
+    JOB_STATES,
+  )
     .option('--id <id>', 'only the job with this id')
     .option('--limit <count>', 'number of jobs, up to 500', '50')
     .option('--cursor <cursor>', 'continue an earlier list that had the same filters')
@@ -62,17 +71,28 @@ export function declareJobCommands(job: Command): void {
       )
     })
 
-  const retry = onQueue('retry', 'Run jobs again: those with the given ids, or all that match.')
+  const retry = onQueue(
+    'retry',
+    'Run jobs again: those with the given ids, or all that match.',
+    '[queue]',
+  )
   changing(filtering(retry, ['failed', 'cancelled', 'expired']))
     .argument('[ids...]', 'ids of the jobs; default: all failed jobs that match the filters')
-    .action((queue: string, ids: string[], flags: ChangeFlags) =>
-      change('job-retry', queue, ids, flags),
+    .action((queue: string | undefined, ids: string[], flags: ChangeFlags) =>
+      change('retry', queue, ids, flags),
     )
 
-  changing(onQueue('cancel', 'Cancel jobs that have not ended.'))
-    .argument('<ids...>', 'ids of the jobs')
-    .action((queue: string, ids: string[], flags: ChangeFlags) =>
-      change('job-cancel', queue, ids, flags),
+  changing(
+    onQueue(
+      'cancel',
+      'Cancel jobs that have not ended: by their ids, or by their tags.',
+      '[queue]',
+    ),
+  )
+    .addOption(tagsOption())
+    .argument('[ids...]', 'ids of the jobs')
+    .action((queue: string | undefined, ids: string[], flags: ChangeFlags) =>
+      change('cancel', queue, ids, flags),
     )
 }
 
@@ -81,6 +101,7 @@ function filtering(command: Command, states: readonly string[]): Command {
   return command
     .addOption(new Option('--state <state>', 'only jobs in this state').choices(states))
     .option('--key <key>', 'only jobs with this order key, fair key or replace key')
+    .addOption(tagsOption())
     .option('--error <text>', 'only jobs that ended with an error that contains this text')
     .option('--since <time>', 'only jobs submitted since then, such as 2h or 03:12', time)
     .option('--until <time>', 'only jobs submitted until then', time)
@@ -93,12 +114,13 @@ function changing(command: Command): Command {
     .option('--yes', 'do not ask for confirmation')
 }
 
-async function list(queue: string, flags: ListFlags): Promise<void> {
+async function list(queue: string | undefined, flags: ListFlags): Promise<void> {
   const { error, id, key, limit, since: from, state, until: to } = flags
   const client = monitorClient(flags)
-  const path = await jobsPath(client, queue)
+  const path = queue === undefined ? '/mgmt/v1/jobs' : await jobsPath(client, queue)
+  const tags = flags.tags && tagsText(flags.tags)
   const ask = async (cursor: string | undefined) => {
-    const query = queryOf({ state, id, key, error, from, to, limit, cursor })
+    const query = queryOf({ state, id, key, tags, error, from, to, limit, cursor })
     return (await bodyOf(client, `${path}?${query}`)) as unknown as JobList
   }
   let found = await ask(flags.cursor)
@@ -108,7 +130,7 @@ async function list(queue: string, flags: ListFlags): Promise<void> {
   const { jobs, missing, page } = found
   if (flags.json) return printJson(found)
   process.stdout.write(`${jobs.length === 0 ? 'No job matches.' : jobListText(jobs)}\n`)
-  if (missing !== null) notice(asSentence(missing))
+  if (missing) notice(asSentence(missing))
   if (page.next_cursor !== null) notice(`For older jobs, add --cursor ${page.next_cursor}`)
 }
 
@@ -123,17 +145,25 @@ async function show(queue: string, id: string, flags: JobFlags): Promise<void> {
   if (job.has_output) notice(`To see its output, use: ${commands.jobTail(queue, id)}`)
 }
 
-async function change(action: string, queue: string, ids: string[], flags: ChangeFlags) {
-  const { dryRun, error, json, key, reason, since, state, until, yes } = flags
-  const filters = Object.entries({ state, key, error, since, until })
+async function change(verb: string, queue: string | undefined, ids: string[], flags: ChangeFlags) {
+  const { dryRun, error, json, key, reason, since, state, tags, until, yes } = flags
+  const name = tags === undefined ? queue : tagsText(tags)
+  if (name === undefined) throw new UsageError('Name a queue, or pass --tags.')
+  if (tags !== undefined && ids.length > 0) throw new UsageError('Pass either ids or --tags.')
+  if (verb === 'cancel' && tags === undefined && ids.length === 0)
+    throw new UsageError('Pass the ids of the jobs, or --tags.')
+  const wanted = tags
+    ? { subject: 'tags', action: verb }
+    : { subject: 'queue', action: `job-${verb}` }
+  const filters = Object.entries({ state, key, error, since, until, queue: tags && queue })
   const input = [
     ...ids.map((id) => `job_ids=${id}`),
-    ...filters.flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`)),
+    ...filters.flatMap(([filter, value]) => (value === undefined ? [] : `${filter}=${value}`)),
   ]
   const client = monitorClient(flags)
-  const offered = await findOffered(client, { subject: 'queue', name: queue, action })
+  const offered = await findOffered(client, { ...wanted, name })
   // An operator who names the jobs knows what will change, unlike one who gives a filter.
-  await perform(client, offered, queue, { input, dryRun, json, reason, yes: yes || ids.length > 0 })
+  await perform(client, offered, name, { input, dryRun, json, reason, yes: yes || ids.length > 0 })
 }
 
 /**

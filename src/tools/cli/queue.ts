@@ -33,6 +33,7 @@ import {
   withClient,
 } from './client.ts'
 import { collectNames, numberParser, positiveInteger } from './options/option-values.ts'
+import { type TagsFlag, tagsOption } from './options/tags-option.ts'
 import { type FormatFlags, formatOption, printBody, printShort } from './output/body-output.ts'
 import { indentJson } from './output/json-output.ts'
 import { listAt, objectAt, textAt } from './output/json-value.ts'
@@ -269,14 +270,24 @@ function declareMessageList(
   const { limit: limited } = QUEUE_OPERATIONS[fun].input
   commandOf(queue, fun)
     .option('--limit <n>', 'largest number of messages', positiveInteger, limited.default)
+    .addOption(tagsOption())
     .addOption(formatOption('json'))
     .action(
       (
         queueName: string,
-        { format = 'json', limit, ...flags }: ListedFlags & { readonly limit: number },
+        {
+          format = 'json',
+          limit,
+          tags,
+          ...flags
+        }: ListedFlags & TagsFlag & { readonly limit: number },
       ) =>
         withClient(flags, async (client) => {
-          const text = await ask(client, fun, { queue_name: queueName, limit })
+          const text = await ask(client, fun, {
+            queue_name: queueName,
+            limit,
+            ...(tags && { tags }),
+          })
           printBody(`{"${member}":${text}}`, format)
         }),
     )

@@ -11,13 +11,21 @@ import {
 } from '../../client-node.ts'
 import { duration, shellCommand } from '../../core/telemetry/index.ts'
 import { encodeJson, RawJson, workflowQueue } from '../../core/wire/index.ts'
-import type { JobDetails, JobPage, LimitStatus } from '../../jobs/wire/index.ts'
-import { shownJob, shownRow } from '../../jobs/wire/index.ts'
+import {
+  type JobDetails,
+  type JobPage,
+  type LimitStatus,
+  type RunPage,
+  shownJob,
+  shownRow,
+  tagsText,
+} from '../../jobs/wire/index.ts'
 import { type ConnectionFlags, connecting, LASTING, print, value, withClient } from './client.ts'
 import { jobListText, jobText } from './job-text.ts'
 import { positiveInteger } from './options/option-values.ts'
+import { type TagsFlag, tagsOption } from './options/tags-option.ts'
 import { CommandFailure } from './output/outcome.ts'
-import { printTable } from './output/table.ts'
+import { localTime, printTable } from './output/table.ts'
 import { declareReplayCommands } from './replay-commands.ts'
 import { declareControlCommands } from './workflow-control.ts'
 
@@ -34,19 +42,28 @@ export function declareWorkflowCommands(workflow: Command): void {
   onWorkflow('start', 'Start a run, and print its id.')
     .argument('[input]', 'its input, as JSON or plain text', 'null')
     .option('--id <id>', 'id of the run; a known one is not started again; default: a new id')
-    .action((name: string, input: string, flags: Flags<{ id?: string }>) =>
+    .addOption(tagsOption('tags of the run'))
+    .action((name: string, input: string, flags: Flags<{ id?: string } & TagsFlag>) =>
       withClient(flags, async (client) => {
-        const run = await client.workflows.start(name, value(input), { id: flags.id })
+        const run = await client.workflows.start(name, value(input), {
+          id: flags.id,
+          tags: flags.tags,
+        })
         print(encodeJson({ id: run.id, is_new: run.isNew }))
       }),
     )
 
-  onWorkflow('list', 'List the latest runs. In a pipe, it prints JSON.')
+  connecting(workflow.command('list'))
+    .description('List the latest runs. In a pipe, it prints JSON.')
+    .argument('[workflow]', 'name of the workflow; default: all workflows')
     .option('--state <state>', 'only runs in this state, such as suspended or failed')
-    .action((name: string, flags: Flags<Pick<JobQuery, 'state'>>) =>
-      withClient(flags, async (client) =>
-        printRuns(name, await client.jobs.list(workflowQueue(name), { state: flags.state })),
-      ),
+    .addOption(tagsOption())
+    .action((name: string | undefined, flags: Flags<Pick<JobQuery, 'state' | 'tags'>>) =>
+      withClient(flags, async (client) => {
+        const query = { state: flags.state, tags: flags.tags }
+        if (name === undefined) printAllRuns(await client.workflows.list(query))
+        else printRuns(name, await client.jobs.list(workflowQueue(name), query))
+      }),
     )
 
   onRun('show', 'Show the state, steps, signals and result of a run. In a pipe, it prints JSON.')
@@ -158,6 +175,20 @@ function printLimits(limits: readonly LimitStatus[]): void {
   )
   if (rows.length > 0)
     printTable({ title: 'Oldest permits', head: ['Limit', 'Workflow', 'Run', 'Held for'], rows })
+}
+
+function printAllRuns(page: RunPage): void {
+  if (!process.stdout.isTTY) return print(encodeJson(page))
+  const rows = page.runs.map((run) => [
+    run.workflow,
+    run.id,
+    run.state,
+    localTime(run.startedAt),
+    tagsText(run.tags) || '-',
+  ])
+  if (rows.length === 0) process.stdout.write('No run matches.\n')
+  else printTable({ head: ['Workflow', 'Id', 'State', 'Started', 'Tags'], rows })
+  if (page.cursor !== null) process.stdout.write('To find older runs, use: mpreg job list\n')
 }
 
 function printRuns(name: string, page: JobPage): void {

@@ -34,7 +34,7 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
   'queues.durable': 'create get remove routeTopic shareTopic unrouteTopic unschedule',
   run: 'now patched race shield sleep uuid',
   step: '',
-  workflows: `backfillSchedule declaring get pauseSchedule previewFork resumeSchedule
+  workflows: `backfillSchedule declaring get list pauseSchedule previewFork resumeSchedule
     triggerSchedule unschedule`,
 }
 

@@ -464,6 +464,16 @@ it.each([
 describe('a question of the server', () => {
   const question = { user: { id: 'ada' }, chatId: 'first', text: 'Draft a reply.' }
 
+  it('has the tags of the chat, like that of a browser, and its own tags too', async () => {
+    const { node, page, worker } = await chatWith([say('One.'), say('Two.')], undefined, {
+      tags: (user) => ({ customer: user.id }),
+    })
+    await page.sendMessage({ text: 'Hello' })
+    await worker.ask({ ...question, tags: { ticket: '7' } })
+    const { runs } = await node.untyped.workflows.list({ tags: { customer: 'ada' } })
+    expect(runs.map(({ tags }) => tags.ticket)).toEqual(['7', undefined])
+  })
+
   it('is asked once by a step that is repeated, and the user approves its tool', async () => {
     const { node, open, worker } = await chatWith([use('pay'), say('Paid.')])
     node.workflow('ticket', (run) =>

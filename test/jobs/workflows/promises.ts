@@ -31,6 +31,7 @@ import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
 import { requestPromises } from './request-promises.ts'
 import { slotPromises } from './slots/promises.ts'
+import { tagPromises } from './tag-promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
 
@@ -40,6 +41,8 @@ const ONCE = { retries: 0 }
 /** @param nodes Returns two nodes. The sender connects to the first, the worker to the second. */
 export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   connectForEachTest(nodes)
+  // These list the runs of all workflows, of which there are still few.
+  describe('tags', () => tagPromises(nodes))
   describe('steps', () => stepPromises(nodes))
   describe('jobs as steps', jobStepPromises)
   describe('the jobs of steps', prunedJobPromises)

@@ -100,6 +100,28 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     expect(complaints).toEqual([])
   })
 
+  it('leads an operator from a job to all with its tag, and cancels them', async () => {
+    await client.declareQueue('mails')
+    const job = await client.submit('mails', 0, { messageId: 'own', tags: { customer: 'c-17' } })
+    await client.submit('mails', 0, { messageId: 'foreign' })
+    const visitor = await visit(browser, `${ada.url}/ui/settings`)
+    const { complaints, page } = visitor
+    await signIn(visitor, OPERATOR)
+    await page.goto(`${ada.url}/ui/queues/shop/mails/jobs`)
+    await page.getByRole('link', { name: 'foreign' }).waitFor()
+    await page.getByRole('searchbox', { name: 'Tags' }).fill('customer=c-17')
+    await page.keyboard.press('Enter')
+    await page.getByRole('link', { name: 'foreign' }).waitFor({ state: 'detached' })
+    await page.getByRole('link', { name: 'own', exact: true }).click()
+    await page.getByRole('link', { name: 'customer=c-17' }).click()
+    await page.getByRole('button', { name: 'Cancel all…' }).click()
+    await page.getByText('1 job of mails will be cancelled').waitFor()
+    await page.screenshot({ path: '/tmp/tg/s.png' })
+    await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
+    await expect(job.result()).rejects.toThrow('cancelled')
+    expect(complaints).toEqual([])
+  })
+
   it('follows the output of a job as text, and drops that of a failed attempt', async () => {
     const seen = Promise.withResolvers<void>()
     await client.declareQueue('chat', { retryBackoffSeconds: 0 })

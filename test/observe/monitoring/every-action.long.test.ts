@@ -185,6 +185,13 @@ async function queueWithJob(state: 'cancelled' | 'waiting'): Promise<string> {
   return id
 }
 
+async function tagsOfJob(state: 'cancelled' | 'waiting'): Promise<string> {
+  const name = (await queue()).slice(cluster.length + 1)
+  const job = await ash.node.submit(name, {}, { tags: { customer: name } })
+  if (state === 'cancelled') await job.cancel()
+  return `${cluster}/customer=${name}`
+}
+
 async function workflowWithRun(): Promise<string> {
   const name = `report-${crypto.randomUUID()}`
   await using _ = ash.node.workflow(name, (run) => run.step('write', () => null))
@@ -254,6 +261,8 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.redrive': { subject: queue },
   'queue.resume': { subject: queue },
   'queue.update': { subject: queue, input: { option: 'max_retries', value: '7' } },
+  'tags.cancel': { subject: () => tagsOfJob('waiting') },
+  'tags.retry': { subject: () => tagsOfJob('cancelled'), input: { state: 'cancelled' } },
   'token.create': { subject: async () => 'ada' },
   'token.revoke': { subject: tokenOfAda },
   // This action comes last because it makes the node unreachable for a moment.
@@ -350,6 +359,8 @@ const NOT_ON_PAGE = [
   'queue.job-retry',
   'queue.job-signal',
   'queue.update',
+  'tags.cancel',
+  'tags.retry',
 ]
 
 /** The title of the section of a node's page that offers the action. */

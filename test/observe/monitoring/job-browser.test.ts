@@ -42,7 +42,9 @@ it("withholds data if the queue's node has no mgmt_enabled, and names that node"
 
 it('shows the jobs of another cluster as far as that cluster allows', async () => {
   const settings = bridgedTo('eu', ['us'])
-  const securityPolicy = { blockedFunctionsCrossFederation: ['queue_job_details'] }
+  const securityPolicy = {
+    blockedFunctionsCrossFederation: ['queue_job_details', 'queue_job_cancel'],
+  }
   const federationConfig = { ...settings.federationConfig, securityPolicy }
   const ada = await start('ada', { ...settings, federationConfig })
   const bob = await start('bob', { ...bridgedTo('us', ['eu']), peers: [ada.node.url] })
@@ -53,6 +55,9 @@ it('shows the jobs of another cluster as far as that cluster allows', async () =
     code: 'forbidden',
     message: expect.stringContaining('does not let cluster us call queue_job_details'),
   })
+  const order = { method: 'POST', headers: { Authorization: `Bearer ${OPERATOR}` }, body: '{}' }
+  const cancel = async () => (await bob.json('/mgmt/v1/tags/eu%2Fa=b/cancel', order)).body.error
+  await expect.poll(async () => (await cancel()).message, WAIT).toContain('do no queue_job_cancel')
 })
 
 it('retries more jobs than one page of the search holds', async () => {

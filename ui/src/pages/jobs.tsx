@@ -14,6 +14,7 @@ import {
 } from '../parts/job-parts.tsx'
 import { JobRows } from '../parts/job-rows.tsx'
 import { Name } from '../parts/links.tsx'
+import { TagsFilter, tagsPage } from '../parts/tag-search.tsx'
 import { isRangeChosen, rangeName, rangeTitle, wholeRangeQuery } from '../range.ts'
 import { capitalized, visible } from '../words.ts'
 
@@ -27,11 +28,12 @@ const STATES = ['blocked', 'waiting', 'running', 'suspended', 'completed', ...RE
 export function Jobs(queue: QueueProps) {
   const { cluster, name } = queue
   const [state, id, key, error, cursor] = ['state', 'id', 'key', 'error', 'cursor'].map(parameter)
+  const tags = parameter('tags')
   const times = timesChosen()
-  const query = { state, id, key, error, cursor, limit: PAGE_SIZE, ...times }
+  const query = { state, id, key, tags, error, cursor, limit: PAGE_SIZE, ...times }
   const parts = { cluster, name }
   const found = useAnswer('/queues/{cluster}/{name}/jobs', { parts, query }, EVERY_MS).value
-  const isSearched = Boolean(id ?? key ?? error ?? times.last ?? times.from ?? times.to)
+  const isSearched = Boolean(id ?? key ?? tags ?? error ?? times.last ?? times.from ?? times.to)
   const retried = {
     state,
     job_ids: id && [id.trim()],
@@ -40,7 +42,9 @@ export function Jobs(queue: QueueProps) {
     since: times.last === undefined ? times.from : Math.floor(now.peek() - times.last),
     until: times.to,
   }
-  const canRetry = RETRYABLE.includes(state ?? '') && Boolean(found.answer?.jobs.length)
+  // The action of a queue knows no tags, so it would retry more than the list shows.
+  const canRetry =
+    tags === undefined && RETRYABLE.includes(state ?? '') && Boolean(found.answer?.jobs.length)
   return (
     <>
       <h1>
@@ -74,6 +78,7 @@ export function Jobs(queue: QueueProps) {
         <TextFilter name="error" label="Error contains" />
         <TextFilter name="id" label="Id" />
         <TextFilter name="key" label="Key" />
+        <TagsFilter />
         <TimeFilter name="since" label="Submitted from" />
         <TimeFilter name="until" label="Submitted until" />
       </div>
@@ -81,6 +86,11 @@ export function Jobs(queue: QueueProps) {
       <JobActions {...queue} inputs={{ 'job-retry': canRetry && retried }}>
         <span class="quiet">{`All ${state} jobs that match:`}</span>
       </JobActions>
+      {tags !== undefined && (
+        <nav class="filters" aria-label="Tags">
+          <a href={tagsPage(tags)}>Show, cancel or retry these tags in all queues</a>
+        </nav>
+      )}
       <Asked state={found}>{(list) => <JobTable queue={queue} list={list} />}</Asked>
     </>
   )

@@ -23,6 +23,7 @@ import {
 import { Name } from '../parts/links.tsx'
 import { Facts, Listing } from '../parts/listing.tsx'
 import { awaitedBy, RunTimeline } from '../parts/run-timeline.tsx'
+import { TagLinks } from '../parts/tag-search.tsx'
 import { capitalized, clock, counted, elapsed, named, visible } from '../words.ts'
 
 interface JobProps {
@@ -144,6 +145,7 @@ function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
             <bdi>{named(key)}</bdi>
           </a>,
         ],
+        job.tags !== undefined && ['Tags', <TagLinks key="" tags={job.tags} />],
         trace !== null && ['Trace', <Name key="" kind="call" id={trace} />],
       ]}
     </Facts>

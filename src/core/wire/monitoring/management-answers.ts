@@ -180,6 +180,13 @@ export const managementAnswers = {
     missing: nullable(text),
     page: record({ limit: count, next_cursor: nullable(text) }),
   }),
+  /** Lists the jobs of all queues of the node's cluster in the same way. */
+  '/jobs': answer({
+    cluster_id: text,
+    jobs: list(record({ queue_name: text, ...jobRow.properties })),
+    is_partial: flag,
+    page: record({ limit: count, next_cursor: nullable(text) }),
+  }),
   '/queues/{cluster}/{name}/job-counts': answer({
     ...jobCounts.properties,
     missing: nullable(text),

@@ -3,6 +3,7 @@ import {
   count,
   flag,
   list,
+  mapOf,
   nullable,
   oneOf,
   optional,
@@ -31,6 +32,8 @@ export const jobRow = record({
   /** The number of deliveries since the job was submitted or last retried. */
   attempts: count,
   error: nullable(text),
+  /** It is absent if the job has no tags. */
+  tags: optional(mapOf(text)),
 })
 export type JobRow = ReadOnly<typeof jobRow>
 

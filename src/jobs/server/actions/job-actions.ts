@@ -50,6 +50,13 @@ const jobIds = (description: string) =>
 const text = (description: string) => Type.Optional(Type.String({ description, minLength: 1 }))
 const time = (description: string) => Type.Optional(Type.Number({ description, minimum: 0 }))
 
+export const JOB_FILTERS = {
+  key: text('Only jobs with this key'),
+  error: text('Only jobs whose error contains this text'),
+  since: time('Only jobs that were submitted at this time or later, in Unix seconds'),
+  until: time('Only jobs that were submitted at this time or earlier, in Unix seconds'),
+}
+
 const action = actionsOn<QueueApi>('queue')
 
 export const jobActions = [
@@ -66,10 +73,7 @@ export const jobActions = [
           description: 'Only jobs in this state; default without ids: failed',
         }),
       ),
-      key: text('Only jobs with this key'),
-      error: text('Only jobs whose error contains this text'),
-      since: time('Only jobs that were submitted at this time or later, in Unix seconds'),
-      until: time('Only jobs that were submitted at this time or earlier, in Unix seconds'),
+      ...JOB_FILTERS,
     },
     async preview(queues, { input, name }) {
       const queue = queueOf(queues, name)
@@ -282,6 +286,6 @@ function wasOrWere(ids: readonly string[]): string {
   return ids.length === 1 ? 'was' : 'were'
 }
 
-function leftText(left: number): string {
+export function leftText(left: number): string {
   return left === 0 ? '' : `; repeat the action for the ${left} newer ones`
 }

@@ -1,12 +1,13 @@
 /** Checks the tags of a message, and the tags by which a caller selects work. */
-import { type QueueSendOptions, TAGS_HEADER, type Tags, tagsIn } from '../../wire/index.ts'
+import {
+  type QueueSendOptions,
+  readTags,
+  TAGS_HEADER,
+  type Tags,
+  tagsIn,
+  tagsProblem,
+} from '../../wire/index.ts'
 import { QueueOptionError } from './errors.ts'
-
-const TAGS_MAX = 8
-const VALUE_CHARACTERS_MAX = 128
-const NAME = /^[A-Za-z][\w.:-]{0,39}$/
-/** Matches control characters and unpaired surrogates, which not every storage can keep. */
-const UNSTORABLE = /[\p{Cc}\p{Cs}]/u
 
 /**
  * Moves the option `tags` into the header, which may hold inherited tags already. Tags are sent as
@@ -29,7 +30,7 @@ export function withTagsHeader(
     )
   const all = Object.entries(checkTags(where, { ...inherited, ...checkTags(where, own ?? {}) }))
   // The check of the other options refuses such headers.
-  if (!isObject(options.headers ?? {})) return options
+  if (typeof (options.headers ?? {}) !== 'object' || Array.isArray(options.headers)) return options
   const { [TAGS_HEADER]: _, ...headers } = options.headers ?? {}
   if (all.length === 0) return { ...options, headers }
   // Deduplication compares the text, so equal tags must give the same one.
@@ -46,29 +47,18 @@ export function checkTagFilter(where: string, given: unknown): Tags {
   )
 }
 
+/**
+ * Reverses `tagsText`.
+ * @throws {QueueOptionError} If the text is not a valid filter.
+ */
+export function parseTagFilter(where: string, text: string): Tags {
+  const tags = readTags(text)
+  if (typeof tags === 'string') throw new QueueOptionError(`${where}: ${tags}`)
+  return tags
+}
+
 function checkTags(where: string, given: unknown): Tags {
-  const problem = problemOf(given)
+  const problem = tagsProblem(given)
   if (problem !== undefined) throw new QueueOptionError(`${where}: ${problem}`)
   return given as Tags
-}
-
-/** The text quotes no value, because a value that is refused may be personal data. */
-function problemOf(given: unknown): string | undefined {
-  if (!isObject(given)) return "tags must be an object of strings, such as { customer: 'c-17' }"
-  const all = Object.entries(given)
-  if (all.length > TAGS_MAX)
-    return `there are ${all.length} tags, and the limit is ${TAGS_MAX}, including inherited ones; put the other values into the payload`
-  for (const [name, value] of all) {
-    if (!NAME.test(name))
-      return `the name of tag ${JSON.stringify(name.slice(0, 50))} must begin with a letter, and have at most 40 letters, digits and characters of _.:-`
-    if (typeof value !== 'string' || value === '' || UNSTORABLE.test(value))
-      return `tag ${name} must be a non-empty string without control characters`
-    if (value.length > VALUE_CHARACTERS_MAX)
-      return `tag ${name} has ${value.length} characters, and the limit is ${VALUE_CHARACTERS_MAX}; use an id`
-  }
-  return undefined
-}
-
-function isObject(given: unknown): given is object {
-  return typeof given === 'object' && given !== null && !Array.isArray(given)
 }

@@ -4,7 +4,10 @@ import { matchesTopicGlob, withTimeLimit } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import type { QueueCounts, QueueInfo, RawArgument } from '../../wire/index.ts'
 import { andThen } from '../front/and-then.ts'
+import { fitting } from '../front/message-size.ts'
 import type { Queue } from '../front/queue.ts'
+import { checkTagFilter } from '../front/tag-options.ts'
+import { peekTagged, taggedDeadLetters } from '../front/tagged-messages.ts'
 import { listedQueues, queueOf } from '../remote/listing.ts'
 import type { Operation } from '../service/operation.ts'
 import { operation, operationAtQueue, parsed } from '../service/operation.ts'
@@ -40,12 +43,22 @@ export function inspectFunctions(
         (node) => access.problemOf(node) ?? problems.get(node),
       )
     }),
-    operationAtQueue(access, 'queue_dead_letters', (queue, { limit, max_bytes }) =>
-      queue.durably.deadLetters(limit, max_bytes as number),
+    operationAtQueue(access, 'queue_dead_letters', (queue, { limit, max_bytes, tags }) =>
+      tags === null
+        ? queue.durably.deadLetters(limit, max_bytes as number)
+        : taggedDeadLetters(
+            queue,
+            checkTagFilter('the list of dead letters', tags),
+            limit,
+            max_bytes as number,
+          ),
     ),
-    operationAtQueue(access, 'queue_peek', (queue, { limit, max_bytes }) =>
-      queue.peek(Math.min(limit, PEEKED_MAX), max_bytes as number),
-    ),
+    operationAtQueue(access, 'queue_peek', async (queue, { limit, max_bytes, tags }) => {
+      const max = Math.min(limit, PEEKED_MAX)
+      if (tags === null) return queue.peek(max, max_bytes as number)
+      const found = await peekTagged(queue, checkTagFilter('the list of messages', tags), max)
+      return fitting(queue.name, found, max_bytes as number)
+    }),
   ]
 }
 

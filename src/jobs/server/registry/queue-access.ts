@@ -59,9 +59,10 @@ export interface OutputRelay {
 /** One queue of the cluster. Before a merge, several can have the same name. */
 export interface QueueLocation {
   readonly name: string
+  readonly node: string
   /**
-   * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`. Rejects
-   * with `QueueUnreachableError`, or with the error of the other node.
+   * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`.
+   * Rejects with `QueueUnreachableError`, or with the error of the other node.
    */
   ask<T>(call: Call, kwargs: Arguments, run: (queue: Queue) => Promise<T>): Promise<T>
 }
@@ -162,10 +163,14 @@ export class QueueAccess {
   /** Returns every queue of this cluster, reachable or not. It checks no rights. */
   async allQueues(_call: Call): Promise<QueueLocation[]> {
     const queues = await this.#queues.listCurrent()
-    return queues.map((queue) => ({ name: queue.name, ask: (_asked, _kwargs, run) => run(queue) }))
+    return queues.map((queue) => ({
+      name: queue.name,
+      node: this.#host.nodeId(),
+      ask: (_asked, _kwargs, run) => run(queue),
+    }))
   }
 
-  /** Returns whether the caller may learn of a queue that it has not named. */
+  /** Returns whether the caller may make its call on a queue that it has not named. */
   shows(_name: string, _call: Call): boolean {
     return true
   }

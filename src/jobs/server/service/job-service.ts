@@ -24,6 +24,7 @@ import {
   type CallLedger,
   Cancellation,
   directSpan,
+  ownCall,
   ownCaller,
   RunningCall,
   timeoutError,
@@ -38,18 +39,22 @@ import {
   remoteFailure,
 } from '../../../core/wire/index.ts'
 import {
+  type FoundJobs,
+  type JobQuery,
   LONG_POLLS,
   type QueueKwargs,
   type QueueOperationName,
   type QueueOutput,
 } from '../../wire/index.ts'
 import { type JobsOptions, NodeJobs } from '../jobs/node-jobs.ts'
+import { searchJobs } from '../jobs/search-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type DirectCall, DirectValues } from './direct-values.ts'
 import { jobOperations } from './job-operations.ts'
 import type { Input, JobServiceDeps, Operation } from './operation.ts'
 import { outputOperations } from './output-operations.ts'
 import { repairOperations } from './repair-operations.ts'
+import { runListOperation } from './run-list-operation.ts'
 import { scheduleOperations } from './schedule-operations.ts'
 import { sendOperations } from './send-operations.ts'
 import { signalOperations } from './signal-operations.ts'
@@ -68,6 +73,8 @@ const FOR_SENDERS: ReadonlySet<QueueOperationName> = new Set([
   'queue_schedule_resume',
   'queue_schedule_trigger',
 ])
+
+const SEARCH_MS = 30_000
 
 /** How a process runs and records its own calls. */
 export interface CallContext {
@@ -102,6 +109,7 @@ export class JobService {
       ...jobOperations(access, jobs, deps),
       ...outputOperations(access, jobs, deps),
       ...repairOperations(access, jobs, env),
+      runListOperation(access, env),
       ...stepOperations(access, jobs, deps.meters),
       ...signalOperations(access, jobs, deps),
       ...scheduleOperations(access, deps.queues, jobs),
@@ -134,6 +142,17 @@ export class JobService {
       (this.valuesOf(name) as DirectValues).copy([], kwargs),
       context,
     ) as Promise<QueueOutput<Name>>
+  }
+
+  /** Lists the jobs of all queues of the cluster, or of those with one name, for an operator. */
+  async search(query: JobQuery, queue?: string): Promise<FoundJobs> {
+    const call = ownCall(this.#deps.host.env, this.#caller, 'queue_job_list', SEARCH_MS)
+    const all = await this.#access.allQueues(call)
+    return searchJobs(
+      all.filter(({ name }) => name === (queue ?? name)),
+      call,
+      query,
+    )
   }
 
   /** Like {@link start}, for a caller that never abandons its call. */

@@ -90,6 +90,7 @@ interface CommonInput {
   target_cluster?: string | null
   token?: string | null
   keep_for_retry?: boolean
+  tags?: object | null
 }
 
 /**
@@ -119,9 +120,21 @@ export function operationAtQueue<Name extends QueueOperationName>(
     const cluster = hasCluster ? access.clusterFor(call, input.target_cluster ?? null) : undefined
     if (cluster !== undefined) input.target_cluster = cluster
     const kwargs = () => {
-      const { keep_for_retry, local_only: _isLocal, queue_name: _name, token, ...others } = input
+      const {
+        keep_for_retry,
+        local_only: _isLocal,
+        queue_name: _name,
+        tags,
+        token,
+        ...others
+      } = input
       // Earlier releases refuse an argument that they do not know.
-      return { ...others, ...(token && { token }), ...(keep_for_retry && { keep_for_retry }) }
+      return {
+        ...others,
+        ...(tags && { tags }),
+        ...(token && { token }),
+        ...(keep_for_retry && { keep_for_retry }),
+      }
     }
     return access.at(name, isLocal, call, kwargs, (queue) => run(queue, named, call), cluster)
   }

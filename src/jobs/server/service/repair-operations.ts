@@ -125,7 +125,7 @@ async function takeFailure({ jobs }: Queue): Promise<JobFailure | null> {
 }
 
 /** @throws {JobArgumentError} If a filter is unknown or has an invalid value. */
-function queryIn(queue: string, given: object | null): JobQuery {
+export function queryIn(queue: string, given: object | null): JobQuery {
   const filters = Object.entries(given ?? {}).filter(([, value]) => (value ?? null) !== null)
   for (const [filter, value] of filters) {
     if (!Object.hasOwn(FILTERS, filter))

@@ -134,11 +134,12 @@ export class FabricAccess extends QueueAccess {
       if (failure) throw new RpcError(failure)
       return value as T
     }
-    return { name, ask }
+    return { name, node, ask }
   }
 
-  override shows(name: string, { caller }: Call): boolean {
-    return this.#deps.host.visibility.shows(name, caller)
+  override shows(name: string, { caller, fun }: Call): boolean {
+    const refusal = this.joined?.fabric.refusalOf(caller.viewerCluster, fun)
+    return refusal === undefined && this.#deps.host.visibility.shows(name, caller)
   }
 
   override isListed(name: string): boolean {

@@ -177,8 +177,8 @@ export const scanByKeys = scanBy('queue + 0 = @queue AND key = wanted.value')
 export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value')
 
 /**
- * Reads the newest entries of each tag, and returns the jobs of the tag whose entries reach furthest
- * back. `sparsest` does the same for SQLite.
+ * Reads the newest entries of each tag, and returns the jobs of the tag whose entries reach
+ * furthest back. `sparsest` does the same for SQLite.
  */
 export const scanByTags = statement<ScanParameters, PostgresScannedJob>(`
   WITH entries AS MATERIALIZED (

@@ -273,7 +273,7 @@ export class ActionOrders {
   }
 
   async #takeAction(from: string, id: string, cluster: string | undefined): Promise<OrderOutcome> {
-    const { asking, env, nodeId, refusalOf, runner } = this.#deps
+    const { asking, env, nodeId, refusalOf, runner, table } = this.#deps
     const sent = await asking.ask(from, 'sentAction', id)
     if (sent?.node_id !== nodeId) return refused(403, `${from} has given it no such order`)
     // Use the local clock. Actions compare this time with local message times, and the other node's
@@ -281,9 +281,10 @@ export class ActionOrders {
     const order = { ...sent, at: env.clock.wall() }
     // Apply the federation rules, or another cluster could use actions to do what its clients may
     // not call.
-    const fun = `${order.subject}_${order.action.replaceAll('-', '_')}`
-    if (cluster === undefined || refusalOf(cluster, fun) === undefined)
-      return runner.carryOut(order, from)
+    const { calls = [] } = table.find(order.subject, order.action)?.definition ?? {}
+    const needed = [`${order.subject}_${order.action.replaceAll('-', '_')}`, ...calls]
+    const fun = needed.find((one) => cluster !== undefined && refusalOf(cluster, one) !== undefined)
+    if (fun === undefined) return runner.carryOut(order, from)
     const why = `its federation_config lets cluster ${cluster} do no ${fun}`
     await runner.record(order, refused(403, why), from)
     return refused(403, why)

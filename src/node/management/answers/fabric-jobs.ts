@@ -5,6 +5,7 @@
 
 import { nearestName } from '../../../core/telemetry/index.ts'
 import { isJobCursor, isMessageId, mergedPages } from '../../../jobs/server/index.ts'
+import type { JobQuery } from '../../../jobs/wire/index.ts'
 import {
   type JobViews,
   type QueueAddress,
@@ -27,13 +28,26 @@ export function jobViews(sources: FabricSources): JobViews {
   const { asking, details, self } = sources
   return {
     async list(queue, query) {
-      if (query.cursor !== undefined && !isJobCursor(query.cursor))
-        throw new RequestRefusal(400, 'cursor must be the next_cursor of a page')
+      checkCursor(query)
       const question = { queue: queue.name, query }
       const { found, missing } = await gather(sources, queue, (id) =>
-        id === details.nodeId ? self.jobs(question) : asking.ask(id, 'jobs', question),
+        id === details.nodeId
+          ? self.jobs(question)
+          : asking.ask(id, query.tags ? 'taggedJobs' : 'jobs', question),
       )
       return { ...mergedPages(found, query), missing }
+    },
+
+    async search(query) {
+      checkCursor(query)
+      const { clusterId: cluster_id, fabric } = details
+      const queues = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster_id)
+      let answer = await self.searchJobs(query)
+      for (const id of new Set(queues.map(({ node_id }) => node_id)))
+        answer ??= await asking.ask(id, 'searchJobs', query)
+      answer ??= queues.length === 0 ? { jobs: [], cursor: null, is_partial: false } : NO_SEARCHER
+      if ('problem' in answer) throw new RequestRefusal(503, answer.problem)
+      return { ...answer, cluster_id }
     },
 
     async counts(queue) {
@@ -59,6 +73,11 @@ export function jobViews(sources: FabricSources): JobViews {
       )
     },
   }
+}
+
+function checkCursor(query: JobQuery): void {
+  if (query.cursor !== undefined && !isJobCursor(query.cursor))
+    throw new RequestRefusal(400, 'cursor must be the next_cursor of a page')
 }
 
 /** Returns the answer of the queue that has the job. The others answer null. */
@@ -121,3 +140,4 @@ async function gather<T>(
 }
 
 const SILENCE = { problem: 'it does not answer, or runs an older version', status: 503 } as const
+const NO_SEARCHER = { problem: 'the nodes that have queues do not answer, or run an older version' }

@@ -56,16 +56,20 @@ export function queueAnswers(
   }
 
   return {
-    messages(cluster, queue, limit) {
-      const asked = { queue, limit, after: '', error: null }
+    messages(cluster, queue, limit, tags) {
+      const asked = { queue, limit, after: '', error: null, tags }
       return firstAnswer(cluster, queue, (id) =>
-        id === nodeId ? self.messages(asked) : asking.ask(id, 'messages', asked),
+        id === nodeId
+          ? self.messages(asked)
+          : asking.ask(id, tags ? 'taggedMessages' : 'messages', asked),
       )
     },
     deadLetters(cluster, queue, page) {
       const asked = { queue, ...page }
       return firstAnswer(cluster, queue, (id) =>
-        id === nodeId ? self.deadLetters(asked) : asking.ask(id, 'deadLetters', asked),
+        id === nodeId
+          ? self.deadLetters(asked)
+          : asking.ask(id, page.tags ? 'taggedLetters' : 'deadLetters', asked),
       )
     },
 

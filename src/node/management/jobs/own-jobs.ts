@@ -2,14 +2,8 @@
 
 import { commands } from '../../../core/telemetry/index.ts'
 import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
-import {
-  describeJob,
-  hasOutput,
-  listJobs,
-  type Queue,
-  queueSystem,
-} from '../../../jobs/server/index.ts'
-import type { JobPage, JobQuery } from '../../../jobs/wire/index.ts'
+import { type QueueApi, describeJob, hasOutput, listJobs, type Queue, queueSystem } from '../../../jobs/server/index.ts'
+import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { countJobs } from './job-counts.ts'
@@ -75,6 +69,12 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     return { ...page, chunks: page.chunks.map(([offset, json]) => ({ offset, json })) }
   }
 
+  const list = ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
+    answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
+      const page = await listJobs(jobs, query)
+      return { ...page, jobs: page.jobs.map(shownRow) }
+    })
+
   return {
     async jobOutput(
       question: OutputQuestion,
@@ -86,11 +86,14 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
         readOutput(queue, question),
       )
     },
-    jobs: ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
-      answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
-        const page = await listJobs(jobs, query)
-        return { ...page, jobs: page.jobs.map(shownRow) }
-      }),
+    jobs: list,
+    // Release 0.6.0 would ignore the tags, so they come under a name that it does not answer.
+    taggedJobs: list,
+    /** Only the nodes of this cluster get an answer, and only from a node that has queues. */
+    async searchJobs(query: JobQuery, cluster = settings.clusterId) {
+      const { api } = systems.of(queueSystem)
+      return api && cluster === settings.clusterId ? search(api, query) : undefined
+    },
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
         countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster)),
@@ -120,5 +123,15 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
           }
         },
       ),
+  }
+}
+
+async function search({ service }: QueueApi, query: JobQuery): Promise<FoundJobs | { readonly problem: string }> {
+  try {
+    const page = await service.search(query)
+    const jobs = page.jobs.map((job) => ({ queue_name: job.queue_name, ...shownRow(job) }))
+    return { ...page, jobs }
+  } catch (error) {
+    return { problem: errorLine(error) }
   }
 }

@@ -6,8 +6,8 @@ import {
   type MessageRow,
   PAYLOAD_SHOWN_MAX,
 } from '../../../core/wire/index.ts'
-import { errorOf, type Queue, queueSystem } from '../../../jobs/server/index.ts'
-import type { QueueMessage } from '../../../jobs/wire/index.ts'
+import { errorOf, peekTagged, type Queue, queueSystem } from '../../../jobs/server/index.ts'
+import type { QueueMessage, Tags } from '../../../jobs/wire/index.ts'
 import type { DeadLetterPage } from '../../../observe/http-api/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 
@@ -22,6 +22,7 @@ export interface MessagesQuestion {
    */
   readonly after: string
   readonly limit: number
+  readonly tags?: Tags | undefined
 }
 
 export interface MessagePage {
@@ -45,7 +46,7 @@ export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'r
     return refusal === undefined ? systems.of(queueSystem).api?.get(queue) : undefined
   }
 
-  return {
+  const answers = {
     async messages(asked: MessagesQuestion, cluster?: string): Promise<MessagePage | undefined> {
       const queue = queueOf(asked, 'queue_peek', cluster)
       return queue && messagePage(queue, asked)
@@ -58,13 +59,17 @@ export function messageAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'r
       return queue && deadLetterPage(queue, asked)
     },
   }
+  // Release 0.6.0 would ignore the tags, so they come under names that it does not answer.
+  return { ...answers, taggedMessages: answers.messages, taggedLetters: answers.deadLetters }
 }
 
 async function deadLetterPage(
   queue: Queue,
-  { after, error, limit }: MessagesQuestion,
+  { after, error, limit, tags }: MessagesQuestion,
 ): Promise<DeadLetterPage> {
-  const all = await queue.operations.letters()
+  const notes = await queue.operations.letters()
+  const tagged = tags && new Set(await queue.operations.taggedLetters(tags, notes.length))
+  const all = notes.filter(({ id }) => tagged?.has(id) ?? true)
   const kinds = Map.groupBy(all, (letter) => errorKind(letter.error))
   const wanted = (error === null ? all : (kinds.get(errorKind(error)) ?? []))
     .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
@@ -87,14 +92,11 @@ async function deadLetterPage(
 }
 
 /** Returns the first messages of a queue, in delivery order. */
-async function messagePage(
-  queue: Queue,
-  { limit }: Pick<MessagesQuestion, 'limit'>,
-): Promise<MessagePage> {
-  const found = await queue.peek(limit)
+async function messagePage(queue: Queue, { limit, tags }: MessagesQuestion): Promise<MessagePage> {
+  const found = await (tags ? peekTagged(queue, tags, limit) : queue.peek(limit))
   return {
     rows: found.map((message) => messageRow(message, message.attempts)),
-    total: queue.statistics().current_queue_size,
+    total: tags ? found.length : queue.statistics().current_queue_size,
   }
 }
 

@@ -1,6 +1,6 @@
 /** What the routes of the job browser need from a node. */
 import type { JobCounts, JobDetail, JobOutput } from '../../../core/wire/index.ts'
-import type { JobPage, JobQuery } from '../../../jobs/wire/index.ts'
+import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 
 export interface QueueAddress {
   readonly cluster: string
@@ -13,6 +13,8 @@ export interface QueueAddress {
  */
 export interface JobViews {
   list(queue: QueueAddress, query: JobQuery): Promise<JobPage & { readonly missing: string | null }>
+  /** Lists the jobs of all queues of this node's cluster. */
+  search(query: JobQuery): Promise<FoundJobs & { readonly cluster_id: string }>
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>

@@ -43,6 +43,7 @@ import type {
   TopicRow,
   Whoami,
 } from '../../../core/wire/index.ts'
+import type { Tags } from '../../../jobs/wire/index.ts'
 import type { InvestigationViews } from './investigation-views.ts'
 import type { JobViews } from './job-views.ts'
 import type { ProfileViews } from './profile-views.ts'
@@ -107,6 +108,7 @@ export interface ManagementViews {
     cluster: string,
     name: string,
     limit: number,
+    tags?: Tags,
   ): Promise<{ readonly rows: readonly MessageRow[]; readonly total: number } | undefined>
   /**
    * Resolves with one page of a queue's dead letters, or with undefined as {@link messages} does.
@@ -115,7 +117,12 @@ export interface ManagementViews {
   deadLetters(
     cluster: string,
     name: string,
-    asked: { readonly after: string; readonly error: string | null; readonly limit: number },
+    asked: {
+      readonly after: string
+      readonly error: string | null
+      readonly limit: number
+      readonly tags?: Tags | undefined
+    },
   ): Promise<DeadLetterPage | undefined>
   /** Returns the tables and charts that the systems declare in their definitions. */
   systems(): readonly SystemPage[]

@@ -114,16 +114,23 @@ const jobs = readingTool({
     ...QUEUE,
     state: z.enum(JOB_STATES).optional(),
     key: textInput('Only those with this order key, fair key or replace key').optional(),
+    tags: textInput(
+      'Only those with these tags, as in tenant=acme,customer=c-17. Without queue and workflow, all queues are searched',
+    ).optional(),
     error: textInput('Only those whose error contains this text').optional(),
     last_seconds: z.int().min(1).optional().describe('Only those submitted in this period'),
     cursor,
   },
-  async ask(client, { cursor, error, key, last_seconds: last, queue, state, workflow }) {
+  async ask(client, { cursor, error, key, last_seconds: last, queue, state, tags, workflow }) {
+    const query = { state, key, tags, error, last, cursor, limit: ROWS }
+    if (tags !== undefined && (queue ?? workflow) === undefined)
+      return paged(await read(client, '/jobs', query))
     if (queue === undefined && workflow === undefined)
       return paged(await read(client, '/catalog', { type: 'queues', cursor, limit: ROWS }))
     const path = await pathOfJobs(client, queue, workflow)
-    const found = await read(client, path, { state, key, error, last, cursor, limit: ROWS })
-    if (cursor !== undefined) return paged(found)
+    const found = await read(client, path, query)
+    // The counts are those of the whole queue.
+    if ((cursor ?? tags) !== undefined) return paged(found)
     const counts = await bodyIfAny(client, `/mgmt/v1${path.replace(/jobs$/, 'job-counts')}`)
     return paged({ ...found, counts: counts && withoutEnvelope(counts) })
   },

@@ -71,7 +71,10 @@ export function decideOnJobs(
   checkSubmission(kwargs, login)
   const given = kwargs.job_id ?? newId()
   if (typeof given !== 'string') throw forbidden(NO_STRING)
-  const owned = { ...command, kwargs: { ...kwargs, job_id: userJobId(login.user.id, given) } }
+  const owned = {
+    ...command,
+    kwargs: { ...withTags(kwargs, login), job_id: userJobId(login.user.id, given) },
+  }
   return { request: { ...request, cmds: [owned] }, fun }
 }
 
@@ -90,7 +93,7 @@ function readingDecision(
   return { answer: encodeRpcResponse(request.u, new Map([[name, reports]]), [], null) }
 }
 
-/** Priorities, keys and headers are refused, because they affect the jobs of other users. */
+/** Priorities, keys, tags and headers are refused, because they affect the jobs of other users. */
 function checkSubmission({ after, options, topic }: Arguments, login: AdmittedLogin): void {
   const { headers, ...others } = (parsed(options) ?? {}) as Arguments
   const [chosen] = [
@@ -106,6 +109,11 @@ function checkSubmission({ after, options, topic }: Arguments, login: AdmittedLo
       throw userRefusal(`follow jobs of ${queue}`, 'jobs')
     demandOwn(id, login)
   }
+}
+
+function withTags(kwargs: Arguments, { tags }: AdmittedLogin): Arguments {
+  if (tags === undefined) return kwargs
+  return { ...kwargs, options: { ...(parsed(kwargs.options) as object | undefined), tags } }
 }
 
 function demandOwn(jobId: unknown, login: AdmittedLogin): void {

@@ -3,8 +3,8 @@ import type { Migration } from './migration.ts'
 /**
  * Gives tags to messages and jobs. A row without tags is in neither index.
  *
- * Jobs are listed by time, which a GIN index cannot do, so they have a table. It has no foreign key,
- * because that would cost a query for each job that is pruned.
+ * Jobs are listed by time, which a GIN index cannot do, so they have a table. It has no foreign
+ * key, because that would cost a query for each job that is pruned.
  */
 export const tags: Migration = {
   number: 122,

@@ -4,7 +4,7 @@
  */
 
 import { managementAnswers } from '../../../../core/wire/index.ts'
-import { JOB_STATES, type JobQuery } from '../../../../jobs/wire/index.ts'
+import { JOB_STATES, type JobPage, type JobQuery } from '../../../../jobs/wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { pathParameter, queryText } from '../../route.ts'
 import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'
@@ -15,8 +15,20 @@ import {
   queryNumber,
   queryWords,
 } from '../route.ts'
+import { askedTags, TAGS_QUERY } from './tags-query.ts'
 
 const LIMIT_MAX = 500
+const LIST_QUERY = {
+  state: `Only jobs in this state: ${JOB_STATES.join(', ')}`,
+  id: 'Only the job with this id',
+  key: 'Only jobs with this order key, fair key or replace key',
+  error: 'Only jobs that ended with an error that contains this text, in any case',
+  last: 'Only jobs that were submitted within this many seconds',
+  from: 'Only jobs that were submitted at this time or later, in Unix seconds; an alternative to last',
+  to: 'Only jobs that were submitted at this time or earlier, in Unix seconds',
+  ...TAGS_QUERY,
+  ...PAGE_QUERY,
+}
 
 export function jobRoutes(
   { changesEnabled, views }: ManagementContext,
@@ -34,29 +46,34 @@ export function jobRoutes(
       : `${what} are shown only to operators, and only by a node that has the setting mgmt_enabled.`
   }
 
+  async function page(request: ManagementRequest, list: (query: JobQuery) => Promise<JobPage>) {
+    const { after, limit } = askedPage(request, LIMIT_MAX)
+    const { cursor, ...found } = await list({
+      ...filtersOf(request, now()),
+      limit,
+      cursor: after || undefined,
+    })
+    return { ...found, page: { limit, next_cursor: pageAfter(limit, 0, cursor).next_cursor } }
+  }
+
   return [
     {
       method: 'GET',
       path: '/queues/{cluster}/{name}/jobs',
       description: 'The jobs of a queue without their payloads and results, the newest first',
       permission: 'read',
-      query: {
-        state: `Only jobs in this state: ${JOB_STATES.join(', ')}`,
-        id: 'Only the job with this id',
-        key: 'Only jobs with this order key, fair key or replace key',
-        error: 'Only jobs that ended with an error that contains this text, in any case',
-        last: 'Only jobs that were submitted within this many seconds',
-        from: 'Only jobs that were submitted at this time or later, in Unix seconds; an alternative to last',
-        to: 'Only jobs that were submitted at this time or earlier, in Unix seconds',
-        ...PAGE_QUERY,
-      },
+      query: LIST_QUERY,
       answer: managementAnswers['/queues/{cluster}/{name}/jobs'],
-      async reply(request) {
-        const { after, limit } = askedPage(request, LIMIT_MAX)
-        const query = { ...filtersOf(request, now()), limit, cursor: after || undefined }
-        const { cursor, ...found } = await views.jobs.list(queueOf(request), query)
-        return { ...found, page: { limit, next_cursor: pageAfter(limit, 0, cursor).next_cursor } }
-      },
+      reply: (request) => page(request, (query) => views.jobs.list(queueOf(request), query)),
+    },
+    {
+      method: 'GET',
+      path: '/jobs',
+      description: "The runs and jobs of all queues of the node's cluster, the newest first",
+      permission: 'read',
+      query: LIST_QUERY,
+      answer: managementAnswers['/jobs'],
+      reply: (request) => page(request, (query) => views.jobs.search(query)),
     },
     {
       method: 'GET',
@@ -125,5 +142,5 @@ function filtersOf(request: ManagementRequest, now: number): JobQuery {
     if (text?.includes('\0')) throw new RequestRefusal(400, `${name} cannot contain U+0000`)
     return text
   })
-  return { state, id, key, error, since, until }
+  return { state, id, key, error, since, until, tags: askedTags(request) }
 }

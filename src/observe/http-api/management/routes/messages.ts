@@ -7,6 +7,7 @@ import { pathParameter, queryText } from '../../route.ts'
 import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'
 import type { ManagementContext, ManagementRequest, ManagementRoute } from '../route.ts'
 import { notFound } from './not-found.ts'
+import { askedTags, TAGS_QUERY } from './tags-query.ts'
 
 /** The page size limit is low because the rows include message payloads. */
 const LIMIT_MAX = 200
@@ -28,12 +29,12 @@ export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {
       path: '/queues/{cluster}/{name}/messages',
       description: 'The first messages that wait in a queue, in the order of delivery',
       permission: 'operate',
-      query: { limit: PAGE_QUERY.limit },
+      query: { limit: PAGE_QUERY.limit, ...TAGS_QUERY },
       answer: managementAnswers['/queues/{cluster}/{name}/messages'],
       async reply(request) {
         const place = placeOf(request)
         const { limit } = askedPage(request, LIMIT_MAX)
-        const found = await views.messages(...place, limit)
+        const found = await views.messages(...place, limit, askedTags(request))
         if (found === undefined) throw missing(place)
         return { messages: found.rows, page: { limit, next_cursor: null, total: found.total } }
       },
@@ -43,13 +44,17 @@ export function messageRoutes({ views }: ManagementContext): ManagementRoute[] {
       path: '/queues/{cluster}/{name}/dead-letters',
       description: 'The dead letters of a queue with their errors, oldest first',
       permission: 'operate',
-      query: { error: 'Only dead letters with this error', ...PAGE_QUERY },
+      query: { error: 'Only dead letters with this error', ...TAGS_QUERY, ...PAGE_QUERY },
       answer: managementAnswers['/queues/{cluster}/{name}/dead-letters'],
       async reply(request) {
         const place = placeOf(request)
         const asked = askedPage(request, LIMIT_MAX)
         const error = queryText(request, 'error') ?? null
-        const found = await views.deadLetters(...place, { ...asked, error })
+        const found = await views.deadLetters(...place, {
+          ...asked,
+          error,
+          tags: askedTags(request),
+        })
         if (found === undefined) throw missing(place)
         const { errors, next, rows, total } = found
         return { dead_letters: rows, errors, page: pageAfter(asked.limit, total, next) }

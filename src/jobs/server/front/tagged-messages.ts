@@ -1,0 +1,35 @@
+/** Lists the waiting messages and the dead letters that have some tags, on every storage. */
+import type { DeadLetter, Tags, WaitingQueueMessage } from '../../wire/index.ts'
+import { DeadLetters } from './dead-letters.ts'
+import type { Queue } from './queue.ts'
+
+export async function peekTagged(
+  { operations }: Queue,
+  tags: Tags,
+  limit: number,
+): Promise<WaitingQueueMessage[]> {
+  // The oldest messages may be in flight.
+  for (let max = limit; ; max *= 4) {
+    const found = await operations.taggedMessages(tags, max)
+    const waiting = found.filter(({ isInFlight }) => !isInFlight).slice(0, limit)
+    if (waiting.length === limit || found.length < max)
+      return waiting.map(({ attempts, message, readyAt }) => ({
+        ...message,
+        attempts,
+        ready_at: readyAt,
+      }))
+  }
+}
+
+/** Rejects with `QueueMessageTooLargeError` if not even the first letter fits in `bytesMax`. */
+export async function taggedDeadLetters(
+  { name, operations }: Queue,
+  tags: Tags,
+  limit: number,
+  bytesMax: number,
+): Promise<DeadLetter[]> {
+  const found = await operations.lettersOf(await operations.taggedLetters(tags, limit))
+  const letters = new DeadLetters(name)
+  for (const [at, letter] of found.entries()) letters.add(letter, at)
+  return letters.list(limit, bytesMax)
+}

@@ -1,0 +1,36 @@
+/** The operation that lists the runs of all workflows. */
+import type { Env } from '../../../core/base/index.ts'
+import { ownCall } from '../../../core/rpc/calls.ts'
+import { workflowOfQueue, workflowQueue } from '../../../core/wire/index.ts'
+import type { FoundJob, ListedRun, RunQuery } from '../../wire/index.ts'
+import { searchJobs } from '../jobs/search-jobs.ts'
+import { type QueueAccess, queueNotFound } from '../registry/queue-access.ts'
+import { type Operation, operation } from './operation.ts'
+import { queryIn } from './repair-operations.ts'
+
+export function runListOperation(access: QueueAccess, env: Env): Operation {
+  return operation('queue_run_list', async (input, call) => {
+    const { workflow = null, ...filters }: RunQuery<string | null> = input.query ?? {}
+    const named = workflowQueue(workflow ?? '*')
+    const query = queryIn(named, filters)
+    const each = ownCall(env, call.caller, 'queue_job_list', call.remainingMs(), call.signal)
+    const queues = (await access.allQueues(call))
+      .filter(({ name }) => (workflow === null ? workflowOfQueue(name) : name === named))
+      .filter(({ name }) => access.shows(name, each))
+    if (workflow !== null && queues.length === 0) throw queueNotFound(named, undefined)
+    const { cursor, jobs } = await searchJobs(queues, each, query)
+    return { runs: jobs.map(listedRun), cursor }
+  })
+}
+
+function listedRun(job: FoundJob): ListedRun {
+  return {
+    workflow: workflowOfQueue(job.queue_name) as string,
+    id: job.job_id,
+    state: job.state,
+    tags: job.tags ?? {},
+    startedAt: job.submitted_at,
+    endedAt: job.ended_at,
+    error: job.error,
+  }
+}
