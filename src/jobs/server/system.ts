@@ -5,7 +5,7 @@ import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
-import { tagActions } from './actions/tag-actions.ts'
+import { tagActions, tagsSubject } from './actions/tag-actions.ts'
 import { queueDoctor } from './diagnosis/doctor.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { type QueueSystemSnapshot, queueMetrics } from './serving/metrics.ts'
@@ -42,7 +42,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   ),
   changes: queueChanges,
   actions: [...queueActions, ...jobActions, forkAction, ...tagActions],
-  subjects: { queue: queueSubject },
+  subjects: { queue: queueSubject, tags: tagsSubject },
   includedRights: {
     queue_declare: ['queue_update'],
     queue_list: ['queue_counts'],

@@ -22,13 +22,17 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
   it('pass to children, jobs, relays, later generations and forks', async () => {
     const [tags, jobs] = [newTags(), uniqueName('jobs')]
     await worker.declareQueue(jobs)
-    worker.consume(jobs, (message) => message.tags)
     const child = await define((run) => run.job('job', jobs, null))
     const { name, queue } = await define(async (run, isFirst: boolean) => {
       if (isFirst) return run.continueAsNew(false)
       return [run.tags, await run.child('child', child.name, null, { tags: { part: '1' } })]
     })
     const run = await sender.workflows.start(name, true, { tags })
+    await suspended(run)
+    const [store] = nodes().flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
+    const withRelay = async () => store && (await taggedJobs(store, tags).next()).value
+    await expect.poll(withRelay).toHaveLength(2)
+    worker.consume(jobs, (message) => message.tags)
     const result = [tags, { ...tags, part: '1' }]
     expect(await run.result()).toEqual(result)
     expect(await (await sender.workflows.fork(name, run.id, { from: 'child' })).result()).toEqual(
@@ -38,9 +42,6 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
     expect(listed.sort()).toEqual([child.name, child.name, name, name].sort())
     expect((await sender.jobs.list(jobs, { tags })).jobs).toHaveLength(2)
     expect((await sender.jobs.details(queue, run.id))?.tags).toEqual(tags)
-    const [store] = nodes().flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
-    const withRelays = await taggedJobs(store as NonNullable<typeof store>, tags).next()
-    expect(withRelays.value).toHaveLength(4)
   })
 
   it('stay through a suspension, a failure and a retry', async () => {

@@ -35,7 +35,7 @@ it('a publication brings no tags into a queue', async () => {
   await using client = await connect(node.url)
   await client.declareQueue('notes')
   await client.queues.routeTopic('notes', 'notes')
-  await client.publish('notes', 0, { headers: { ...headers, other: 'kept' } })
+  await client.publish('notes', 0, { ...headers, other: 'kept' })
   await expect
     .poll(async () => (await client.queues.peek('notes'))[0]?.headers)
     .toEqual({ other: 'kept' })

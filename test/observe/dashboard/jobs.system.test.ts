@@ -116,7 +116,6 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByRole('link', { name: 'customer=c-17' }).click()
     await page.getByRole('button', { name: 'Cancel all…' }).click()
     await page.getByText('1 job of mails will be cancelled').waitFor()
-    await page.screenshot({ path: '/tmp/tg/s.png' })
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
     await expect(job.result()).rejects.toThrow('cancelled')
     expect(complaints).toEqual([])

@@ -56,7 +56,8 @@ it('lists and cancels what matches in all queues, after a preview, and nothing e
     1,
   )
   const agent = await connectAgent([], env)
-  expect((await agent.call('jobs', { tags: TEXT })).data.jobs).toHaveLength(2)
+  const { data, text } = await agent.call('jobs', { tags: TEXT })
+  expect(data.answer.jobs, text).toHaveLength(2)
   await agent.client.close()
 
   expect(await run(`job cancel --tags ${TEXT}`)).toContain(

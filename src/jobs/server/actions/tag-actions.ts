@@ -3,17 +3,20 @@
  * Other nodes are given the ids of the jobs, so no release can mistake the filter for "all".
  */
 import { Type } from 'typebox'
-import { type ActionOrder, type ActionOutcome, actionsOn } from '../../../cluster/contract/index.ts'
+import {
+  type ActionOrder,
+  type ActionOutcome,
+  type ActionSubject,
+  actionsOn,
+} from '../../../cluster/contract/index.ts'
 import { counted } from '../../../core/base/index.ts'
 import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type FoundJob,
-  hasTags,
   JOB_RELAY_PREFIX,
   type JobDetails,
   type JobQuery,
   type JobReference,
-  type Tags,
 } from '../../wire/index.ts'
 import { parseTagFilter } from '../front/tag-options.ts'
 import type { JobService } from '../service/job-service.ts'
@@ -33,6 +36,14 @@ interface Chosen {
   readonly jobs: readonly FoundJob[]
   /** The number of further jobs that match. */
   readonly left: number
+}
+
+/** Any one node that has queues acts for its whole cluster. */
+export const tagsSubject: ActionSubject<QueueApi> = {
+  announcedBy: (catalog, cluster) => [
+    ...new Set(catalog.queues(undefined, cluster).map(({ node_id }) => node_id)),
+  ],
+  partOf: () => 'cluster',
 }
 
 const action = actionsOn<QueueApi>('tags')
@@ -106,7 +117,7 @@ async function choose(service: JobService, order: Order, defaults: JobQuery): Pr
   const isMeant = async (job: FoundJob): Promise<boolean> => {
     // A job that has begun or ended since the order was not meant, or has already been changed.
     if (order.isResumed && (job.ended_at ?? job.submitted_at) > order.at) return false
-    return query.open || only !== undefined || !(await belongsToRun(service, job, tags))
+    return query.open || only !== undefined || !(await belongsToRun(service, job))
   }
   let jobs: FoundJob[] = []
   let count = 0
@@ -121,29 +132,25 @@ async function choose(service: JobService, order: Order, defaults: JobQuery): Pr
   if (count > 0 || order.isResumed) return { jobs: jobs.reverse(), left: count - jobs.length }
   const place = only === undefined ? '' : ` of queue ${only}`
   const others =
-    query.open || only ? '' : '. The jobs and children of a run are retried through that run'
+    query.open || only
+      ? ''
+      : '. The jobs and children of a run are retried only through that run, or if their queue is named'
   throw new NothingToChangeError(
     `no ${query.state ?? 'open'} run or job${place} matches ${order.name}${others}`,
   )
 }
 
 /**
- * Returns whether a run with these tags has started the job. If that run has failed, its retry
+ * Returns whether a run has started the job. If that run has failed, its retry
  * repeats the job. Otherwise it has dealt with the failure, and does not expect the job to run.
  */
-async function belongsToRun(service: JobService, job: JobReference, tags: Tags): Promise<boolean> {
-  const detailsOf = ({ job_id, queue_name }: JobReference) =>
-    service.call(
-      'queue_job_details',
-      { queue_name, job_id, with_data: false },
-      CALL,
-    ) as Promise<JobDetails | null>
-  const parent = (await detailsOf(job))?.parents.find(({ job_id }) =>
-    job_id.startsWith(JOB_RELAY_PREFIX),
-  )
-  if (parent === undefined) return false
-  const relay = await detailsOf(parent)
-  return relay === null || hasTags(relay.tags, tags)
+async function belongsToRun(
+  service: JobService,
+  { job_id, queue_name }: JobReference,
+): Promise<boolean> {
+  const asked = { queue_name, job_id, with_data: false }
+  const job = (await service.call('queue_job_details', asked, CALL)) as JobDetails | null
+  return job?.parents.some((parent) => parent.job_id.startsWith(JOB_RELAY_PREFIX)) === true
 }
 
 /** A job that cannot be changed does not keep the others from it. */

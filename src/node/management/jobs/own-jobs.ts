@@ -2,7 +2,14 @@
 
 import { commands } from '../../../core/telemetry/index.ts'
 import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
-import { type QueueApi, describeJob, hasOutput, listJobs, type Queue, queueSystem } from '../../../jobs/server/index.ts'
+import {
+  describeJob,
+  hasOutput,
+  listJobs,
+  type Queue,
+  type QueueApi,
+  queueSystem,
+} from '../../../jobs/server/index.ts'
 import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
@@ -126,7 +133,10 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
   }
 }
 
-async function search({ service }: QueueApi, query: JobQuery): Promise<FoundJobs | { readonly problem: string }> {
+async function search(
+  { service }: QueueApi,
+  query: JobQuery,
+): Promise<FoundJobs | { readonly problem: string }> {
   try {
     const page = await service.search(query)
     const jobs = page.jobs.map((job) => ({ queue_name: job.queue_name, ...shownRow(job) }))
