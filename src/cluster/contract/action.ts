@@ -190,7 +190,11 @@ export interface ActionSubject<Api = unknown> {
    * Returns the nodes that announce a resource of this name. By default, all nodes that run the
    * system are asked.
    */
-  announcedBy?(catalog: Pick<Catalog, 'queues'>, clusterId: string, name: string): readonly string[]
+  announcedBy?(
+    catalog: Pick<Catalog, 'list' | 'queues'>,
+    clusterId: string,
+    name: string,
+  ): readonly string[]
   /**
    * Returns a key for this node's part of a resource, or undefined if this node does not have the
    * resource. Nodes that return the same key share one resource, and the action runs on only one of

@@ -114,7 +114,7 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByRole('link', { name: 'foreign' }).waitFor({ state: 'detached' })
     await page.getByRole('link', { name: 'own', exact: true }).click()
     await page.getByRole('link', { name: 'customer=c-17' }).click()
-    await page.getByRole('button', { name: 'Cancel all…' }).click()
+    await page.getByRole('button', { name: 'Cancel all jobs…' }).click()
     await page.getByText('1 job of mails will be cancelled').waitFor()
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
     await expect(job.result()).rejects.toThrow('cancelled')

@@ -40,9 +40,10 @@ interface Chosen {
 
 /** Any one node that has queues acts for its whole cluster. */
 export const tagsSubject: ActionSubject<QueueApi> = {
-  announcedBy: (catalog, cluster) => [
-    ...new Set(catalog.queues(undefined, cluster).map(({ node_id }) => node_id)),
-  ],
+  announcedBy(catalog, cluster) {
+    const queues = catalog.list('queues').filter(({ cluster_id }) => cluster_id === cluster)
+    return [...new Set(queues.map(({ node_id }) => node_id))]
+  },
   partOf: () => 'cluster',
 }
 
@@ -54,9 +55,8 @@ const queue = Type.Optional(
 export const tagActions = [
   action({
     name: 'cancel',
-    title: 'Cancel all',
-    description:
-      'Cancel all open runs and jobs with these tags, written as in tenant=acme,customer=c-17',
+    title: 'Cancel all jobs',
+    description: 'Cancel all open runs and jobs with these tags (NAME=VALUE, separated by commas)',
     done: 'used to cancel jobs',
     permission: 'operate',
     calls: ['queue_job_list', 'queue_job_cancel'],
@@ -77,9 +77,8 @@ export const tagActions = [
   }),
   action({
     name: 'retry',
-    title: 'Retry all',
-    description:
-      'Retry all failed runs and jobs with these tags, written as in tenant=acme,customer=c-17',
+    title: 'Retry all jobs',
+    description: 'Retry all failed runs and jobs with these tags (NAME=VALUE, separated by commas)',
     done: 'used to retry jobs',
     permission: 'operate',
     calls: ['queue_job_list', 'queue_job_retry'],

@@ -3,6 +3,7 @@ import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
 import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
 
@@ -38,6 +39,7 @@ interface Signalled {
 interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
   readonly jobKey: string | null
   readonly traceId: string | null
+  readonly tags?: Tags | undefined
   /** When the job ended that the run replaces, if there is one. */
   readonly endedMs: number | undefined
   /** The records of the signals that it takes over from that job. */
@@ -48,8 +50,12 @@ const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(`
-  SELECT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
-    @key, @name, @value, @start, @inherited::text[]) AS "isBegun"`)
+  SELECT CASE
+    WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
+      @key, @name, @value, @start, @inherited::text[]) THEN false
+    WHEN @tags::jsonb IS NULL THEN true
+    ELSE mpreg.tag_job(@queue, @id, @tags)
+  END AS "isBegun"`)
 
 export class PostgresJobSignals {
   readonly #query: Query

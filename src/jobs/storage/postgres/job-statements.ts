@@ -315,10 +315,10 @@ export interface PostgresBlockedJob {
 
 const ONE_JOB = '@queue::integer AS queue, @id::text AS name'
 const BLOCKED_JOB = `${ONE_JOB}, @message::text AS message, @after::text AS after`
-const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace`
+const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags`
 
 export const insertBlocked = statement<
-  OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>
+  OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'tags' | 'traceId'>
 >(`
   ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order)`)}
   RETURNING name`)
@@ -327,7 +327,11 @@ export const insertBlocked = statement<
 export const insertFork = statement<
   OneJob &
     PostgresBlockedJob &
-    Pick<ScannedJob, 'key' | 'traceId'> & { signalCount: number; names: string[]; values: string[] }
+    Pick<ScannedJob, 'key' | 'tags' | 'traceId'> & {
+      signalCount: number
+      names: string[]
+      values: string[]
+    }
 >(`
   WITH job AS (
     ${EVENTS.block(`(

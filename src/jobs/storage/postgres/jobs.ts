@@ -167,7 +167,7 @@ export class PostgresJobTables {
   async block(
     queue: number,
     id: string,
-    job: sql.PostgresBlockedJob & Pick<ScannedJob, 'key' | 'traceId'>,
+    job: sql.PostgresBlockedJob & Pick<ScannedJob, 'key' | 'tags' | 'traceId'>,
     history?: { readonly parts: readonly JobPart[]; readonly signalCount: number },
   ): Promise<boolean> {
     const row = { ...job, queue, id, key: storableText(job.key) }

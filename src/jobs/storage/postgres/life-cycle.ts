@@ -55,8 +55,8 @@ type Ids = 'new' | 'any'
 
 export const EVENTS = {
   block: (rows: string) => `
-    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order)
-    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order
+    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order, tags)
+    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order, e.tags
     FROM ${rows} e
     ON CONFLICT DO NOTHING`,
 
@@ -177,7 +177,7 @@ export const EVENTS = {
         trace = excluded.trace, signals = excluded.signals, slot_order = excluded.slot_order,
         slot_stage = NULL, slot_key = NULL, slot_id = NULL, slot_depth = 0, submitted = now(),
         attempt_log = '[]', started = NULL, result = NULL, results = '{}', children = NULL,
-        parent = NULL, is_closed = false, ${FORGET_OUTCOME}
+        parent = NULL, tags = NULL, is_closed = false, ${FORGET_OUTCOME}
     WHERE job.ended = (SELECT e.ended FROM ${row} e)`,
 } as const
 

@@ -24,6 +24,7 @@ import {
   type JobReport,
   type JobsSummary,
   referenceText,
+  tagsIn,
 } from '../../../wire/index.ts'
 import { workflowOfRun } from '../../front/counts/run-meters.ts'
 import { errorOf } from '../../front/dead-letters.ts'
@@ -175,7 +176,8 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
-    const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
+    const tags = tagsIn(job.options.headers ?? undefined)
+    const row = { ...textsOf(job), tags, key: keyOf(job.options), traceId: traceIdOf(job.options) }
     const isNew = await this.#store.block(this.#queue.number, id, row, history)
     if (isNew) this.#setBlocked(id, true)
     return { isNew }

@@ -1,7 +1,7 @@
 /** The signals of jobs in a queue that nodes share. The database applies the rules. */
 import type { Cancel } from '../../../../core/base/index.ts'
 import type { NewJobSignal, PostgresQueueStore } from '../../../storage/index.ts'
-import type { Closing, JobState } from '../../../wire/index.ts'
+import { type Closing, type JobState, tagsIn } from '../../../wire/index.ts'
 import {
   SIGNALS_MAX,
   type SignalOrigin,
@@ -88,6 +88,7 @@ export class PostgresSignals implements SignalStore {
         message: JSON.stringify(message),
         jobKey: keyOf(job.options),
         traceId: traceIdOf(job.options),
+        tags: tagsIn(job.options.headers ?? undefined),
         endedMs: ended?.job.sinceMs,
         inherited: ended?.signals ?? [],
       },

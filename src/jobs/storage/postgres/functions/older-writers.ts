@@ -4,6 +4,8 @@
  * `life-cycle.ts`. They also serve an operator who changes messages by hand. They do not run for
  * the statements of this release.
  */
+
+import { TAGS_HEADER } from '../../../wire/index.ts'
 import {
   ENTERING_COLUMNS,
   EVENTS,
@@ -15,7 +17,6 @@ import {
 } from '../life-cycle.ts'
 import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
 import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
-import { tagsInText } from './tags.ts'
 
 /** The delivery that an update has ended or extended. */
 const DELIVERY = `(
@@ -32,7 +33,7 @@ CREATE OR REPLACE FUNCTION mpreg.job_trace(body text) RETURNS text LANGUAGE sql 
 $$;
 
 -- Nodes before release 0.6.0 add messages without job_facts, so their facts are read from the headers.
--- Nothing else reads a header. The text is unescaped by hand, because the server refuses to parse
+-- The text is unescaped by hand, because the server refuses to parse
 -- some JSON strings, and one such message would fail the whole statement.
 CREATE OR REPLACE FUNCTION mpreg.facts_in_headers(job_id text, body text) RETURNS jsonb
   LANGUAGE plpgsql STABLE AS $$
@@ -56,10 +57,26 @@ CREATE OR REPLACE FUNCTION mpreg.message_option(body text, name text) RETURNS bi
   SELECT substring(split_part(body, chr(10), 1) FROM '[{,]"' || name || '":(-?[0-9]+)')::bigint
 $$;
 
+-- Release 0.6.0 does not check the header, so it may contain anything. The limit on its size keeps
+-- each tag within what an index can hold.
+CREATE OR REPLACE FUNCTION mpreg.tags_in(head text) RETURNS jsonb LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  tags jsonb;
+BEGIN
+  tags := (substring(head FROM $re$[{,]"${TAGS_HEADER}":("(?:[^"\\]|\\.)*")$re$)::jsonb #>> '{}')::jsonb;
+  RETURN (
+    SELECT tags FROM jsonb_each(tags)
+    HAVING bool_and(jsonb_typeof(value) = 'string' AND octet_length(key || value::text) < 1000));
+EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
+  RETURN NULL;
+END $$;
+
 CREATE OR REPLACE FUNCTION mpreg.message_filled() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   NEW.is_job := ${isJob('NEW')};
-  NEW.tags := ${tagsInText('split_part(NEW.body, chr(10), 1)')};
+  IF strpos(split_part(NEW.body, chr(10), 1), '"${TAGS_HEADER}":') > 0 THEN
+    NEW.tags := mpreg.tags_in(split_part(NEW.body, chr(10), 1));
+  END IF;
   NEW.reason_code := ${codeOfReason('NEW.reason')};
   RETURN NEW;
 END $$;

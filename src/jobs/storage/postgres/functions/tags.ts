@@ -1,26 +1,13 @@
 /** Keeps `mpreg.job_tag` in step with the tags of jobs, whichever release writes them. */
-import { TAGS_HEADER } from '../../../wire/index.ts'
 import { BY_LOOKUP } from './fragments.ts'
 
-const MEMBER = `"${TAGS_HEADER}":`
-
-/** The tags in a JSON text with the options of a message. Most texts need no call for that. */
-export const tagsInText = (text: string): string =>
-  `CASE WHEN strpos(${text}, '${MEMBER}') > 0 THEN mpreg.tags_in(${text}) END`
-
-export const TAG_FUNCTIONS = String.raw`
--- Release 0.6.0 does not check the header, so it may contain anything. The limit on its size keeps
--- each tag within what an index can hold.
-CREATE OR REPLACE FUNCTION mpreg.tags_in(options text) RETURNS jsonb LANGUAGE plpgsql STABLE AS $$
-DECLARE
-  tags jsonb;
+export const TAG_FUNCTIONS = `
+-- This follows begin_job, whose parameters must stay those of release 0.6.0.
+CREATE OR REPLACE FUNCTION mpreg.tag_job(of_queue integer, job_id text, job_tags jsonb) RETURNS boolean
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
-  tags := (substring(options FROM $re$[{,]${MEMBER}("(?:[^"\\]|\\.)*")$re$)::jsonb #>> '{}')::jsonb;
-  RETURN (
-    SELECT tags FROM jsonb_each(tags)
-    HAVING bool_and(jsonb_typeof(value) = 'string' AND octet_length(key || value::text) < 1000));
-EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
-  RETURN NULL;
+  UPDATE mpreg.job SET tags = job_tags WHERE queue = of_queue AND name = job_id;
+  RETURN FOUND;
 END $$;
 
 CREATE OR REPLACE FUNCTION mpreg.job_tags_changed() RETURNS trigger LANGUAGE plpgsql
@@ -37,21 +24,17 @@ BEGIN
     SELECT NEW.queue, key || '=' || value, NEW.submitted, NEW.name FROM jsonb_each_text(NEW.tags)
     ON CONFLICT DO NOTHING;
   END IF;
-  -- A job that begins as a blocked one has no message whose column it could copy.
-  IF NEW.state = 'blocked' AND OLD.state IS DISTINCT FROM 'blocked' THEN
-    UPDATE mpreg.job SET tags = mpreg.tags_in(NEW.message) WHERE queue = NEW.queue AND name = NEW.name;
-  END IF;
   RETURN NULL;
 END $$;
 
 DROP TRIGGER IF EXISTS job_tags_added ON mpreg.job;
 CREATE TRIGGER job_tags_added AFTER INSERT ON mpreg.job FOR EACH ROW
-  WHEN (NEW.tags IS NOT NULL OR strpos(NEW.message, '${MEMBER}') > 0)
+  WHEN (NEW.tags IS NOT NULL)
   EXECUTE FUNCTION mpreg.job_tags_changed();
 
 DROP TRIGGER IF EXISTS job_tags_changed ON mpreg.job;
 CREATE TRIGGER job_tags_changed AFTER UPDATE OF tags, submitted ON mpreg.job FOR EACH ROW
-  WHEN (coalesce(OLD.tags, NEW.tags) IS NOT NULL OR strpos(NEW.message, '${MEMBER}') > 0)
+  WHEN (coalesce(OLD.tags, NEW.tags) IS NOT NULL)
   EXECUTE FUNCTION mpreg.job_tags_changed();
 
 DROP TRIGGER IF EXISTS job_tags_deleted ON mpreg.job;
