@@ -57,6 +57,13 @@ it.runIf(isPostgresNeeded)('mpreg/postgres tags work in a transaction, and lists
   const count = async (rows: string) =>
     (await transaction.query(`SELECT FROM mpreg.${rows}`)).rows.length
   expect([await count('job_tag'), await count('message WHERE tags IS NOT NULL')]).toEqual([2, 2])
+  // The connections of nodes have these settings, under which a plain query would not use the
+  // index.
+  await transaction.query(`BEGIN; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_seqscan = off;
+    SELECT FROM mpreg.tagged_messages(1, '{"customer": "c-17"}')`)
+  const scans = "SELECT pg_stat_get_xact_numscans('mpreg.message_tags'::regclass)::integer AS count"
+  const { rows } = await transaction.query<{ count: number }>(scans)
+  expect(rows[0]?.count).toBeGreaterThan(0)
   await transaction.query('DELETE FROM mpreg.queue')
   expect(await count('job_tag')).toBe(0)
 })

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { ListedRun, Node, RunQuery, Tags } from '../../../src/index.ts'
-import { taggedJobs } from '../../../src/jobs/server/jobs/tagged-jobs.ts'
+import { LATEST } from '../../../src/jobs/server/jobs/job-inspection.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const newTags = () => ({ customer: uniqueName('c'), tenant: 'a "b"=\\,é😀' })
@@ -30,7 +30,7 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
     const run = await sender.workflows.start(name, true, { tags })
     await suspended(run)
     const [store] = nodes().flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
-    const withRelay = async () => store && (await taggedJobs(store, tags).next()).value
+    const withRelay = () => store?.scan({ tags, states: [], before: LATEST, sinceMs: 0, max: 9 })
     await expect.poll(withRelay).toHaveLength(2)
     worker.consume(jobs, (message) => message.tags)
     const result = [tags, { ...tags, part: '1' }]

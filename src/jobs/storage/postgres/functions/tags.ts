@@ -1,7 +1,16 @@
-/** Keeps `mpreg.job_tag` in step with the tags of jobs, whichever release writes them. */
+/** Finds messages by their tags, and keeps `mpreg.job_tag` in step with the tags of jobs. */
 import { BY_LOOKUP } from './fragments.ts'
 
 export const TAG_FUNCTIONS = `
+-- Only a bitmap scan can read a GIN index, and the connections of nodes turn those scans off. Behind
+-- OFFSET 0, the planner cannot choose an index of the whole queue instead.
+CREATE OR REPLACE FUNCTION mpreg.tagged_messages(of_queue integer, wanted jsonb)
+  RETURNS TABLE (id bigint, queue integer, name text, sent timestamptz, died timestamptz, is_job boolean)
+  LANGUAGE sql STABLE SET enable_seqscan = off SET enable_bitmapscan = on SET jit = off AS $$
+  SELECT * FROM (SELECT id, queue, name, sent, died, is_job FROM mpreg.message WHERE tags @> wanted OFFSET 0) m
+  WHERE m.queue = of_queue
+$$;
+
 -- This follows begin_job, whose parameters must stay those of release 0.6.0.
 CREATE OR REPLACE FUNCTION mpreg.tag_job(of_queue integer, job_id text, job_tags jsonb) RETURNS boolean
   LANGUAGE plpgsql SET enable_seqscan = off AS $$

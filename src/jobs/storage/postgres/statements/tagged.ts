@@ -15,14 +15,11 @@ export interface PostgresTagged extends PostgresWaiting {
 }
 
 const BYTES_MAX = 4 * 2 ** 20
-/** `OFFSET 0` keeps the planner from reading the whole queue through another index. */
-const TAGGED = `(
-    SELECT id, queue, name, body, attempt, due, consumers, died FROM mpreg.message
-    WHERE tags @> @tags::jsonb OFFSET 0) m`
+const TAGGED = 'mpreg.tagged_messages(@queue, @tags)'
 
 export const findTaggedLetters = statement<Search, { readonly name: string }>(`
   SELECT name FROM ${TAGGED}
-  WHERE queue = @queue AND ${DEAD}
+  WHERE ${DEAD}
   ORDER BY died, id
   LIMIT @max`)
 
@@ -31,7 +28,8 @@ export const findTaggedMessages = statement<Search, PostgresTagged>(`
     CASE WHEN ${DELAYED} THEN extract(epoch FROM due)::float8 END AS "readyAt"
   FROM (
     SELECT *, sum(octet_length(body)) OVER (ORDER BY id) - octet_length(body) AS before
-    FROM (SELECT * FROM ${TAGGED} WHERE queue = @queue AND NOT ${DEAD} ORDER BY id LIMIT @max) first
+    FROM (SELECT id FROM ${TAGGED} WHERE NOT ${DEAD} ORDER BY id LIMIT @max) first,
+      LATERAL (SELECT body, attempt, due, consumers FROM mpreg.message WHERE id = first.id LIMIT 1) m
   ) counted
   WHERE before < ${BYTES_MAX}
   ORDER BY id`)
