@@ -89,6 +89,11 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    */
   readonly isShared?: boolean
   /**
+   * The functions that the action calls. Another cluster may order the action only if it may call
+   * these, and also the function `SUBJECT_NAME`.
+   */
+  readonly calls?: readonly string[]
+  /**
    * Whether the action's effect ends with the process. By default, an action that is interrupted
    * because the node is killed runs again after the restart.
    */
@@ -185,7 +190,11 @@ export interface ActionSubject<Api = unknown> {
    * Returns the nodes that announce a resource of this name. By default, all nodes that run the
    * system are asked.
    */
-  announcedBy?(catalog: Pick<Catalog, 'queues'>, clusterId: string, name: string): readonly string[]
+  announcedBy?(
+    catalog: Pick<Catalog, 'list' | 'queues'>,
+    clusterId: string,
+    name: string,
+  ): readonly string[]
   /**
    * Returns a key for this node's part of a resource, or undefined if this node does not have the
    * resource. Nodes that return the same key share one resource, and the action runs on only one of

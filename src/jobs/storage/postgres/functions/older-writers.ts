@@ -5,6 +5,8 @@
  * the statements of this release.
  */
 
+
+import { TAGS_HEADER } from '../../../wire/index.ts'
 import {
   ENTERING_COLUMNS,
   EVENTS,
@@ -17,7 +19,6 @@ import {
 import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
 import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
 import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
-import { tagsInText } from './tags.ts'
 
 /** The delivery that an update has ended or extended. */
 const DELIVERY = `(
@@ -34,7 +35,7 @@ CREATE OR REPLACE FUNCTION mpreg.job_trace(body text) RETURNS text LANGUAGE sql 
 $$;
 
 -- Nodes before release 0.6.0 add messages without job_facts, so their facts are read from the headers.
--- Nothing else reads a header. The text is unescaped by hand, because the server refuses to parse
+-- The text is unescaped by hand, because the server refuses to parse
 -- some JSON strings, and one such message would fail the whole statement.
 CREATE OR REPLACE FUNCTION mpreg.facts_in_headers(job_id text, body text) RETURNS jsonb
   LANGUAGE plpgsql STABLE AS $$
@@ -58,13 +59,29 @@ CREATE OR REPLACE FUNCTION mpreg.message_option(body text, name text) RETURNS bi
   SELECT substring(split_part(body, chr(10), 1) FROM '[{,]"' || name || '":(-?[0-9]+)')::bigint
 $$;
 
+-- Release 0.6.0 does not check the header, so it may contain anything. The limit on its size keeps
+-- each tag within what an index can hold.
+CREATE OR REPLACE FUNCTION mpreg.tags_in(head text) RETURNS jsonb LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  tags jsonb;
+BEGIN
+  tags := (substring(head FROM $re$[{,]"${TAGS_HEADER}":("(?:[^"\\]|\\.)*")$re$)::jsonb #>> '{}')::jsonb;
+  RETURN (
+    SELECT tags FROM jsonb_each(tags)
+    HAVING bool_and(jsonb_typeof(value) = 'string' AND octet_length(key || value::text) < 1000));
+EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
+  RETURN NULL;
+END $$;
+
 CREATE OR REPLACE FUNCTION mpreg.message_filled() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF ${isEncrypted('NEW.body')} THEN
     ${REFUSE_OLDER_WRITER};
   END IF;
   NEW.is_job := ${isJob('NEW')};
-  NEW.tags := ${tagsInText('split_part(NEW.body, chr(10), 1)')};
+  IF strpos(split_part(NEW.body, chr(10), 1), '"${TAGS_HEADER}":') > 0 THEN
+    NEW.tags := mpreg.tags_in(split_part(NEW.body, chr(10), 1));
+  END IF;
   NEW.reason_code := ${codeOfReason('NEW.reason')};
   RETURN NEW;
 END $$;
