@@ -32,6 +32,7 @@ const simulated = [
   'cluster/fabric/{backlog-gaps,guide-situations,own-changes,topologies}',
   'observe/monitoring/{measured-work,measured-messages}',
   'jobs/queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble,unattended}',
+  'jobs/erasure/erasure',
   'jobs/output/generated',
   'coordination/{histories,mixed-groups}',
   'jobs/replay/generated',

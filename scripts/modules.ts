@@ -109,6 +109,7 @@ const jobs: Feature = {
         output: 'Stores the output of jobs, and serves its readers',
         jobs: 'Submitting, cancelling and finding jobs, and their dependencies',
         limits: 'The rate and concurrency limits that the steps of workflows share',
+        erasure: 'Erases runs, jobs and messages with their descendants',
         service: 'The job service: every operation on messages, jobs and runs, without a fabric',
         remote: 'Queues on other nodes and in other clusters, and the merging of two queues',
         serving: 'How a node reaches the queues and jobs of the fabric, and the older API',

@@ -7,6 +7,7 @@ import { root } from './bootstrap.mjs'
 export const SAMPLED_TESTS: readonly string[] = [
   'cache/histories',
   'coordination/histories',
+  'jobs/erasure/generated',
   'jobs/output/generated',
   'jobs/queue/model',
   'jobs/replay/generated',

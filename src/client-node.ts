@@ -28,9 +28,12 @@ import { connectOptions } from './core/client/check-options.ts'
 import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
 import { ownProgram, releaseIn } from './core/platform/program-name.ts'
 import { createSocketNetwork, type SocketNetwork } from './core/transport/index.ts'
+import { type Erasing, erase } from './jobs/client/erase.ts'
 
 export * from './client.ts'
 export { setAttribute } from './core/base/index.ts'
+export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
+export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 
 let network: SocketNetwork | undefined
 
@@ -41,23 +44,26 @@ let network: SocketNetwork | undefined
  */
 export function connect<C extends Contract, D extends DefaultsName = undefined>(
   options: ClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClient<WithDefaults<C, D>>>
+): Promise<TypedClient<WithDefaults<C, D>> & Erasing>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
-): Promise<TypedClient<NoInfer<A>>>
+): Promise<TypedClient<NoInfer<A>> & Erasing>
 /**
  * Connects to the node at a `ws:`, `wss:`, `tcp:` or `tcps:` URL.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
+export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F> & Erasing>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   refuseDatabase(target)
   const options = connectOptions(target, second)
-  return substituteOf(options) ?? connectWith(dialer(), await withTracer(withDefaults(options)))
+  return (
+    substituteOf(options) ??
+    withErase(await connectWith(dialer(), await withTracer(withDefaults(options))))
+  )
 }
 
 /**
@@ -67,7 +73,7 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  */
 export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
   options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClusterClient<WithDefaults<C, D>>>
+): Promise<TypedClusterClient<WithDefaults<C, D>> & Erasing>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.
@@ -75,18 +81,25 @@ export function connectCluster<C extends Contract, D extends DefaultsName = unde
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
-): Promise<TypedClusterClient<NoInfer<A>>>
+): Promise<TypedClusterClient<NoInfer<A>> & Erasing>
 /**
  * Connects to a cluster, given the URLs of some of its nodes.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
-): Promise<ClusterClient<F>>
+): Promise<ClusterClient<F> & Erasing>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return (
-    substituteOf(options) ?? connectClusterWith(dialer(), await withTracer(withDefaults(options)))
+    substituteOf(options) ??
+    withErase(await connectClusterWith(dialer(), await withTracer(withDefaults(options))))
   )
+}
+
+/** Browsers cannot erase, so their bundle does not have the method. */
+function withErase(client: Client | ClusterClient): Erasing {
+  const more: Erasing = { erase: (target, options) => erase(client, target, options) }
+  return Object.assign(client, more)
 }
 
 function substituteOf(options: Pick<ClientOptions, 'contract' | 'defaults'> | undefined): unknown {

@@ -23,6 +23,7 @@ export {
   RequestTimeoutError,
 } from './core/client/errors.ts'
 export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
+export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
 export {
   JobCancelledError,
   JobError,
@@ -37,6 +38,7 @@ export {
   type DatabaseClientOptions,
   DatabaseSetupError,
 } from './jobs/database-client/index.ts'
+export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 export {
   CancelledError,
   isCancellation,

@@ -25,7 +25,7 @@ import type {
   WorkOrigin,
   WorkTable,
 } from '../../core/telemetry/index.ts'
-import type { Message } from '../../core/wire/index.ts'
+import type { AuditRecord, Message } from '../../core/wire/index.ts'
 import type { Viewer, Visibility } from '../authorization/index.ts'
 import type {
   Announcer,
@@ -71,6 +71,12 @@ export interface SystemHost {
    * started. Returns undefined if the node keeps no ledger.
    */
   ledger(): { record(data: unknown): Promise<unknown> } | undefined
+  /** Writes to the audit log, for a change that can outlast the call that has asked for it. */
+  readonly audit?:
+    | ((
+        attempt: Pick<AuditRecord, 'actor' | 'address' | 'outcome' | 'text'>,
+      ) => Promise<unknown> | undefined)
+    | undefined
   /** Returns the node's URL. Its port is 0 until one has been assigned. */
   nodeId(): string
   /** The topic exchange of this node. */

@@ -57,6 +57,10 @@ export interface StateStorage {
    * restore, a failover or a crash. Only storage in PostgreSQL has it.
    */
   readonly onRestored?: (listener: () => void) => void
+  /** The keys of {@link cluster}. Every node in PostgreSQL has them, also if it is no replica. */
+  readonly clusterKeys?: Promised<KeyValueStore> | undefined
+  /** Rids the files of deleted rows, while all other calls wait. Only SQLite has it. */
+  readonly rewriteFiles?: (() => Promise<void>) | undefined
   /**
    * Resolves once the storage is open, or rejects with the reason why it could not be opened. Calls
    * made earlier wait for it.

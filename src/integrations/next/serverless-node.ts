@@ -35,6 +35,7 @@ const OF_WORKER: readonly PropertyKey[] = [
   'consume',
   'consumeBatch',
   'declareQueue',
+  'erase',
   'job',
   'jobs',
   'measure',

@@ -21,18 +21,20 @@ import {
 import type { CallOptions } from '../../core/client/options.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { type ProgramOptions, SendingClient } from '../api/sending-client.ts'
+import { type EraseOptions, type EraseTarget, erase } from '../client/erase.ts'
 import type { Job, SubmitOptions } from '../client/job-api.ts'
 import type { SendOptions } from '../client/queue-sender.ts'
 import { transactionOfCall } from '../client/transactional-send.ts'
 import type { DirectCall } from '../server/for-clients.ts'
 import { ClientQueues } from '../server/for-clients.ts'
 import type { ClientDatabase } from '../storage/for-clients.ts'
+import type { Erased } from '../wire/browser.ts'
 import type { JobReference, OutputPage } from '../wire/index.ts'
 import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
 import { callError, rethrowSendError } from './errors.ts'
 
 const HANDS_OVER =
-  /_(?:send|submit|many|signal|request|cancel|retry|fork|schedule|resume|trigger|backfill)$/
+  /_(?:send|submit|many|signal|request|cancel|retry|fork|schedule|resume|trigger|backfill|erase)$/
 const CALLS_MAX = 10_000
 /** `startOrSignal` validates its signal, and then its input. */
 const SCHEMAS_PER_CALL_MAX = 2
@@ -115,6 +117,10 @@ export class PostgresClient extends SendingClient {
 
   override submit<R>(queue: string, payload: unknown, options?: SubmitOptions): Promise<Job<R>> {
     return super.submit<R>(queue, payload, options).catch(rethrowSendError)
+  }
+
+  erase(target: EraseTarget, options?: EraseOptions): Promise<Erased> {
+    return erase(this, target, options)
   }
 
   /** Only the command line asks for this. */

@@ -5,12 +5,15 @@
 
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { ClientStore } from '../storage/index.ts'
+import { databaseErasureHost } from './erasure/erasure-host.ts'
+import { Erasures } from './erasure/erasures.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
 import { ClientCatalog } from './registry/client-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import type { DirectValues } from './service/direct-values.ts'
+import { erasureOperation } from './service/erasure-operations.ts'
 import { JobService } from './service/job-service.ts'
 
 /** The functions that a client may call. Those that add messages must know the queue's size. */
@@ -39,12 +42,14 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_schedule_trigger', 'adds'],
   ['queue_schedule_backfill', 'adds'],
   ['queue_job_fork', 'adds'],
+  ['queue_erase', 'other'],
 ])
 
 export class ClientQueues {
   readonly #store: ClientStore
   readonly #catalog: ClientCatalog
   readonly service: JobService
+  readonly #erasures: Erasures
   /** The releases of blocked jobs that are under way. */
   readonly #releases = new Set<Promise<void>>()
 
@@ -54,9 +59,21 @@ export class ClientQueues {
     const queues = new QueueRegistry(catalog)
     const settings = { clusterId: store.cluster, clientMessageBytesMax: FRAME_BYTES_MAX, defaults }
     const host = { env, settings, nodeId: () => 'client' }
-    this.service = new JobService({ host, queues }, new QueueAccess(host, queues), {
+    const access = new QueueAccess(host, queues)
+    this.service = new JobService({ host, queues }, access, {
       onDemand: catalog,
     })
+    this.#erasures = new Erasures({
+      env,
+      access,
+      queues,
+      jobs: this.service.jobs,
+      host: databaseErasureHost(env, store.tables, {
+        clusterId: store.cluster,
+        leaveLimit: (name, ticket) => store.tables.limits.dropWaiter(name, ticket),
+      }),
+    })
+    this.service.add([erasureOperation(access, this.#erasures, env)])
     this.#store = store
     this.#catalog = catalog
     queues.observe({
@@ -84,6 +101,7 @@ export class ClientQueues {
   }
 
   close(): void {
+    this.#erasures.close()
     this.service.jobs.close()
     this.service.close()
     this.#catalog.close()

@@ -7,6 +7,8 @@ import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
+import { databaseErasureHost } from './erasure/erasure-host.ts'
+import { Erasures } from './erasure/erasures.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
@@ -56,6 +58,7 @@ export class WorkerQueues {
   readonly #queues: QueueRegistry
   readonly #access: QueueAccess
   readonly #limits: NodeLimits
+  readonly #erasures: Erasures
   readonly #clock: Env['clock']
   /** The monotonic time from which the missing queues of dependencies count as lost. */
   #queuesLostMs = Number.NEGATIVE_INFINITY
@@ -101,6 +104,16 @@ export class WorkerQueues {
       signal: (signal) => this.service.call('queue_job_signal', signal, { timeoutMs: CALL_MS }),
       declareQueue: () => this.#declare(LIMITS_QUEUE, {}),
     })
+    this.#erasures = new Erasures({
+      env,
+      access: this.#access,
+      queues: this.#queues,
+      jobs: this.service.jobs,
+      host: databaseErasureHost(env, init.storage.shared, {
+        clusterId,
+        leaveLimit: (limit, ticket) => this.#limits.ask({ name: limit }, { to: 'leave', ticket }),
+      }),
+    })
     this.service.add([
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),
@@ -123,6 +136,7 @@ export class WorkerQueues {
   start(): void {
     this.#queues.restore()
     this.service.jobs.start()
+    this.#erasures.start()
     this.#limits.start(this.#queues)
     void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs([])])
   }
@@ -170,6 +184,7 @@ export class WorkerQueues {
   }
 
   close(): void {
+    this.#erasures.close()
     this.service.jobs.close()
     this.#limits.close()
     this.#queues.close()

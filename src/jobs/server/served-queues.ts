@@ -16,6 +16,7 @@ import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { createCatalog, isShared } from './engine-choice.ts'
+import type { Erasures } from './erasure/erasures.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
@@ -55,6 +56,7 @@ export class ServedQueues implements QueueApi {
   readonly meter: (QueueObserver & SystemMeter) | undefined
   readonly functions: readonly SystemFunction[]
   readonly service: JobService
+  readonly erasures: Erasures
   readonly declaration: ClusterDeclaration
   readonly offers: QueueOffers
   /** Undefined if the queues are in PostgreSQL, where no two can have the same name. */
@@ -102,7 +104,7 @@ export class ServedQueues implements QueueApi {
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
-    const { declaration, functions, limits, service } = queueFunctions({
+    const { declaration, erasures, functions, limits, service } = queueFunctions({
       host,
       queues,
       anywhere: this.anywhere,
@@ -113,6 +115,7 @@ export class ServedQueues implements QueueApi {
     })
     this.functions = functions
     this.service = service
+    this.erasures = erasures
     this.declaration = declaration
     this.#jobs = service.jobs
     this.#limits = limits
@@ -190,6 +193,7 @@ export class ServedQueues implements QueueApi {
   start(): void {
     const { env, events, nodeId, storage, work } = this.#host
     this.#jobs.start()
+    this.erasures.start()
     this.#limits.start(this.registry)
     if (events === undefined) return
     const claims = this.local
@@ -218,6 +222,7 @@ export class ServedQueues implements QueueApi {
   drain(): void {
     this.#stopWaits?.()
     this.#levels?.close()
+    this.erasures.close()
     this.#jobs.close()
     this.#limits.close()
     this.registry.close()

@@ -2,6 +2,7 @@
 
 import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index.ts'
+import { eraseActions } from './actions/erase-actions.ts'
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
@@ -41,7 +42,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     ]),
   ),
   changes: queueChanges,
-  actions: [...queueActions, ...jobActions, forkAction, ...tagActions],
+  actions: [...queueActions, ...jobActions, forkAction, ...tagActions, ...eraseActions],
   subjects: { queue: queueSubject },
   includedRights: {
     queue_declare: ['queue_update'],

@@ -175,6 +175,8 @@ export const JOB_PARTS = {
   attempt: 'attempt/',
   children: 'children',
   parent: 'parent/',
+  /** See jobs/server/front/jobs/descendant-parts.ts. */
+  descendant: 'descendant/',
   /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */
   tag: 'tag/',
   /**

@@ -230,6 +230,8 @@ export type QueueChange =
   | readonly ['forget', id: number]
   /** Copies a message to its job before it is removed, so that the job can be retried. */
   | readonly ['keepForJob', id: number]
+  | readonly ['addFingerprint', Fingerprint]
+  | readonly ['dropFingerprints', texts: readonly string[]]
   | JobChange
   /**
    * Writes a key-value pair that must change in the same transaction as the messages. A null value

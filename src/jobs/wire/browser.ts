@@ -1,4 +1,6 @@
 /** The part of this module that also runs in browsers, because it needs no validators. */
+
+export { type Erased, ErasureIncompleteError } from './erasure.ts'
 export {
   OUTPUT_BATCH_CHARACTERS,
   OUTPUT_BYTES_MAX,
@@ -7,7 +9,6 @@ export {
   type OutputPage,
   type OutputPosition,
 } from './job-output.ts'
-
 export {
   CANCEL_SIGNAL,
   type CancelRequest,
@@ -57,7 +58,6 @@ export {
   type ListedJob,
   PAST_VERSION,
 } from './jobs.ts'
-
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './queue.ts'
 export type {
   ListedQueueMessage,

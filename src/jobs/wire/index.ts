@@ -3,6 +3,7 @@
  * queue-operations.ts.
  */
 
+export * from './erasure.ts'
 export * from './job-output.ts'
 export * from './job-steps.ts'
 export * from './jobs.ts'

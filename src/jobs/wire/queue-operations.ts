@@ -5,6 +5,7 @@
  */
 
 import type { CreationRefusal } from '../../core/wire/systems/queue-refusals.ts'
+import { ERASURE_OPERATIONS } from './erasure-operations.ts'
 import type { QueueConfig, QueueCounts, QueueInfo, RouteStrategy } from './queue.ts'
 import type { QueueMessageGuarantee } from './queue-guarantees.ts'
 import { JOB_OPERATIONS } from './queue-job-operations.ts'
@@ -102,6 +103,7 @@ export const QUEUE_OPERATIONS = {
   ...MESSAGE_OPERATIONS,
   ...JOB_OPERATIONS,
   ...FORK_OPERATIONS,
+  ...ERASURE_OPERATIONS,
   ...SCHEDULE_OPERATIONS,
   queue_declare: {
     summary: 'Create a queue for the whole cluster, or update the given options if it exists.',
@@ -335,6 +337,7 @@ export type QueueOperationName = keyof typeof QUEUE_OPERATIONS
 
 /** The operations that wait for an event, so that their duration says nothing. */
 export const LONG_POLLS: readonly string[] = [
+  'queue_erase',
   'queue_job_output',
   'queue_job_status',
   'queue_receive',

@@ -3,6 +3,7 @@
 import type { Defaults, SentPayloads } from '../../core/client/contract/api-types.ts'
 import type { BatchHandler, ConsumeBatchOptions } from '../../jobs/client/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../../jobs/client/consumer-api.ts'
+import type { Erasing } from '../../jobs/client/erase.ts'
 import type { QueueManagement } from '../../jobs/client/management-api.ts'
 import type { QueuedMessage } from '../../jobs/client/queued-message.ts'
 import type { TypedQueueMethods } from '../../jobs/client/typed-queues.ts'
@@ -69,6 +70,7 @@ export interface WorkMethods {
 /** A client that can also do the work. Its definitions run only during a call of `work`. */
 export interface DatabaseWorker<A = unknown>
   extends DatabaseClient<A>,
+    Erasing,
     WorkMethods,
     Pick<WorkflowMethods<A & Defaults>, 'workflow'>,
     Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {
@@ -79,6 +81,7 @@ export interface DatabaseWorker<A = unknown>
 /** The same without a contract, where each function declares the type of its input. */
 export interface UntypedDatabaseWorker
   extends DatabaseClient,
+    Erasing,
     WorkMethods,
     Pick<UntypedWorkflowMethods<true>, 'workflow'>,
     Pick<TypedQueueMethods<unknown>, 'declareQueue'> {

@@ -1,6 +1,7 @@
 /**
  * The audit log: who changed what on this node or through it. Records go to the list of changes and
- * to the node's log. If the node has persistent storage, they also go to files.
+ * to the node's log. If the node has persistent storage, they also go to files, and to PostgreSQL
+ * if it uses that.
  *
  * An attempt is written to disk before it is answered. The node's log also contains the hash of
  * each record, which someone who tampers with the files cannot change.
@@ -34,6 +35,7 @@ import {
   errorLine,
   type Subject,
 } from '../../core/wire/index.ts'
+import type { DatabaseAudit } from './database-audit.ts'
 
 /** An attempt to change something, whether it succeeded or not. */
 export interface Attempt {
@@ -89,6 +91,8 @@ export class Audit {
   #opening: Promise<RecordFiles> | undefined
   #error: string | undefined
   #prunedAt = 0
+  /** Set if the node stores in PostgreSQL. */
+  database: DatabaseAudit | undefined
 
   constructor(
     { clock, log: root, random }: Pick<Env, 'clock' | 'log' | 'random'>,
@@ -113,7 +117,7 @@ export class Audit {
   async record(attempt: Attempt): Promise<string> {
     const record = this.#recordOf({ ...attempt, text: maskCredentials(attempt.text) })
     this.#latest.push(record)
-    const hash = await this.#persist(record)
+    const [hash] = await Promise.all([this.#persist(record), this.database?.append(record)])
     const { actor, address, id, text } = record
     this.#log.info(
       `audit id=${id} hash=${hash ?? '-'} actor=${JSON.stringify(actor)} address=${address || '-'} ${text}`,

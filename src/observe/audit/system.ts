@@ -1,6 +1,7 @@
 /** The audit log as a system of a node. */
 import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { Audit } from './audit.ts'
+import { DatabaseAudit } from './database-audit.ts'
 import { auditDoctor } from './doctor.ts'
 import { createHourSeals, type HourSeals } from './hour-seals.ts'
 
@@ -12,7 +13,11 @@ export const auditSystem: SystemDefinition<Audit, undefined> = {
     let seals: HourSeals | undefined
     return {
       api: audit,
-      restore: () => audit.open(storage()?.keys),
+      restore() {
+        const shared = storage()?.clusterKeys
+        audit.database = shared && new DatabaseAudit(env, shared, settings.auditDays)
+        return audit.open(storage()?.keys)
+      },
       start() {
         const files = audit.files()
         const keys = storage()?.keys
@@ -23,6 +28,7 @@ export const auditSystem: SystemDefinition<Audit, undefined> = {
         audit.observe(begun.noted)
       },
       stop() {
+        audit.database?.close()
         seals?.stop()
         return audit.close()
       },

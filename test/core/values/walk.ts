@@ -12,7 +12,7 @@ import { inside, sample, spoil } from './receivers.ts'
 const WITHOUT_VALUES: Readonly<Record<string, string>> = {
   '': `addSubscription adopt announceMonitoring ask askCache attach beforeCall callFollowed
     callFunction callQueue close createHandler debugManagement debugProblems debugSnapshot
-    debugView debugWork declareQueue diagnosis endPolls explainEndpoints explainPeer explainRoute
+    debugView debugWork declareQueue diagnosis endPolls erase explainEndpoints explainPeer explainRoute
     explainTopic finishWork flushSends handOver job listPeers measure open queueNames refresh
     register relay reloadRouting removeMiddleware repeat reportLosses sayGoodbye scope setUp
     skipDatabaseWait snapshot start stats stop stopConsumers stopOnSignals subscriptions system

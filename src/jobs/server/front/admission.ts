@@ -5,7 +5,7 @@
  * 1. A repeat of an accepted id succeeds, and adds nothing.
  * 2. The queue is closed.
  * 3. The content is a duplicate.
- * 4. The message has a key that the queue does not support, or is too large.
+ * 4. The message was erased, has a key that the queue does not support, or is too large.
  * 5. The queue, or the message's key in it, is full. Runs that wait for a slot count only against
  *    other such runs, because the runs that have their slots must be able to resume.
  * 6. The message is `fire_and_forget`, and the queue is paused.
@@ -117,7 +117,11 @@ export class Admission {
   /** Returns why a send would be refused for its content or for lack of room. It stores nothing. */
   async refusalOf(send: Send): Promise<QueueRefusal | undefined> {
     const [found = NOTHING_FOUND] = this.#needsLookUp(send) ? await this.#intake.lookUp([send]) : []
-    return this.#state.contentRefusal(send) ?? this.#roomRefusal(send, found)
+    return (
+      this.#state.tombstones.refusalOf(send.id, send.options) ??
+      this.#state.contentRefusal(send) ??
+      this.#roomRefusal(send, found)
+    )
   }
 
   /** Sends messages that have nothing but a payload. If all fit, they are added together. */
@@ -148,7 +152,8 @@ export class Admission {
       (fingerprint !== undefined && deduplication.isDuplicate(fingerprint))
     )
       return this.#refuse(send, queueRefusal('duplicate_message'))
-    const refusal = this.#state.contentRefusal(send)
+    const refusal =
+      this.#state.tombstones.refusalOf(send.id, send.options) ?? this.#state.contentRefusal(send)
     if (refusal !== undefined) return this.#refuse(send, refusal)
     const noRoom = this.#roomRefusal(send, found)
     if (noRoom !== undefined && !this.#mayReplace(send)) return this.#refuse(send, noRoom)
@@ -177,11 +182,11 @@ export class Admission {
   }
 
   /** Remembers the id and the content of a message, unless it is refused after all. */
-  #remember({ fingerprint, repeatKey }: Admitted, answer: Answer): Answer {
+  #remember({ fingerprint, message, repeatKey }: Admitted, answer: Answer): Answer {
     const { deduplication, sends } = this.#state
     let final = answer
     if (fingerprint !== undefined) {
-      deduplication.accepted(fingerprint.text, fingerprint.forMs)
+      deduplication.accepted(fingerprint.text, fingerprint.forMs, message.message_id)
       final = andThen(answer, (result) => {
         if (!result.success) deduplication.refused(fingerprint.text)
         return result

@@ -17,7 +17,7 @@ const FINGERPRINTS_MAX = 100_000
 export class Deduplication {
   readonly #clock: Pick<Clock, 'monotonic'>
   /** When the window of each fingerprint ends, in the order in which they were accepted. */
-  readonly #endsMs = new Map<string, number>()
+  readonly #known = new Map<string, { readonly endMs: number; readonly id: string }>()
 
   constructor(clock: Pick<Clock, 'monotonic'>) {
     this.#clock = clock
@@ -27,26 +27,32 @@ export class Deduplication {
     this.#prune()
     // After the window was shortened, an expired fingerprint can follow an unexpired one and escape
     // pruning.
-    return (this.#endsMs.get(fingerprint) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
+    return (
+      (this.#known.get(fingerprint)?.endMs ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
+    )
   }
 
   /** @returns How long the fingerprint is remembered, in milliseconds. */
-  accepted(fingerprint: string, forMs: number): number {
-    this.#endsMs.delete(fingerprint)
-    this.#endsMs.set(fingerprint, this.#clock.monotonic() + forMs)
+  accepted(fingerprint: string, forMs: number, id = ''): number {
+    this.#known.delete(fingerprint)
+    this.#known.set(fingerprint, { endMs: this.#clock.monotonic() + forMs, id })
     return forMs
   }
 
-  /** Forgets the fingerprint of a message that was refused after all. */
+  /** Forgets the fingerprint of a message that was refused after all, or was erased. */
   refused(fingerprint: string): void {
-    this.#endsMs.delete(fingerprint)
+    this.#known.delete(fingerprint)
+  }
+
+  fingerprintsOf(ids: ReadonlySet<string>): string[] {
+    return [...this.#known].flatMap(([fingerprint, { id }]) => (ids.has(id) ? fingerprint : []))
   }
 
   #prune(): void {
     const nowMs = this.#clock.monotonic()
-    for (const [fingerprint, endMs] of this.#endsMs) {
-      if (endMs > nowMs && this.#endsMs.size <= FINGERPRINTS_MAX) return
-      this.#endsMs.delete(fingerprint)
+    for (const [fingerprint, { endMs }] of this.#known) {
+      if (endMs > nowMs && this.#known.size <= FINGERPRINTS_MAX) return
+      this.#known.delete(fingerprint)
     }
   }
 }

@@ -18,6 +18,7 @@ import type {
 } from '../../wire/index.ts'
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
+import type { ErasureStore } from './erasure-store.ts'
 import type { Admitted, Intake, MaybePromise } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -32,6 +33,7 @@ export interface QueueEngine {
   /** Absent if the engine cannot block the process until its storage answers. */
   readonly blocking?: BlockingEngine
   readonly operations: MessageOperations
+  readonly erasure: ErasureStore
   readonly jobs: JobStore
   /** Set only by the engine whose messages other nodes see too. */
   readonly shared?: SharedView

@@ -19,6 +19,7 @@ import { checkExtension, checkProgress } from './config.ts'
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
+import type { ErasureStore } from './erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
@@ -36,6 +37,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   readonly durably: DurableCalls
   readonly blocking: BlockingCalls | undefined
   readonly operations: MessageOperations
+  readonly erasure: ErasureStore
   readonly jobs: Engine['jobs']
   readonly shared: Engine['shared']
   readonly moves: Engine['moves']
@@ -48,6 +50,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     this.#engine = engine
     this.#admission = admission
     this.operations = engine.operations
+    this.erasure = engine.erasure
     this.jobs = engine.jobs
     this.shared = engine.shared
     this.moves = engine.moves

@@ -23,6 +23,7 @@ import { exceeds, type Sized } from './message-size.ts'
 import { Receivers } from './receivers.ts'
 import { asRepeat, sendResult } from './send-result.ts'
 import { QueueSubscriptions } from './subscriptions.ts'
+import { Tombstones } from './tombstones.ts'
 
 export type { QueueObserver }
 
@@ -64,6 +65,7 @@ export class QueueState {
   /** The ids and the contents of recent messages, unless a database remembers them. */
   readonly sends: IdempotentSends
   readonly deduplication: Deduplication
+  readonly tombstones: Tombstones
 
   constructor(init: QueueInit) {
     const { clusterId, config, env, name } = init
@@ -80,6 +82,7 @@ export class QueueState {
     this.arrivals = new Arrivals(env.timers)
     this.sends = new IdempotentSends(env.timers)
     this.deduplication = new Deduplication(env.clock)
+    this.tombstones = new Tombstones(env.clock)
     this.subscriptions = new QueueSubscriptions(`queue ${name}`, env.timers)
     this.receivers = new Receivers(env, name)
   }

@@ -16,6 +16,7 @@ import type {
 import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
+import type { ErasureStore } from './erasure-store.ts'
 import type { OutgoingMessage } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -296,6 +297,7 @@ export interface Queue {
   readonly blocking: BlockingCalls | undefined
   /** The operations that operators run on individual messages. */
   readonly operations: MessageOperations
+  readonly erasure: ErasureStore
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore
   /**

@@ -6,9 +6,11 @@
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { LIMITS_QUEUE } from '../../wire/index.ts'
+import type { Erasures } from '../erasure/erasures.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { NodeLimits } from '../limits/node-limits.ts'
 import { consumerOperations } from '../service/consumer-operations.ts'
+import { erasureOperation } from '../service/erasure-operations.ts'
 import { JobService } from '../service/job-service.ts'
 import { limitOperations } from '../service/limit-operations.ts'
 import { FabricAccess, type QueueFunctionsDeps } from '../serving/fabric-access.ts'
@@ -17,6 +19,7 @@ import { clusterFunctions } from './cluster-functions.ts'
 import { controlFunctions } from './control-functions.ts'
 import { creationFunctions, QueueCreation } from './creation-functions.ts'
 import { ClusterDeclaration } from './declarations/cluster-declaration.ts'
+import { createErasures, erasureStepFunction } from './erasure-functions.ts'
 import { countFunction, inspectFunctions } from './inspect-functions.ts'
 import { mergeFunction } from './merge-function.ts'
 import { topicFunctions } from './topic-functions.ts'
@@ -27,6 +30,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly functions: SystemFunction[]
   readonly service: JobService
   readonly limits: NodeLimits
+  readonly erasures: Erasures
   readonly declaration: ClusterDeclaration
 } {
   const { host, queues } = deps
@@ -45,6 +49,8 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     replaceQueue: () => host.call('queue_create', { queue_name: LIMITS_QUEUE, force: true }),
   })
   service.add([...consumerOperations(access, deps), ...limitOperations(access, limits)])
+  const erasures = createErasures(access, service, deps)
+  service.add([erasureOperation(access, erasures, env)])
   const creation = new QueueCreation(access, deps)
   const operations = [
     ...creationFunctions(access, deps, creation),
@@ -55,11 +61,13 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...topicFunctions(access, deps),
     ...clusterFunctions(access, deps.anywhere),
     mergeFunction(access, deps.claims),
+    erasureStepFunction(access, erasures),
   ]
   return {
     functions: operations.map((operation) => wireFunction(operation, service)),
     service,
     limits,
+    erasures,
     declaration: new ClusterDeclaration(access, deps, creation),
   }
 }

@@ -23,7 +23,7 @@ import type { Queue } from '../front/queue.ts'
  * @returns False if the job had ended, or is unknown.
  */
 export async function cancelJob(
-  { config, jobs }: Queue,
+  { config, jobs }: Pick<Queue, 'config' | 'jobs'>,
   id: string,
   reason: string,
   { force = false }: { readonly force?: boolean | undefined } = {},

@@ -42,7 +42,7 @@ export interface ForkOrder extends ForkChoice {
 /**
  * Names the fork, so that a queue with deduplication does not take it for the original's message.
  */
-const FORK_HEADER = 'x-mpreg-run-fork'
+export const FORK_HEADER = 'x-mpreg-run-fork'
 /** Such headers could tie the fork to the parent or the rivals of another run. */
 const RESERVED_PREFIX = 'x-mpreg-'
 

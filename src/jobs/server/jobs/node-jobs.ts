@@ -37,6 +37,7 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { DeadlockFinder, waitsOf } from './deadlocks.ts'
+import { pruneDescendants } from './descendant-pruning.ts'
 import type { DependencySource } from './failed-parents.ts'
 import { IgnoredPriorities } from './ignored-priority.ts'
 import { JobDependencies } from './job-dependencies.ts'
@@ -400,6 +401,20 @@ export class NodeJobs {
     const call = this.#ownCall('queue_job_obstacles')
     const answer = await this.obstacles({ ...job, local_only: false }, call)
     return (answer instanceof RawJson ? answer.parse() : answer) as JobWaits
+  }
+
+  /** Drops the pruned jobs from a run's list of descendants, in the background. */
+  pruneDescendants(queue: Queue, id: string): void {
+    pruneDescendants(queue, id, (name, ids) =>
+      this.#onceOpen(name, () => this.#awaitJobs(name, ids, 0)),
+    ).catch(() => {})
+  }
+
+  /** Returns whether a queue that this cluster does not have knows any of these jobs. */
+  async isInOtherCluster(name: string, ids: readonly string[]): Promise<boolean> {
+    if (!this.#access.isListed(name)) return false
+    const reports = await this.#ask(name, this.#ownCall('queue_job_status'), ids, 0)
+    return reports.some(({ state }) => state !== 'unknown')
   }
 
   /** Records that `parent` waits for these jobs. */

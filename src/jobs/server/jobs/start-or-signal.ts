@@ -3,6 +3,7 @@ import type { Env } from '../../../core/base/index.ts'
 import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
+  ERASED_REFUSAL,
   isOpenJob,
   JOB_FAILURE_LEASE_SECONDS,
   JOB_STEPS_MAX,
@@ -98,6 +99,8 @@ export async function startOrSignal(
     signal,
     ended && { job: ended, signals: inheritance.signals },
   )
+  if (problem === ERASED_REFUSAL)
+    return { ...answer, error_message: problem, error_code: 'id_taken' }
   if (problem !== undefined) return { ...answer, error_message: problem }
   if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
   if (isNew) return { ...answer, is_new: true }

@@ -85,6 +85,11 @@ export class NodeOutputs {
     this.#closeFeeds((feed) => feed.queue === queue)
   }
 
+  /** Drops the chunks of erased jobs from memory. Their readers ask again. */
+  forgetJobs(queue: Queue, ids: readonly string[]): void {
+    this.#closeFeeds((feed) => feed.queue === queue && ids.includes(feed.id))
+  }
+
   close(): void {
     this.#isClosed = true
     this.#closeFeeds(() => true)

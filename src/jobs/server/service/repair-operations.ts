@@ -137,7 +137,7 @@ export function queryIn(queue: string, given: object | null): JobQuery {
 }
 
 /** @throws {JobArgumentError} If `given` is not a valid job reference. */
-function referenceIn(queue: string, given: object): JobReference {
+export function referenceIn(queue: string, given: object): JobReference {
   const { job_id, queue_name } = given as Partial<JobReference>
   if (typeof queue_name === 'string' && isMessageId(job_id)) return { queue_name, job_id }
   throw new JobArgumentError(queue, 'another job', 'given as {"queue_name": …, "job_id": …}')

@@ -19,6 +19,7 @@ import { JobArgumentError, JobMovingError, RunClosingError } from '../front/jobs
 import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
 import { rawOf } from '../front/message-format.ts'
 import type { Queue } from '../front/queue.ts'
+import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import { SignalLines } from '../jobs/signal-lines.ts'
@@ -148,6 +149,9 @@ function startOrSignalOperation(
           isFromHook: input.is_from_hook,
           caller: originOf(call)?.caller,
         })
+        // Such runs have no number, so the clock chooses among them.
+        if (answer.is_new && Math.floor(deps.host.env.clock.monotonic()) % PRUNING_INTERVAL === 0)
+          jobs.pruneDescendants(queue, id)
         if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
         return answer
       })

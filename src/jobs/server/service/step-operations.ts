@@ -12,6 +12,7 @@ import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
 import { deleteCheckpoint, readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
+import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
@@ -50,6 +51,8 @@ export function stepOperations(
       await jobs.outputs.settleBeforeRestart(queue, claimOf(input))
       if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
       const stored = await queue.jobs.steps.restart(claimOf(input), records, dropped)
+      if (stored && Number(start?.generation) % PRUNING_INTERVAL === 0)
+        jobs.pruneDescendants(queue, id)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
     closeOperation(access),

@@ -101,7 +101,8 @@ export class FabricAccess extends QueueAccess {
     return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
   }
 
-  override async allQueues(call: Call): Promise<QueueLocation[]> {
+  /** @param options.withLongAbsent Includes the stored queues of nodes that have long been down. */
+  override async allQueues(call: Call, { withLongAbsent = false } = {}): Promise<QueueLocation[]> {
     const { anywhere, host, queues } = this.#deps
     await this.joined?.fabric.synced()
     const own = await super.allQueues(call)
@@ -111,6 +112,8 @@ export class FabricAccess extends QueueAccess {
       .flatMap((name) => [
         ...this.announced(name).map((entry) => ({ entry, problem: this.problemOf(entry.node_id) })),
         ...(absent?.lately(name) ?? []),
+        ...((withLongAbsent && absent?.of(name).filter(({ entry }) => !absent.isGivenUp(entry))) ||
+          []),
       ])
       .filter(({ entry }) => entry.cluster_id === this.clusterId && entry.node_id !== host.nodeId())
       .filter(({ entry }) => queueOf(entry) !== queues.get(entry.queue_name)?.shared?.id)

@@ -8,6 +8,7 @@ import type {
   QueueSendResult,
 } from '../../wire/index.ts'
 import type { QueueFault } from '../diagnosis/faults.ts'
+import type { Erasures } from '../erasure/erasures.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MaybePromise } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
@@ -22,6 +23,7 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly local: LocalCatalog | undefined
   readonly anywhere: FabricQueues
   readonly service: JobService
+  readonly erasures: Erasures
   readonly outputs: {
     read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
     /** Takes a `fabric-output` frame. */

@@ -188,6 +188,10 @@ export class MemoryQueues implements QueueStore {
       else if (change[0] === 'job' || change[0] === 'jobPart') this.#jobs.change(queue, change)
       else if (change[0] === 'keepForJob') this.#keepForJob(queue, messages.get(change[1]))
       else if (change[0] === 'forget') letters.delete(change[1])
+      else if (change[0] === 'addFingerprint')
+        of.fingerprints.push(change[1])
+      else if (change[0] === 'dropFingerprints')
+        of.fingerprints = of.fingerprints.filter(({ text }) => !change[1].includes(text))
       else changeMessage(of, change)
     }
   }

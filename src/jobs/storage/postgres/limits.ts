@@ -43,6 +43,9 @@ const swapLimit = statement<Place & LimitChange & { tickets: string[]; waiters: 
     WHERE p.namespace = @line AND p.key = ANY (@left::text[]))
   SELECT key FROM swapped`)
 
+const deleteWaiter = statement<Place & { ticket: string }>(`
+  DELETE FROM mpreg.pair WHERE namespace = @line AND key = @ticket`)
+
 const listLimits = statement<Pick<Place, 'limits'>, Omit<Read, 'state'>>(`
   WITH expired AS (
     DELETE FROM mpreg.pair WHERE namespace = @limits AND expires <= ${NOW_MS} RETURNING key)
@@ -71,6 +74,11 @@ export class PostgresLimitTable implements LimitTable {
     const waiters = change.joined.map(({ value }) => value)
     const all = { ...this.#placeOf(name), ...change, tickets, waiters }
     return (await swapLimit(this.#query, all)).length > 0
+  }
+
+  /** For a client, which runs no rounds. A round that has already read the waiter calls it in vain. */
+  async dropWaiter(name: string, ticket: string): Promise<void> {
+    await deleteWaiter(this.#query, { ...this.#placeOf(name), ticket })
   }
 
   async list(): ReturnType<LimitTable['list']> {

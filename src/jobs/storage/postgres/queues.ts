@@ -5,7 +5,9 @@
  * `statements` folder.
  */
 
+import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
+import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { AcknowledgementBatches } from './acknowledgements.ts'
@@ -14,6 +16,7 @@ import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
 import { type CursorLimits, Cursors } from './cursors.ts'
 import { DeliveryLeases } from './delivery-leases.ts'
+import { PostgresErasureTables } from './erasure.ts'
 import { Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
@@ -82,6 +85,9 @@ export class PostgresQueueTables {
   readonly choose: ReturnType<typeof createChoices>
   readonly jobs: PostgresJobTables
   readonly limits: PostgresLimitTable
+  readonly erasure: PostgresErasureTables
+  /** The keys that all processes of the cluster share. */
+  readonly clusterKeys: ReturnType<typeof createPairTables>
   readonly openWork: PostgresOpenWork
   readonly wakes: Wakes
   readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
@@ -111,6 +117,8 @@ export class PostgresQueueTables {
     })
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
     this.limits = new PostgresLimitTable(query, cluster)
+    this.erasure = new PostgresErasureTables(query)
+    this.clusterKeys = createPairTables(query, clusterHome(cluster))
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
   }

@@ -106,6 +106,8 @@ const STATEMENTS = {
   putPair: 'INSERT OR REPLACE INTO pair (namespace, key, value, expires) VALUES (?, ?, ?, NULL)',
   removePair: 'DELETE FROM pair WHERE namespace = ? AND key = ?',
   addFingerprint: 'INSERT OR IGNORE INTO fingerprint (queue, ends, text) VALUES (?, ?, ?)',
+  dropFingerprints:
+    'DELETE FROM fingerprint WHERE queue = ? AND text IN (SELECT value FROM json_each(?))',
   pruneFingerprints: 'DELETE FROM fingerprint WHERE queue = ? AND ends <= ?',
   // The queue is bound twice, because Node.js 22.18 cannot bind numbered parameters.
   removeFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND (ends, text) IN (
@@ -330,6 +332,10 @@ export class SqliteQueueTables implements QueueStore {
       else if (change[0] === 'pair') this.#setPair(change[1], change[2], change[3])
       else if (change[0] === 'forget') this.#sql.exhume.get(change[1])
       else if (change[0] === 'keepForJob') this.jobs.keepMessage(change[1])
+      else if (change[0] === 'addFingerprint')
+        this.#sql.addFingerprint.run(number, change[1].endsMs, change[1].text)
+      else if (change[0] === 'dropFingerprints')
+        this.#sql.dropFingerprints.run(number, JSON.stringify(change[1]))
       else this.jobs.change(number, change)
       at++
     }

@@ -55,6 +55,7 @@ import {
   InvalidOptionError,
   type Problem,
 } from '../../../core/wire/index.ts'
+import { erase } from '../../../jobs/client/erase.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
 import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -461,6 +462,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     list: (...given) => this.#client.jobs.list(...given),
     details: (...given) => this.#client.jobs.details(...given),
   }
+
+  readonly erase: Node['erase'] = (...given) => erase(this.#client, ...given)
 
   readonly workflow: Node['workflow'] = (...given) => {
     const worker = this.#client.workflow(...given)

@@ -32,6 +32,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { ClientLoss } from '../../../core/wire/index.ts'
 import type { QueueStorage } from '../../../jobs/storage/index.ts'
+import { auditSystem } from '../../../observe/audit/system.ts'
 import type { Meters, MetersDeps } from '../../../observe/recording/index.ts'
 import { type FabricFunctions, FabricPlacement } from '../placement/fabric-placement.ts'
 import { createForeignOffers, type ForeignOfferBook } from '../placement/foreign-offers.ts'
@@ -362,6 +363,7 @@ export class NodeHost {
       coordination: () => this.systems.of(namedSystems.coordination).api,
       replacedNode: machine && (() => machine.report.replacedNode),
       claimOnMachine: machine && ((key, dueMs) => machine.claim(key, dueMs)),
+      audit: (attempt) => this.systems.of(auditSystem).api?.record(attempt),
       ledger: () => this.systems.of(namedSystems.ledger).api,
       nodeId: this.nodeId,
       exchange,

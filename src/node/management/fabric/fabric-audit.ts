@@ -16,7 +16,7 @@ export type AuditAnswers = {
 export interface FabricAuditDeps {
   readonly clusterId: string
   readonly nodeId: string
-  readonly audit: Pick<Audit, 'list'>
+  readonly audit: Pick<Audit, 'database' | 'list'>
   readonly asking: Asking<AuditAnswers>
   others(isWanted: (row: NodeRow) => boolean): readonly NodeRow[]
 }
@@ -36,12 +36,20 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
       const asked = others(({ cluster_id }) => cluster_id === clusterId).map(
         ({ node_id }) => node_id,
       )
-      const [own, answers] = await Promise.all([
+      const [own, answers, stored] = await Promise.all([
         audit.list(since, until, RECORDS_MAX),
         asking.askAll(asked, 'audit', { since, until }),
+        audit.database?.list(since, until, RECORDS_MAX),
       ])
       const answered = new Set([nodeId, ...answers.map((one) => one.nodeId)])
-      const all = [...own, ...answers.flatMap(({ answer }) => answer)]
+      const live = [...own, ...answers.flatMap(({ answer }) => answer)]
+      const known = new Set(live.map(({ id, node_id }) => `${id} ${node_id}`))
+      const all = [
+        ...live,
+        ...(stored ?? []).filter(({ id, node_id }) => !known.has(`${id} ${node_id}`)),
+      ]
+      // A database that does not answer counts as a node that does not.
+      const silent = Number(audit.database !== undefined && stored === undefined)
       const ordered = new Set(all.flatMap(({ id, through }) => (through === null ? id : [])))
       const rows = all
         // An order for another node is recorded on both nodes, so drop the duplicate. Nodes of
@@ -51,7 +59,11 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
             through === null || !(action === undefined ? answered.has(through) : ordered.has(id)),
         )
         .sort((a, b) => b.at - a.at || (a.id < b.id ? 1 : -1))
-      return { rows: withTakenBack(rows), asked: asked.length + 1, answered: answered.size }
+      return {
+        rows: withTakenBack(rows),
+        asked: asked.length + 1 + silent,
+        answered: answered.size,
+      }
     },
   }
 }

@@ -47,7 +47,7 @@ export interface PostgresOptions {
 }
 
 export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
-  const { cluster, connectionsMax, isEphemeral = false, node, url } = options
+  const { cluster, connectionsMax, isEphemeral = false, node, url, worker } = options
   const onListening = ({ client }: PostgresConnection): void => wakes.listenOn(client)
   const database = new Database({ url, node, connectionsMax, onListening })
   const { place } = database
@@ -65,7 +65,6 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     (sql, values) =>
       isOpen ? ask(sql, values) : opened.then(() => ask(sql, values))
   const ask = askIn('work')
-  const { worker } = options
   const query = whenOpen(worker ? (sql, values) => worker.watch(ask(sql, values)) : ask)
 
   async function open(): Promise<void> {
@@ -104,6 +103,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     ...stateIn(isEphemeral ? replicaHome(cluster, owner) : namedHome(options), query),
     isDurable: !isEphemeral,
     shared,
+    clusterKeys: shared.clusterKeys,
     replicas: new ReplicaTable(tables),
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
     settings: new SettingTable(query, cluster, epochs),

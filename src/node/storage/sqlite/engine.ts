@@ -12,6 +12,7 @@ import { bringUpToDate, readIndexes } from '../../../core/storage/sqlite/format.
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
+import { rewriteFile } from '../../../core/storage/sqlite/rewrite-file.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
 import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
@@ -241,6 +242,7 @@ export function openEngine(options: SqliteOptions) {
         isDamaged: hasNotedDamage(path),
       }
     },
+    rewrite: () => rewrite(tables, path),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
@@ -251,6 +253,16 @@ export function openEngine(options: SqliteOptions) {
       }
     },
     close,
+  }
+}
+
+/** The rows of deleted queues go first, because the new file would otherwise keep them. */
+function rewrite({ db, queues }: ReturnType<typeof openTables>, path: string): EngineAnswer {
+  try {
+    while (queues.hasEnded) queues.tidy()
+    return { value: rewriteFile(db, path) }
+  } catch (error) {
+    return { error: storageError(error, path) }
   }
 }
 

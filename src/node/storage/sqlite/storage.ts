@@ -75,6 +75,7 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
     now: calledStores(group.call.bind(group)),
     opened,
     status: () => group.ask('status') as Promise<StorageStatus>,
+    rewriteFiles: () => group.ask('rewrite') as Promise<void>,
     async close() {
       // Close the journals first, because closing the database releases the directory lock.
       for (const journal of journals.values()) {

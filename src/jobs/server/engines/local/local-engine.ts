@@ -28,6 +28,7 @@ import { DeliveryRounds } from './delivery-rounds.ts'
 import { Enqueuer } from './enqueuer.ts'
 import { LocalJobs } from './jobs/local-jobs.ts'
 import { Replacements } from './keys/replacements.ts'
+import { LocalErasure } from './local-erasure.ts'
 import { LocalOperations } from './local-operations.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import { LocalTransfer } from './local-transfer.ts'
@@ -53,6 +54,7 @@ export class LocalEngine implements QueueEngine {
   readonly moves: LocalTransfer
   readonly operations: MessageOperations
   readonly jobs: LocalJobs
+  readonly erasure: LocalErasure
   readonly shared = undefined
   readonly isDurable: boolean
   readonly hasPast: boolean
@@ -90,6 +92,15 @@ export class LocalEngine implements QueueEngine {
     this.moves = new LocalTransfer(state, contents, this.intake, lifecycle, store)
     this.operations = new LocalOperations(state, pending, contents, this.intake, this.moves)
     this.jobs = new LocalJobs(state, pending, lifecycle, this.settlements, contents, store?.backlog)
+    const { jobs, operations } = this
+    this.erasure = new LocalErasure(state, {
+      jobs,
+      operations,
+      contents,
+      lifecycle,
+      place,
+      backlog: store?.backlog,
+    })
     this.isDurable = place !== undefined
     this.hasPast = (place?.messages ?? 0) > 0
     store?.onFetched((message) => replacements.returned(message))

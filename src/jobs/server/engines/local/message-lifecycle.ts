@@ -479,6 +479,12 @@ export class MessageLifecycle {
     else stored.isCancelled = true
   }
 
+  /** Like {@link withdraw}, but the message does not keep its keys until its handler has ended. */
+  erase(stored: StoredMessage): void {
+    this.#state.journal?.record(['remove', stored.order])
+    this.#drop(stored)
+  }
+
   #drop(stored: StoredMessage): void {
     this.#removeFromFlight(stored)
     this.#state.messages.delete(stored.message.message_id)

@@ -33,6 +33,7 @@ import type { ReceiveRequest } from '../../front/receivers.ts'
 import type { HeldMessages } from '../../front/stored-message.ts'
 import { ConsumerStays } from './consumer-stays.ts'
 import { type DeliveryListener, PostgresDeliveries } from './postgres-deliveries.ts'
+import { PostgresErasure } from './postgres-erasure.ts'
 import { PostgresFairShare } from './postgres-fair-share.ts'
 import { PostgresIntake } from './postgres-intake.ts'
 import type { PostgresJobs } from './postgres-jobs.ts'
@@ -62,6 +63,7 @@ export class PostgresEngine implements QueueEngine {
   readonly moves = undefined
   readonly intake: PostgresIntake
   readonly settlements: PostgresSettlements
+  readonly erasure: PostgresErasure
   readonly operations: PostgresOperations
   readonly jobs: PostgresJobs
   readonly shared: SharedView
@@ -111,6 +113,7 @@ export class PostgresEngine implements QueueEngine {
       changed: (waiting, dead) => this.#operated(waiting, dead),
       letterRow: (sent) => this.intake.letterRow(sent),
     })
+    this.erasure = new PostgresErasure(rows, this.jobs, this.operations)
     this.shared = {
       id,
       services: () => this.#services,

@@ -48,6 +48,7 @@ import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import { unlessErased } from './postgres-erasure.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
@@ -176,9 +177,9 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
     const row = { ...textsOf(job), key: keyOf(job.options), traceId: traceIdOf(job.options) }
-    const isNew = await this.#store.block(this.#queue.number, id, row, history)
-    if (isNew) this.#setBlocked(id, true)
-    return { isNew }
+    const answer = await unlessErased(this.#store.block(this.#queue.number, id, row, history))
+    if (answer.isNew) this.#setBlocked(id, true)
+    return answer
   }
 
   async reopen({ id, sinceMs }: StoredJob, job: BlockedJob): Promise<boolean> {

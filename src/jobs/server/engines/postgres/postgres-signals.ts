@@ -12,6 +12,7 @@ import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import { unlessErased } from './postgres-erasure.ts'
 import type { PostgresStepsQueue } from './postgres-steps.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
@@ -82,7 +83,7 @@ export class PostgresSignals implements SignalStore {
     const problem = this.#jobs.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
     const { after: _, ...message } = job
-    const isNew = await this.#store.signals.begin(
+    const beginning = this.#store.signals.begin(
       { ...signal, queue: this.#queue.number, id },
       {
         message: JSON.stringify(message),
@@ -92,8 +93,9 @@ export class PostgresSignals implements SignalStore {
         inherited: ended?.signals ?? [],
       },
     )
-    if (isNew) this.#jobs.blockedAgain(id)
-    return { isNew }
+    const answer = await unlessErased(beginning)
+    if (answer.isNew) this.#jobs.blockedAgain(id)
+    return answer
   }
 
   followEnded(listener: (id: string) => void): void {

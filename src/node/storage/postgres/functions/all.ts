@@ -8,6 +8,7 @@
  * not drop the table.
  */
 
+import { ERASURE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/erasure.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
 import { OLDER_WRITER_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
@@ -26,6 +27,7 @@ export const FUNCTIONS: string = [
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
   TAG_FUNCTIONS,
+  ERASURE_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,

@@ -19,6 +19,7 @@ import {
   type Tags,
   tagsOfTerms,
 } from '../../../../wire/index.ts'
+import { descendantPart } from '../../../front/jobs/descendant-parts.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
@@ -206,13 +207,17 @@ export class LocalJobs implements JobStore, JobMessages {
       await this.reports([id])
       return { isNew: false }
     }
-    const problem = this.#state.blockProblem(records.blocked.size, job)
+    const problem =
+      this.#state.tombstones.refusalOf(id, job.options)?.text ??
+      this.#state.blockProblem(records.blocked.size, job)
     if (problem !== undefined) return { isNew: false, problem }
     const row = { key: keyOf(job.options), traceId: traceIdOf(job.options) }
     records.apply('block', newRow(id, 'unknown', records.nowMs()), {
       row,
       parts: [...blockedParts(job), ...tagParts(job.options), ...(history ? partsOf(history) : [])],
     })
+    const link = descendantPart(id, job, history)
+    if (link !== undefined) records.archive.writeParts(link.id, [link])
     try {
       await this.#state.journal?.written()
     } catch (error) {

@@ -27,7 +27,12 @@ import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 
 /** The parts that a new run takes over from the ended run with the same id. */
-const KEPT_BY_NEW_RUN = [JOB_PARTS.signalKey, JOB_PARTS.answer, JOB_PARTS.merged]
+const KEPT_BY_NEW_RUN = [
+  JOB_PARTS.signalKey,
+  JOB_PARTS.answer,
+  JOB_PARTS.merged,
+  JOB_PARTS.descendant,
+]
 
 export class LocalSignals implements SignalStore {
   readonly #state: LocalQueueState

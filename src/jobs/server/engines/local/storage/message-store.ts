@@ -18,6 +18,7 @@ import { REPEAT_WINDOW_MS } from '../../../front/idempotent-sends.ts'
 import { orderKeyIn } from '../../../front/key-options.ts'
 import { messageIn, storedText } from '../../../front/message-format.ts'
 import type { TaggedMessage } from '../../../front/message-operations.ts'
+import { TOMBSTONE_PREFIX } from '../../../front/tombstones.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
 import { BLOCKED_MAX, type PendingMessages } from '../pending-messages.ts'
@@ -232,6 +233,8 @@ export class MessageStore {
     const windowMs = config.deduplication_window_seconds * 1000
     for (const { endsMs, text } of queues.fingerprints(name, this.#nowMs())) {
       if (text.startsWith(KEY_PREFIX)) sends.accepted(text.slice(KEY_PREFIX.length))
+      else if (text.startsWith(TOMBSTONE_PREFIX))
+        this.#state.tombstones.add(text.slice(TOMBSTONE_PREFIX.length), endsMs - this.#nowMs())
       else deduplication.accepted(text, Math.min(endsMs - this.#nowMs(), windowMs))
     }
     for (const { key, value } of keys.list(KEYS, `${name}\n`, this.#nowMs())) {

@@ -1,0 +1,149 @@
+/** Erases jobs and messages from a local queue. */
+
+import { RawJson } from '../../../../core/wire/index.ts'
+import { hasEnded } from '../../../storage/index.ts'
+import {
+  ERASED_ID_SECONDS,
+  ERASED_RELAY_SECONDS,
+  type QueueMessage,
+  type QueueSendOptions,
+} from '../../../wire/index.ts'
+import { fingerprintOf } from '../../front/deduplication.ts'
+import type { ErasedMessages, ErasureStore, TagSelection } from '../../front/erasure-store.ts'
+import { isJob } from '../../front/jobs/job-store.ts'
+import type { MessageOperations } from '../../front/message-operations.ts'
+import { TOMBSTONE_PREFIX } from '../../front/tombstones.ts'
+import type { LocalContents } from './contents.ts'
+import type { LocalJobs } from './jobs/local-jobs.ts'
+import type { LocalQueueState } from './local-queue-state.ts'
+import type { MessageLifecycle } from './message-lifecycle.ts'
+import type { Backlog } from './storage/backlog.ts'
+import type { QueuePlace } from './storage/journal.ts'
+
+const ERASED_AT_ONCE = 100_000
+
+interface EngineParts {
+  readonly jobs: LocalJobs
+  readonly operations: MessageOperations
+  readonly contents: LocalContents
+  readonly lifecycle: MessageLifecycle
+  readonly place: QueuePlace | undefined
+  readonly backlog: Backlog | undefined
+}
+
+type Content = Pick<QueueMessage, 'payload' | 'topic'> & { readonly options: QueueSendOptions }
+
+export class LocalErasure implements ErasureStore {
+  readonly jobs: LocalJobs
+  readonly operations: MessageOperations
+  readonly #state: LocalQueueState
+  readonly #parts: EngineParts
+
+  constructor(state: LocalQueueState, parts: EngineParts) {
+    this.jobs = parts.jobs
+    this.operations = parts.operations
+    this.#state = state
+    this.#parts = parts
+  }
+
+  async fenceRelays(relays: readonly string[]): Promise<void> {
+    this.#fence(relays, ERASED_RELAY_SECONDS)
+    await this.#state.journal?.written()
+  }
+
+  async eraseJobs(ids: readonly string[]): Promise<string[]> {
+    const { jobs: records, journal } = this.#state
+    this.#fence(ids, ERASED_ID_SECONDS)
+    const stored = await Promise.all(ids.map((id) => this.jobs.stored(id)))
+    const contents = stored.flatMap((job) => job?.message ?? [])
+    this.#forgetFingerprints(
+      ids,
+      contents.map((one) => ({ ...one, payload: new RawJson(one.payload) })),
+    )
+    const erased: string[] = []
+    for (const [at, id] of ids.entries()) {
+      const latest = records.peek(id)
+      if (latest && !hasEnded(latest)) throw new Error(`job ${id} has just been started again`)
+      // A cancelled job keeps its message while its handler holds a key.
+      this.#removeMessage(id, undefined)
+      this.jobs.dropDeadLetter(id)
+      if (stored[at] === undefined || latest === null) continue
+      records.remove(id)
+      records.archive.kept = Math.max(0, records.archive.kept - 1)
+      erased.push(id)
+    }
+    await journal?.written()
+    return erased
+  }
+
+  async eraseMessages({ isDryRun, tags, untilMs }: TagSelection): Promise<ErasedMessages> {
+    const { deadLetters, journal, messages, reserved } = this.#state
+    const isMeant = ({ message }: { message: QueueMessage }) => message.created_at * 1000 <= untilMs
+    const found = (await this.operations.taggedMessages(tags, ERASED_AT_ONCE)).filter(
+      (one) => isMeant(one) && !isJob(one.message),
+    )
+    const letters = deadLetters
+      .tagged(tags, ERASED_AT_ONCE)
+      .flatMap((id) => deadLetters.get(id) ?? [])
+      .filter(
+        (one) =>
+          isMeant(one) && !(isJob(one.message) && this.#state.jobs.getNow(one.message.message_id)),
+      )
+    const counts = { messages: found.length, deadLetters: letters.length }
+    if (isDryRun) return counts
+    const all = [...found, ...letters].map(({ message }) => message)
+    const ids = all.map(({ message_id }) => message_id)
+    if (reserved.size > 0 || ids.some((id) => deadLetters.isReserved(id)))
+      throw new Error('an operator is moving its messages')
+    if (ids.some((id) => messages.get(id)?.place === 'recording')) {
+      await journal?.written()
+      return this.eraseMessages({ isDryRun, tags, untilMs })
+    }
+    const gone = this.#goneAmong(found.flatMap(({ row }) => row ?? []))
+    for (const { message, row } of found)
+      if (!gone.has(row)) this.#removeMessage(message.message_id, row)
+    for (const { message } of letters) this.jobs.dropDeadLetter(message.message_id)
+    this.#forgetFingerprints(ids, all)
+    await journal?.written()
+    return counts
+  }
+
+  /** A message may have left the store since it was read, and must not leave the backlog twice. */
+  #goneAmong(rows: readonly number[]): ReadonlySet<number | undefined> {
+    if (rows.length === 0) return new Set()
+    this.#state.journal?.writeNow()
+    return new Set(this.#parts.place?.storage.now.queues.missing(this.#state.name, rows))
+  }
+
+  #removeMessage(id: string, row: number | undefined): void {
+    const { backlog, contents, lifecycle } = this.#parts
+    const stored = this.#state.messages.get(id)
+    if (row !== undefined && stored?.order !== row) backlog?.remove(row)
+    else if (stored?.place === 'in_flight') lifecycle.erase(stored)
+    else if (stored !== undefined) contents.remove(stored)
+  }
+
+  #fence(ids: readonly string[], seconds: number): void {
+    const { jobs, journal, tombstones } = this.#state
+    for (const id of ids) {
+      tombstones.add(id, seconds * 1000)
+      journal?.record(['addFingerprint', { text: TOMBSTONE_PREFIX + id, endsMs: jobs.nowMs() + seconds * 1000 }])
+    }
+  }
+
+  /**
+   * A fingerprint from before a restart does not know its message's id, so it is computed again.
+   */
+  #forgetFingerprints(ids: readonly string[], contents: readonly Content[]): void {
+    const { config, deduplication, journal } = this.#state
+    if (!config.enable_deduplication || ids.length === 0) return
+    const texts = [
+      ...deduplication.fingerprintsOf(new Set(ids)),
+      ...contents.map(({ options, payload, topic }) =>
+        fingerprintOf(topic, payload, options.headers ?? {}),
+      ),
+    ]
+    for (const text of texts) deduplication.refused(text)
+    journal?.record(['dropFingerprints', texts])
+  }
+}

@@ -1,0 +1,62 @@
+/** Erases jobs and messages from a queue that nodes share in PostgreSQL. */
+import {
+  ERASED_REFUSAL,
+  hasTags,
+  type QueueSendOptions,
+  type Tags,
+  tagsIn,
+} from '../../../wire/index.ts'
+import type { ErasedMessages, ErasureStore, TagSelection } from '../../front/erasure-store.ts'
+import type { BlockAnswer, JobStore } from '../../front/jobs/job-store.ts'
+import type { MessageOperations } from '../../front/message-operations.ts'
+import type { PostgresRows } from './postgres-rows.ts'
+
+export class PostgresErasure implements ErasureStore {
+  readonly jobs: JobStore
+  readonly operations: MessageOperations
+  readonly #rows: PostgresRows
+
+  constructor(rows: PostgresRows, jobs: JobStore, operations: MessageOperations) {
+    this.jobs = jobs
+    this.operations = operations
+    this.#rows = rows
+  }
+
+  fenceRelays(relays: readonly string[]): Promise<void> {
+    return this.#rows.store.erasure.fenceRelays(this.#rows.number, relays)
+  }
+
+  async eraseJobs(ids: readonly string[]): Promise<readonly string[]> {
+    const { number, recentJobs, store, wakeUps } = this.#rows
+    const erased = await store.erasure.eraseJobs(number, ids)
+    recentJobs.clear()
+    wakeUps.wakeAllNodes()
+    return erased
+  }
+
+  async eraseMessages(selection: TagSelection): Promise<ErasedMessages> {
+    const { number, store, wakeUps } = this.#rows
+    const erased = await store.erasure.eraseMessages(number, selection)
+    // An erased message may have held back others with its key.
+    if (erased.messages > 0) wakeUps.wakeAllNodes()
+    return erased
+  }
+
+  async taggedSchedules(tags: Tags): Promise<string[]> {
+    const all = await this.#rows.store.erasure.schedulesWithTags(this.#rows.number)
+    return all.flatMap(({ body, name }) => {
+      const { options } = JSON.parse(body) as { readonly options?: QueueSendOptions }
+      return hasTags(tagsIn(options?.headers ?? undefined), tags) ? name : []
+    })
+  }
+}
+
+/** Turns the error with which the database refuses an erased job into an answer. */
+export async function unlessErased(blocking: Promise<boolean>): Promise<BlockAnswer> {
+  try {
+    return { isNew: await blocking }
+  } catch (error) {
+    if (!String(error).includes(ERASED_REFUSAL)) throw error
+    return { isNew: false, problem: ERASED_REFUSAL }
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * The queues of the cluster, for one attempt at an erasure. A queue that fails is noted and is not
+ * asked again, so that the attempt can erase what the others have.
+ */
+import { describeThrown, type Env } from '../../../core/base/index.ts'
+import { type Call, ownCall, ownCaller } from '../../../core/rpc/calls.ts'
+import type { QueueAccess, QueueLocation } from '../registry/queue-access.ts'
+import type { ErasureSteps, StepInput, StepName, StepOutput } from './erasure-steps.ts'
+
+const STEP_MS = 30_000
+
+export class ClusterQueues {
+  /** Why data may be left, by the name of the queue. */
+  readonly problems = new Map<string, string>()
+  all: readonly QueueLocation[] = []
+  readonly #failed = new Set<string>()
+  readonly #env: Env
+  readonly #access: QueueAccess
+  readonly #steps: ErasureSteps
+  readonly #signal: AbortSignal
+
+  constructor(env: Env, access: QueueAccess, steps: ErasureSteps, signal: AbortSignal) {
+    this.#env = env
+    this.#access = access
+    this.#steps = steps
+    this.#signal = signal
+  }
+
+  /** Finds the queues anew, because a cleanup may have created one. */
+  async refresh(): Promise<void> {
+    this.all = await this.#access.allQueues(this.#call(), { withLongAbsent: true })
+    // A node that is stopping lists no queues, which must not pass for success.
+    this.#signal.throwIfAborted()
+  }
+
+  /** Returns the queues of one name. Before a merge, there may be several. */
+  async named(name: string): Promise<QueueLocation[]> {
+    if (!this.all.some((one) => one.name === name)) await this.refresh()
+    return this.all.filter((one) => one.name === name)
+  }
+
+  hasFailed({ name, node }: QueueLocation): boolean {
+    return this.#failed.has(`${node} ${name}`)
+  }
+
+  /** Resolves with undefined if the queue has failed. */
+  async ask<Name extends StepName>(
+    queue: QueueLocation,
+    step: Name,
+    input: StepInput<Name>,
+  ): Promise<StepOutput<Name> | undefined> {
+    this.#signal.throwIfAborted()
+    if (this.hasFailed(queue)) return undefined
+    try {
+      return (await queue.ask(this.#call(), { step, input }, (own) =>
+        this.#steps.run(own, step, input),
+      )) as StepOutput<Name>
+    } catch (error) {
+      this.#failed.add(`${queue.node} ${queue.name}`)
+      this.problems.set(queue.name, describeThrown(error).message)
+      return undefined
+    }
+  }
+
+  #call(): Call {
+    return ownCall(this.#env, ownCaller(this.#access.clusterId), 'queue_erase_step', STEP_MS)
+  }
+}

@@ -1,0 +1,209 @@
+/** One attempt to erase a target from all queues. It keeps no state that a later attempt needs. */
+import { type Env, pause } from '../../../core/base/index.ts'
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import { type Erased, JOB_RELAY_PREFIX, type Tags } from '../../wire/index.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { QueueLocation } from '../registry/queue-access.ts'
+import type { ClusterQueues } from './cluster-queues.ts'
+import type { ErasureHost } from './erasure-host.ts'
+import type { ErasureOrder } from './erasure-order.ts'
+import type { StepInput } from './erasure-steps.ts'
+import type { Candidate } from './inspect-job.ts'
+import { batchesOf, JobFamily, type Member } from './job-family.ts'
+
+/** Cleanups and steps that were running may add work with the tags, which a further pass finds. */
+const PASSES_MAX = 10
+const POLL_MS = { first: 10, last: 500 }
+
+export interface AttemptDeps {
+  readonly env: Env
+  readonly host: ErasureHost
+  readonly jobs: NodeJobs
+  readonly queues: ClusterQueues
+  readonly signal: AbortSignal
+}
+
+export class ErasureAttempt {
+  readonly #deps: AttemptDeps
+  readonly #queues: ClusterQueues
+  readonly #order: ErasureOrder
+  /** The jobs that a dry run has counted. A descendant may also be on a later page. */
+  readonly #counted = new Set<string>()
+  /** The queues whose schedules have sent messages until now, and so after the order. */
+  readonly #scheduled = new Set<string>()
+
+  constructor(deps: AttemptDeps, order: ErasureOrder) {
+    this.#deps = deps
+    this.#queues = deps.queues
+    this.#order = order
+  }
+
+  /** Afterwards, the `problems` of the queues say what may be left. */
+  async run(): Promise<void> {
+    const order = this.#order
+    const { isDryRun, target } = order.request
+    await this.#queues.refresh()
+    if ('tags' in target) await this.#eraseTagged(target.tags)
+    else await this.#eraseFamily([{ ...target, untilMs: order.untilMs }])
+    if (isDryRun) return
+    // Even if nothing was found, the files may still have the rows of pruned jobs.
+    for (const queue of this.#queues.all)
+      if ('tags' in target || order.touches(queue.name))
+        await this.#queues.ask(queue, 'rewrite', { key: `${order.id} ${order.total}` })
+  }
+
+  async #eraseTagged(tags: Tags): Promise<void> {
+    await this.#unschedule(tags)
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      const before = this.#order.total
+      for await (const roots of this.#pagesOf(tags)) await this.#eraseFamily(roots)
+      for (const queue of this.#queues.all) await this.#eraseMessages(queue, tags)
+      if (this.#order.request.isDryRun || this.#order.total === before) return
+      await this.#queues.refresh()
+    }
+    throw new Error('new work with these tags keeps arriving; stop its sender')
+  }
+
+  async #unschedule(tags: Tags): Promise<void> {
+    const order = this.#order
+    for (const queue of this.#queues.all.filter(({ name }) => order.mayHaveSchedules(name))) {
+      const schedules = await this.#queues.ask(queue, 'unschedule', {
+        tags,
+        isDryRun: order.request.isDryRun,
+      })
+      if (!schedules) continue
+      this.#scheduled.add(queue.name)
+      await order.count({ schedules })
+    }
+    order.noteUnscheduled([...this.#queues.problems.keys()])
+  }
+
+  /** Each page has jobs of all queues, so that a run and its children are cancelled in order. */
+  async *#pagesOf(tags: Tags): AsyncGenerator<Candidate[]> {
+    const positions = new Map<QueueLocation, StepInput<'find'>['before']>(
+      this.#queues.all.map((queue) => [queue, undefined]),
+    )
+    while (positions.size > 0) {
+      const roots: Candidate[] = []
+      for (const [queue, before] of positions) {
+        const { ids = [], next } =
+          (await this.#queues.ask(queue, 'find', { tags, ...(before && { before }) })) ?? {}
+        for (const id of ids)
+          roots.push({ queue_name: queue.name, job_id: id, untilMs: this.#untilMsOf(queue) })
+        if (next) positions.set(queue, next)
+        else positions.delete(queue)
+      }
+      if (roots.length > 0) yield roots
+    }
+  }
+
+  #untilMsOf({ name }: QueueLocation): number {
+    return this.#scheduled.has(name) ? Number.MAX_SAFE_INTEGER : this.#order.untilMs
+  }
+
+  async #eraseMessages(queue: QueueLocation, tags: Tags): Promise<void> {
+    const { isDryRun } = this.#order.request
+    do {
+      const erased = await this.#queues.ask(queue, 'deleteMessages', {
+        tags,
+        isDryRun,
+        untilMs: this.#untilMsOf(queue),
+      })
+      if (erased === undefined || erased.messages + erased.deadLetters === 0) return
+      await this.#order.count(erased)
+    } while (!isDryRun)
+  }
+
+  async #eraseFamily(roots: readonly Candidate[]): Promise<void> {
+    const family = new JobFamily(this.#queues, this.#deps.jobs)
+    await family.explore(roots)
+    if (this.#order.request.isDryRun) return this.#preview(family)
+    await this.#awaitCleanups(family)
+    const unfinished = await this.#stop(family)
+    await this.#order.touch(
+      family.members.flatMap(({ candidate, descendants }) => [candidate, ...descendants]),
+    )
+    // A ticket that stays is dropped when its turn comes, because its run is then unknown.
+    await Promise.allSettled(
+      family.members.flatMap(({ tickets }) =>
+        tickets.map(({ name, ticket }) => this.#deps.host.leaveLimit(name, ticket)),
+      ),
+    )
+    for (const layer of family.leavesFirst())
+      for (const { ids, members, queue } of byQueue(layer)) {
+        const erased = await this.#queues.ask(queue, 'delete', { ids })
+        if (erased === undefined) continue
+        const unfinishedCleanups = members.filter(
+          ({ key, stage }) => stage === 'hook' || unfinished.has(key),
+        ).length
+        await this.#order.count({
+          [kindOf(queue)]: erased.jobs,
+          deadLetters: erased.deadLetters,
+          unfinishedCleanups,
+        })
+      }
+  }
+
+  async #preview({ members }: JobFamily): Promise<void> {
+    for (const { candidate, key, queue } of members) {
+      if (candidate.job_id.startsWith(JOB_RELAY_PREFIX) || this.#counted.has(key)) continue
+      this.#counted.add(key)
+      await this.#order.count({ [kindOf(queue)]: 1 })
+    }
+  }
+
+  /** Cancels the family from the top down, until all of it has ended or the time is over. */
+  async #awaitCleanups(family: JobFamily): Promise<void> {
+    const { env, signal } = this.#deps
+    const deadlineMs = env.clock.monotonic() + this.#order.request.cleanupMs
+    const asked = new Set<string>()
+    for (let waitMs = POLL_MS.first; ; waitMs = Math.min(POLL_MS.last, 1.5 * waitMs)) {
+      const busy = family.members.filter(({ stage }) => stage !== 'ended')
+      const leftMs = deadlineMs - env.clock.monotonic()
+      if (busy.length === 0 || leftMs <= 0) return
+      const due = family.topmostOpen().filter(({ key }) => !asked.has(key))
+      for (const { key } of due) asked.add(key)
+      for (const { ids, queue } of byQueue(due))
+        await this.#queues.ask(queue, 'cancel', { ids, force: false })
+      if (due.length === 0) await pause(env.timers, Math.min(waitMs, leftMs), signal)
+      await family.explore(busy.map(({ candidate }) => candidate))
+    }
+  }
+
+  /**
+   * Ends the rest by force. A run stores the id of a child before it submits it, so the steps of an
+   * ended run name every child that a slow worker could still submit.
+   * @returns The keys of the runs whose cleanup was cut short.
+   */
+  async #stop(family: JobFamily): Promise<Set<string>> {
+    const unfinished = new Set<string>()
+    const open = () => family.members.filter(({ stage }) => stage === 'open')
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      for (const { ids, members, queue } of byQueue(open())) {
+        const cut = await this.#queues.ask(queue, 'cancel', { ids, force: true })
+        for (const { candidate, key } of members)
+          if (cut?.includes(candidate.job_id)) unfinished.add(key)
+      }
+      await family.explore(
+        family.members.map(({ candidate }) => candidate),
+        { fences: true },
+      )
+      if (open().length === 0) return unfinished
+    }
+    throw new Error(`job ${open()[0]?.candidate.job_id} keeps being started again; stop its sender`)
+  }
+}
+
+function kindOf({ name }: QueueLocation): keyof Erased {
+  return workflowOfQueue(name) === undefined ? 'jobs' : 'runs'
+}
+
+function byQueue(all: readonly Member[]) {
+  return [...Map.groupBy(all, ({ queue }) => queue)].flatMap(([queue, same]) =>
+    batchesOf(same).map((members) => ({
+      queue,
+      members,
+      ids: members.map(({ candidate }) => candidate.job_id),
+    })),
+  )
+}

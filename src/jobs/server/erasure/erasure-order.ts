@@ -1,0 +1,152 @@
+/** An erasure that has been asked for. It is stored until it is complete, to outlast a crash. */
+import { type Clock, counted } from '../../../core/base/index.ts'
+import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import { type Erased, type JobReference, type Tags, tagsText } from '../../wire/index.ts'
+
+export const ORDERS = 'queue.erasures'
+export const CLEANUP_MS = { default: 10_000, max: 3_600_000 }
+
+export interface ErasureRequest {
+  readonly target: { readonly tags: Tags } | JobReference
+  readonly cleanupMs: number
+  readonly isDryRun: boolean
+  readonly actor: string
+  readonly address: string
+}
+
+/** Times are Unix milliseconds. */
+export interface StoredOrder {
+  readonly request: ErasureRequest
+  readonly erased: Erased
+  /** When a process last worked on the order. */
+  readonly savedMs: number
+  /** When its first attempt ended. Later attempts spare the new runs of a customer who returns. */
+  readonly untilMs: number
+  /** The queues whose schedules have yet to be searched, or null for all. */
+  readonly scheduled: readonly string[] | null
+  /** The queues in which it has looked for the members of a family. */
+  readonly touched: readonly string[]
+}
+
+const NOTHING: Erased = {
+  runs: 0,
+  jobs: 0,
+  messages: 0,
+  deadLetters: 0,
+  schedules: 0,
+  unfinishedCleanups: 0,
+}
+
+export class ErasureOrder {
+  readonly id: string
+  readonly request: ErasureRequest
+  /** What was submitted after this time is erased only if it descends from something older. */
+  readonly untilMs: number
+  readonly #clock: Clock
+  readonly #keys: Promised<KeyValueStore>
+  readonly #erased: Record<keyof Erased, number>
+  readonly #touched: Set<string>
+  #scheduled: StoredOrder['scheduled']
+  /** The writes keep their order, so that none follows the removal. */
+  #written: Promise<unknown> = Promise.resolve()
+
+  constructor(
+    clock: Clock,
+    keys: Promised<KeyValueStore>,
+    id: string,
+    stored: Pick<StoredOrder, 'request'> & Partial<StoredOrder>,
+  ) {
+    const { target } = stored.request
+    this.id = id
+    this.request = stored.request
+    this.untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
+    this.#clock = clock
+    this.#keys = keys
+    this.#erased = { ...NOTHING, ...stored.erased }
+    this.#touched = new Set(stored.touched ?? ('tags' in target ? [] : [target.queue_name]))
+    this.#scheduled = stored.scheduled ?? null
+  }
+
+  get erased(): Erased {
+    return { ...this.#erased }
+  }
+
+  get total(): number {
+    return Object.values(this.#erased).reduce((sum, count) => sum + count)
+  }
+
+  count(more: Partial<Erased>): Promise<void> {
+    for (const [name, count] of Object.entries(more)) this.#erased[name as keyof Erased] += count
+    return this.save()
+  }
+
+  touch(jobs: readonly JobReference[]): Promise<void> {
+    for (const { queue_name } of jobs) this.#touched.add(queue_name)
+    return this.save()
+  }
+
+  touches(queue: string): boolean {
+    return this.#touched.has(queue)
+  }
+
+  mayHaveSchedules(queue: string): boolean {
+    return this.#scheduled?.includes(queue) ?? true
+  }
+
+  noteUnscheduled(except: readonly string[]): void {
+    this.#scheduled = except
+  }
+
+  save(): Promise<void> {
+    const savedMs = Math.ceil(this.#clock.wall() * 1000)
+    const stored: StoredOrder = {
+      request: this.request,
+      erased: this.erased,
+      savedMs,
+      untilMs: Math.min(this.untilMs, savedMs),
+      scheduled: this.#scheduled,
+      touched: [...this.#touched],
+    }
+    return this.#write(() => this.#keys.put(ORDERS, this.id, JSON.stringify(stored), null))
+  }
+
+  remove(): Promise<void> {
+    return this.#write(() => this.#keys.remove(ORDERS, this.id))
+  }
+
+  async #write(write: () => Promise<unknown>): Promise<void> {
+    if (this.request.isDryRun) return
+    this.#written = this.#written.then(write, write)
+    await this.#written
+  }
+}
+
+export function targetText(target: ErasureRequest['target']): string {
+  if ('tags' in target) return `the data with the tags ${tagsText(target.tags)}`
+  const workflow = workflowOfQueue(target.queue_name)
+  return `${workflow ? 'run' : 'job'} ${target.job_id} of ${workflow ?? target.queue_name}`
+}
+
+export function erasedText({
+  deadLetters,
+  jobs,
+  messages,
+  runs,
+  schedules,
+  unfinishedCleanups,
+}: Erased): string {
+  const counts = {
+    run: runs,
+    job: jobs,
+    message: messages,
+    'dead letter': deadLetters,
+    schedule: schedules,
+  }
+  const texts = Object.entries(counts).flatMap(([noun, count]) =>
+    count > 0 ? counted(count, noun) : [],
+  )
+  const note =
+    unfinishedCleanups > 0 ? `; ${counted(unfinishedCleanups, 'cleanup')} did not finish` : ''
+  return `${texts.join(', ') || 'nothing'}${note}`
+}

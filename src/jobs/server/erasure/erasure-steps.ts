@@ -1,0 +1,144 @@
+/** The steps of an erasure in one queue. They run on the queue's node, and each can be repeated. */
+import type { JobScan } from '../../storage/index.ts'
+import { hasTags, isOpenJob, JOB_RELAY_PREFIX, type Tags, tagsIn } from '../../wire/index.ts'
+import type { TagSelection } from '../front/erasure-store.ts'
+import type { Queue } from '../front/queue.ts'
+import { cancelJob } from '../jobs/cancel-job.ts'
+import { LATEST, STORED_STATES } from '../jobs/job-inspection.ts'
+import type { NodeOutputs } from '../output/node-outputs.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import type { ErasureHost } from './erasure-host.ts'
+import { type Candidate, inspectJob } from './inspect-job.ts'
+
+const REASON = 'its data is being erased'
+const FOUND_AT_ONCE = 1_000
+const REWRITES_KEPT = 1_000
+
+export type StepName = Exclude<keyof ErasureSteps, 'run'>
+export type StepInput<Name extends StepName> = Parameters<ErasureSteps[Name]>[1]
+export type StepOutput<Name extends StepName> = Awaited<ReturnType<ErasureSteps[Name]>>
+
+interface Ids {
+  readonly ids: readonly string[]
+}
+
+export class ErasureSteps {
+  readonly #access: QueueAccess
+  readonly #queues: QueueRegistry
+  readonly #outputs: NodeOutputs
+  readonly #host: ErasureHost
+  readonly #rewrites = new Map<string, Promise<void>>()
+
+  constructor(access: QueueAccess, queues: QueueRegistry, outputs: NodeOutputs, host: ErasureHost) {
+    this.#access = access
+    this.#queues = queues
+    this.#outputs = outputs
+    this.#host = host
+  }
+
+  async run(queue: Queue, name: string, input: object): Promise<unknown> {
+    if (name === 'run' || !Object.hasOwn(ErasureSteps.prototype, name))
+      throw new Error(`its node does not know the step '${name}' of an erasure; upgrade that node`)
+    // Data in transit is in neither queue.
+    if (this.#access.isMerging(queue)) throw new Error('it is being merged')
+    return this[name as StepName](queue, input as never)
+  }
+
+  /** Removes the schedules with these tags, and returns their number. */
+  async unschedule(queue: Queue, { isDryRun, tags }: Omit<TagSelection, 'untilMs'>) {
+    const names = await (queue.erasure.taggedSchedules?.(tags) ?? this.#ownSchedules(queue, tags))
+    if (!isDryRun) for (const name of names) await this.#queues.unschedule(queue.name, name)
+    return names.length
+  }
+
+  /** Returns a page of the jobs with these tags, and the position of the next page. */
+  async find(
+    { erasure }: Queue,
+    { before = LATEST, tags }: { tags: Tags; before?: JobScan['before'] | undefined },
+  ) {
+    const page = await erasure.jobs.scan({
+      tags,
+      before,
+      states: STORED_STATES,
+      sinceMs: 0,
+      max: FOUND_AT_ONCE,
+    })
+    const last = page[FOUND_AT_ONCE - 1]
+    return {
+      ids: page.filter((job) => hasTags(job.tags, tags)).map(({ id }) => id),
+      next: last === undefined ? null : { id: last.id, submittedMs: last.submittedMs },
+    }
+  }
+
+  /** With `fences`, a descendant that is not found can no longer be submitted either. */
+  async inspect(
+    queue: Queue,
+    { candidates, fences }: { candidates: readonly Candidate[]; fences: boolean },
+  ) {
+    const relays = fences ? candidates.flatMap(({ relay }) => relay ?? []) : []
+    if (relays.length > 0) await queue.erasure.fenceRelays([...new Set(relays)])
+    return Promise.all(candidates.map((candidate) => inspectJob(queue, candidate)))
+  }
+
+  /** Returns the ids of the runs whose cleanup `force` has cut short. */
+  async cancel({ config, erasure: { jobs } }: Queue, { force, ids }: Ids & { force: boolean }) {
+    const ended = await Promise.all(
+      ids.map((id) => cancelJob({ config, jobs }, id, REASON, { force })),
+    )
+    return force && config.unwind_cancelled_jobs ? ids.filter((_, at) => ended[at]) : []
+  }
+
+  /** Returns how many jobs it has deleted, without relays. */
+  async delete(queue: Queue, { ids }: Ids) {
+    const { erasure } = queue
+    const isRelay = (id: string) => id.startsWith(JOB_RELAY_PREFIX)
+    const [reports, letters] = await Promise.all([
+      erasure.jobs.reports(ids),
+      erasure.operations.lettersOf(ids),
+    ])
+    const states = new Map(reports.map(({ job_id, state }) => [job_id, state]))
+    // An operator may have retried a job since it was cancelled.
+    const open = reports.filter(({ state }) => isOpenJob(state))
+    await Promise.all(
+      open.map(({ job_id: id }) =>
+        isRelay(id) ? erasure.jobs.steps.dropRelay(id) : erasure.jobs.cancel(id, REASON),
+      ),
+    )
+    const erased = await erasure.eraseJobs(ids)
+    this.#outputs.forgetJobs(queue, ids)
+    return {
+      jobs: erased.filter((id) => !isRelay(id)).length,
+      deadLetters: letters.filter(({ message }) => states.get(message.message_id) === 'unknown')
+        .length,
+    }
+  }
+
+  deleteMessages({ erasure }: Queue, selection: TagSelection) {
+    return erasure.eraseMessages(selection)
+  }
+
+  /**
+   * Rids the node's files of deleted rows. It does so once for each key, however many queues the
+   * node has, and however often an erasure is continued without deleting anything.
+   */
+  async rewrite({ name }: Queue, { key }: { key: string }) {
+    const rewrite = this.#rewrites.get(key) ?? this.#host.rewriteFiles()
+    if (this.#rewrites.size >= REWRITES_KEPT) this.#rewrites.clear()
+    this.#rewrites.set(key, rewrite)
+    rewrite.catch(() => this.#rewrites.delete(key))
+    await rewrite
+    if (this.#access.hasCopySetAside(name))
+      throw new Error('another node has set aside a copy of it; merge or discard that copy')
+    return true
+  }
+
+  async #ownSchedules({ name: queue }: Queue, tags: Tags): Promise<string[]> {
+    const names: string[] = []
+    for (const { name } of this.#queues.info(queue)?.schedules ?? []) {
+      const found = await this.#queues.findSchedule(queue, name)
+      if (hasTags(tagsIn(found?.schedule.options?.headers ?? undefined), tags)) names.push(name)
+    }
+    return names
+  }
+}

@@ -1,0 +1,172 @@
+/** Runs the erasures of a process, records them, and continues those that were left unfinished. */
+import { type Cancel, describeThrown, type Env } from '../../../core/base/index.ts'
+import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+import { errorLine } from '../../../core/wire/index.ts'
+import { type Erased, ErasureIncompleteError } from '../../wire/index.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { ClusterQueues } from './cluster-queues.ts'
+import { ErasureAttempt } from './erasure-attempt.ts'
+import type { ErasureHost } from './erasure-host.ts'
+import {
+  ErasureOrder,
+  type ErasureRequest,
+  erasedText,
+  ORDERS,
+  type StoredOrder,
+  targetText,
+} from './erasure-order.ts'
+import { ErasureSteps } from './erasure-steps.ts'
+
+/** A running order is saved this often. After three times as long, any process may continue it. */
+const RENEWAL_MS = 5_000
+const SWEEP_MS = 30_000
+const PROBLEMS_NAMED = 3
+
+export interface ErasuresDeps {
+  readonly env: Env
+  readonly access: QueueAccess
+  readonly queues: QueueRegistry
+  readonly jobs: NodeJobs
+  readonly host: ErasureHost
+}
+
+export class Erasures {
+  readonly steps: ErasureSteps
+  readonly host: ErasureHost
+  readonly #deps: ErasuresDeps
+  readonly #running = new Map<ErasureOrder, AbortController>()
+  #stage: 'new' | 'started' | 'closed' = 'new'
+  #cancelSweep: Cancel | undefined
+
+  constructor(deps: ErasuresDeps) {
+    this.#deps = deps
+    this.host = deps.host
+    this.steps = new ErasureSteps(deps.access, deps.queues, deps.jobs.outputs, deps.host)
+  }
+
+  /** Begins to continue unfinished erasures. A client leaves that to nodes and workers. */
+  start(): void {
+    this.#stage = 'started'
+    // A node with a storage of its own must first learn of the other nodes' queues.
+    void this.#sweep({ resumes: this.host.isShared })
+  }
+
+  close(): void {
+    this.#stage = 'closed'
+    this.#cancelSweep?.()
+    for (const controller of this.#running.values())
+      controller.abort(new Error('the process is stopping'))
+  }
+
+  /**
+   * Rejects with `ErasureIncompleteError`, or with `StorageError` if the order cannot be stored.
+   * @param options.isRecorded Set if the caller writes the outcome to the audit log.
+   */
+  async erase(id: string, request: ErasureRequest, { isRecorded = false } = {}): Promise<Erased> {
+    const order = new ErasureOrder(this.#deps.env.clock, this.host.keys(), id, { request })
+    const problem = await this.#attempt(order)
+    if (request.isDryRun && problem !== undefined)
+      throw new ErasureIncompleteError(
+        `${targetText(request.target)} cannot be counted: ${problem}`,
+      )
+    if (request.isDryRun) return order.erased
+    if (problem === undefined) {
+      if (!isRecorded) await this.#record(order, 'done', doneText(order))
+      await order.remove()
+      return order.erased
+    }
+    const text = `${targetText(request.target)} is not completely erased: ${problem}. Erased so far: ${erasedText(order.erased)}. The erasure continues in the background; repeat it to check that it is complete`
+    this.#sweepLater()
+    if (!isRecorded) await this.#record(order, 'refused', text).catch(() => {})
+    throw new ErasureIncompleteError(text)
+  }
+
+  /** Resolves with the reason why data may be left, if there is one. */
+  async #attempt(order: ErasureOrder): Promise<string | undefined> {
+    const { access, env } = this.#deps
+    await order.save()
+    if (this.#stage === 'closed') return 'the process is stopping'
+    const controller = new AbortController()
+    const { signal } = controller
+    const queues = new ClusterQueues(env, access, this.steps, signal)
+    let stopRenewal: Cancel
+    const renew = () => {
+      order.save().catch(() => {})
+      stopRenewal = env.timers.after(RENEWAL_MS, renew)
+    }
+    stopRenewal = env.timers.after(RENEWAL_MS, renew)
+    this.#running.set(order, controller)
+    try {
+      await new ErasureAttempt({ ...this.#deps, queues, signal }, order).run()
+      if (queues.problems.size === 0) return undefined
+      await order.save()
+      return problemsText(queues.problems)
+    } catch (error) {
+      return describeThrown(error).message
+    } finally {
+      stopRenewal()
+      this.#running.delete(order)
+    }
+  }
+
+  #record(
+    { request: { actor, address } }: ErasureOrder,
+    outcome: 'done' | 'refused',
+    text: string,
+  ) {
+    return this.host.audit({ actor, address, outcome, text })
+  }
+
+  #sweepLater(): void {
+    if (this.#stage !== 'started') return
+    this.#cancelSweep ??= this.#deps.env.timers.after(SWEEP_MS, () => {
+      this.#cancelSweep = undefined
+      void this.#sweep({ resumes: true })
+    })
+  }
+
+  /** It never rejects. Two processes may continue the same order, which does no harm. */
+  async #sweep({ resumes }: { readonly resumes: boolean }): Promise<void> {
+    try {
+      const keys = this.host.keys()
+      const next = async (after: string) => (await keys.page(ORDERS, after, 1, 0))[0]
+      let found = await next('')
+      if (found === undefined && !this.host.isShared) return
+      for (; resumes && found !== undefined; found = await next(found.key))
+        await this.#resume(keys, found.key, JSON.parse(found.value))
+    } catch (error) {
+      // An outage of the storage is reported elsewhere.
+      this.#deps.env.log.scope('queue').debug(`erasures not continued ${errorLine(error)}`)
+    }
+    this.#sweepLater()
+  }
+
+  async #resume(keys: Promised<KeyValueStore>, id: string, stored: StoredOrder): Promise<void> {
+    const { clock, log } = this.#deps.env
+    if (Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
+    const order = new ErasureOrder(clock, keys, id, stored)
+    const problem = await this.#attempt(order)
+    if (problem !== undefined)
+      return log
+        .scope('queue')
+        .warn(
+          `the erasure of ${targetText(order.request.target)} is not complete, and will be tried again: ${problem}`,
+        )
+    await this.#record(order, 'done', doneText(order))
+    await order.remove()
+  }
+}
+
+function doneText({ erased, request }: ErasureOrder): string {
+  return `${targetText(request.target)} was erased: ${erasedText(erased)}`
+}
+
+function problemsText(problems: ReadonlyMap<string, string>): string {
+  const texts = [...problems].map(([queue, why]) =>
+    why.includes(`queue ${queue} `) ? why : `queue ${queue}: ${why}`,
+  )
+  const others = texts.splice(PROBLEMS_NAMED).length
+  return texts.join('; ') + (others > 0 ? `; and ${others} more` : '')
+}

@@ -1,0 +1,123 @@
+/** Reads what an erasure must know about one job. It uses only ids, states and MPREG's headers. */
+import { ownerOfJob, userJobId } from '../../../core/wire/index.ts'
+import { JOB_PARTS } from '../../storage/index.ts'
+import {
+  isOpenJob,
+  JOB_RELAY_PREFIX,
+  JOB_WAITER_HEADER,
+  type JobReference,
+  type JobState,
+  type StepRecord,
+} from '../../wire/index.ts'
+import { descendantIn, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
+import { numberedParts } from '../front/jobs/job-parts.ts'
+import type { StoredJob } from '../front/jobs/job-store.ts'
+import type { Queue } from '../front/queue.ts'
+import { FORK_HEADER } from '../jobs/fork-run.ts'
+
+/**
+ * A job that is erased if it exists and meets the conditions. They protect a job that a run has
+ * only waited for, and a later job with the same id.
+ */
+export interface Candidate extends JobReference {
+  /** The job must be this relay, or have been submitted together with it. */
+  readonly relay?: string | undefined
+  /** The job must be a fork of the run with this id. */
+  readonly original?: string | undefined
+  /** The job must have been submitted by this time, in Unix milliseconds. */
+  readonly untilMs?: number | undefined
+}
+
+export interface InspectedJob {
+  /** `hook` means that the job has ended, and its `onCancelled` or `onFailed` has not. */
+  readonly stage: 'open' | 'hook' | 'ended'
+  readonly descendants: readonly Candidate[]
+  /** The places of its steps in the lines of limits. */
+  readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
+}
+
+const LEAF: InspectedJob = { stage: 'ended', descendants: [], tickets: [] }
+
+/** Returns null if there is nothing to erase. */
+export async function inspectJob(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
+  const { jobs, operations } = queue.erasure
+  const { job_id: id, original, relay, untilMs = Number.POSITIVE_INFINITY } = candidate
+  const job = await jobs.stored(id)
+  if (job === undefined) {
+    // A dead letter can outlive the record of its job.
+    const message = id === relay ? undefined : (await operations.lettersOf([id]))[0]?.message
+    if (message === undefined || message.created_at * 1000 > untilMs) return null
+    const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = message.options.headers
+    return (relay && relayIn(waiter) !== relay) || (original && fork !== id) ? null : LEAF
+  }
+  if (job.submittedMs > untilMs) return null
+  if (id.startsWith(JOB_RELAY_PREFIX)) return LEAF
+  if (relay !== undefined) {
+    const waiter =
+      job.message?.options.headers?.[JOB_WAITER_HEADER] ??
+      (await jobs.parts(id, JOB_PARTS.announcedHold, ''))[0]?.value
+    if (relayIn(waiter) !== relay) return null
+  }
+  const history = await readSteps(queue, job)
+  if (original !== undefined && history.original !== original) return null
+  const listed = [...history.children, ...(await listedDescendants(queue, id))]
+  const relays = listed.flatMap(({ relay: one }) =>
+    one ? { queue_name: queue.name, job_id: one, relay: one } : [],
+  )
+  return {
+    stage: stageOf(queue, job),
+    descendants: distinct([...listed, ...relays]),
+    tickets: history.tickets,
+  }
+}
+
+export function distinct(candidates: readonly Candidate[]): Candidate[] {
+  return [...new Map(candidates.map((one) => [keyOfCandidate(one), one])).values()]
+}
+
+export function keyOfCandidate({ job_id, original, queue_name, relay }: Candidate): string {
+  return JSON.stringify([queue_name, job_id, relay, original])
+}
+
+function stageOf({ config }: Queue, { failure, state }: StoredJob): InspectedJob['stage'] {
+  if (isOpenJob(state as JobState)) return 'open'
+  // The queue knows whether there is an `onCancelled`. An `onFailed` shows only by its lease.
+  const isExpected = state === 'cancelled' && config.report_cancelled_jobs === true
+  return failure !== undefined && (failure.isLeased || isExpected) ? 'hook' : 'ended'
+}
+
+/** The steps also name the children that have been planned, and that have no relay yet. */
+async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
+  const children: Candidate[] = []
+  const limits = new Map<string, StepRecord['limit']>()
+  const owner = ownerOfJob(id)?.id
+  let original: string | undefined
+  let place = 0
+  for await (const list of numberedParts(erasure.jobs, id, JOB_PARTS.step)) {
+    if (place++ === 0) original = originalIn(list)
+    for (const { at, is_submitted, job, limit, name, relay } of JSON.parse(list) as StepRecord[]) {
+      // The copied steps of a fork name the children of its original.
+      if (original !== undefined && at * 1000 <= submittedMs + 1) continue
+      limits.set(name, limit)
+      if (job === undefined || relay === undefined) continue
+      children.push({ ...job, relay })
+      // A planned id lacks the prefix of the child's user.
+      if (!is_submitted && owner !== undefined)
+        children.push({ ...job, job_id: userJobId(owner, job.job_id), relay })
+    }
+  }
+  return { children, original, tickets: [...limits.values()].flatMap((limit) => limit ?? []) }
+}
+
+async function listedDescendants({ erasure, name }: Queue, id: string): Promise<Candidate[]> {
+  const all: Candidate[] = []
+  for (let after: string | undefined = ''; after !== undefined; ) {
+    const parts = await erasure.jobs.parts(id, JOB_PARTS.descendant, after)
+    for (const part of parts) {
+      const found = descendantIn(name, part)
+      all.push(found.relay === undefined ? { ...found, original: id } : found)
+    }
+    after = parts.at(-1)?.name
+  }
+  return all
+}

@@ -1,0 +1,133 @@
+/** Some jobs with all their descendants, as an erasure has found them so far. */
+import { type JobReference, referenceText } from '../../wire/index.ts'
+import type { NodeJobs } from '../jobs/node-jobs.ts'
+import type { QueueLocation } from '../registry/queue-access.ts'
+import type { ClusterQueues } from './cluster-queues.ts'
+import { type Candidate, distinct, type InspectedJob, keyOfCandidate } from './inspect-job.ts'
+
+export interface Member extends InspectedJob {
+  readonly candidate: Candidate
+  readonly queue: QueueLocation
+  readonly key: string
+}
+
+const ASKED_AT_ONCE = 100
+
+export function batchesOf<T>(all: readonly T[]): T[][] {
+  return [...Map.groupBy(all, (_, at) => Math.floor(at / ASKED_AT_ONCE)).values()]
+}
+
+export class JobFamily {
+  readonly #queues: ClusterQueues
+  readonly #jobs: Pick<NodeJobs, 'isInOtherCluster'>
+  readonly #members = new Map<string, Member>()
+  /** The candidates that have met their conditions. Only these tie a job to its ancestor. */
+  readonly #proven = new Set<string>()
+
+  constructor(queues: ClusterQueues, jobs: Pick<NodeJobs, 'isInOtherCluster'>) {
+    this.#queues = queues
+    this.#jobs = jobs
+  }
+
+  /** The members in the queues that have not failed. */
+  get members(): Member[] {
+    return [...this.#members.values()].filter(({ queue }) => !this.#queues.hasFailed(queue))
+  }
+
+  /**
+   * Reads these jobs again, and adds their descendants.
+   * @param options.fences Keeps further descendants from being submitted, and reads all known ones.
+   */
+  async explore(first: readonly Candidate[], { fences = false } = {}): Promise<void> {
+    const seen = new Set<string>()
+    for (let next = distinct(first); next.length > 0; ) {
+      for (const one of next) seen.add(keyOfCandidate(one))
+      const found: Member[] = []
+      for (const [name, all] of Map.groupBy(next, ({ queue_name }) => queue_name))
+        for (const candidates of batchesOf(all))
+          found.push(...(await this.#inspect(name, { candidates, fences })))
+      next = distinct(found.flatMap(({ descendants }) => descendants)).filter((one) => {
+        const key = keyOfCandidate(one)
+        return !seen.has(key) && (fences || !this.#proven.has(key))
+      })
+    }
+  }
+
+  /**
+   * Returns the open jobs that no open run has started. A run cancels its own children, and may
+   * need new ones for its cleanup.
+   */
+  topmostOpen(): Member[] {
+    const open = this.members.filter(({ stage }) => stage === 'open')
+    const children = new Set(
+      open.flatMap((one) =>
+        this.#childrenOf(one)
+          .filter(({ relay }) => relay)
+          .map(referenceText),
+      ),
+    )
+    return open.filter(({ candidate }) => !children.has(referenceText(candidate)))
+  }
+
+  /**
+   * Yields the members in layers, descendants first, so that all that is left can be found after a
+   * crash. For the same reason, it leaves out a run with a descendant in a queue that has failed.
+   */
+  *leavesFirst(): Generator<Member[]> {
+    const hasProblem = ({ queue_name }: JobReference) => this.#queues.problems.has(queue_name)
+    for (const left = new Set(this.members); ; ) {
+      const kept = new Set([...left].map(({ candidate }) => referenceText(candidate)))
+      const leaves = [...left].filter(
+        (one) =>
+          !one.descendants.some(hasProblem) &&
+          !this.#childrenOf(one).some((child) => kept.has(referenceText(child))),
+      )
+      if (leaves.length === 0) {
+        // Ids that are used again can make two runs the descendants of each other.
+        if (this.#queues.problems.size === 0) yield [...left]
+        return
+      }
+      yield leaves
+      for (const one of leaves) left.delete(one)
+    }
+  }
+
+  #childrenOf({ descendants }: Member): Candidate[] {
+    return descendants.filter((one) => this.#proven.has(keyOfCandidate(one)))
+  }
+
+  async #inspect(
+    name: string,
+    input: { candidates: Candidate[]; fences: boolean },
+  ): Promise<Member[]> {
+    const queues = await this.#queues.named(name)
+    const ids = input.candidates.map(({ job_id }) => job_id)
+    if (queues.length === 0 && (await this.#jobs.isInOtherCluster(name, ids)))
+      this.#queues.problems.set(
+        name,
+        `it belongs to another cluster; erase its jobs there, such as ${ids[0]}`,
+      )
+    const found: Member[] = []
+    for (const queue of queues) {
+      const answers = (await this.#queues.ask(queue, 'inspect', input)) ?? []
+      for (const [at, job] of answers.entries())
+        found.push(...this.#note(queue, input.candidates[at] as Candidate, job))
+    }
+    return found
+  }
+
+  /** A member that has been pruned meanwhile stays, because only it names its descendants. */
+  #note(queue: QueueLocation, candidate: Candidate, job: InspectedJob | null): Member[] {
+    const key = `${queue.node} ${referenceText(candidate)}`
+    const known = this.#members.get(key)
+    const isGone =
+      job === null && known && keyOfCandidate(known.candidate) === keyOfCandidate(candidate)
+    const now = isGone ? { ...known, stage: 'ended' as const } : job
+    if (now === null) return []
+    const descendants = distinct([...(known?.descendants ?? []), ...now.descendants])
+    const member = { ...now, descendants, candidate, queue, key }
+    this.#members.set(key, member)
+    this.#proven.add(keyOfCandidate(candidate))
+    return [member]
+  }
+}

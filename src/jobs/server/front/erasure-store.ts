@@ -1,0 +1,33 @@
+/** What an erasure needs from the engine of a queue. No method reads a value of the application. */
+import type { Erased, Tags } from '../../wire/index.ts'
+import type { JobStore } from './jobs/job-store.ts'
+import type { MessageOperations } from './message-operations.ts'
+
+/** Promises reject with `StorageError`, and resolve once their change is durable. */
+export interface ErasureStore {
+  /** The jobs and the messages as the engine stores them. */
+  readonly jobs: JobStore
+  readonly operations: MessageOperations
+  /**
+   * From now on, the queue refuses these relays, and the jobs that announce one as their waiter.
+   */
+  fenceRelays(relays: readonly string[]): Promise<void>
+  /**
+   * Deletes ended jobs with their parts, messages and dead letters, and refuses their ids for a
+   * while. Returns the ids of those that had a record.
+   */
+  eraseJobs(ids: readonly string[]): Promise<readonly string[]>
+  /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
+  eraseMessages(selection: TagSelection): Promise<ErasedMessages>
+  /** Returns the schedules with these tags. Only a queue that other nodes change too has it. */
+  taggedSchedules?(tags: Tags): Promise<readonly string[]>
+}
+
+export interface TagSelection {
+  readonly tags: Tags
+  /** What was sent after this time, in Unix milliseconds, is left alone. */
+  readonly untilMs: number
+  readonly isDryRun: boolean
+}
+
+export type ErasedMessages = Pick<Erased, 'deadLetters' | 'messages'>

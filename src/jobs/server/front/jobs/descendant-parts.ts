@@ -1,0 +1,50 @@
+/**
+ * The parts in which a run lists its children, jobs and forks. Unlike its steps, they outlast a new
+ * generation. The name ends with the id of the relay or of the fork. The value is the `after` of
+ * that job, so it is an empty list for a fork.
+ */
+import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
+import {
+  JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
+  type JobReference,
+  type StepRecord,
+} from '../../../wire/index.ts'
+import type { BlockedJob, CopiedHistory } from './stored-job.ts'
+
+const RELAY = /mpreg-relay\/\w+/
+
+/**
+ * Returns the part that a new blocked job adds to its ancestor. PostgreSQL has a trigger for it.
+ */
+export function descendantPart(
+  id: string,
+  { after, options }: BlockedJob,
+  history?: CopiedHistory,
+): (JobPart & { readonly id: string }) | undefined {
+  const ancestor = id.startsWith(JOB_RELAY_PREFIX)
+    ? options.headers?.[JOB_RELAY_HEADER]
+    : originalIn(history?.parts[0]?.value)
+  if (ancestor === undefined) return undefined
+  return { id: ancestor, name: JOB_PARTS.descendant + id, value: JSON.stringify(after) }
+}
+
+/** Reads such a part of a run in this queue. A fork has no relay. */
+export function descendantIn(
+  queue: string,
+  { name, value }: JobPart,
+): JobReference & { readonly relay?: string } {
+  const id = name.slice(JOB_PARTS.descendant.length)
+  const [job] = JSON.parse(value) as JobReference[]
+  return job === undefined ? { queue_name: queue, job_id: id } : { ...job, relay: id }
+}
+
+/** Returns the id of a fork's original, given its first list of records. */
+export function originalIn(list = '[]'): string | undefined {
+  return (JSON.parse(list) as StepRecord[])[0]?.origin?.fork_of?.job_id
+}
+
+/** Returns the relay that the text of a waiter names. */
+export function relayIn(waiter: string | undefined): string | undefined {
+  return RELAY.exec(waiter ?? '')?.[0]
+}

@@ -1,0 +1,153 @@
+/**
+ * Erases jobs and messages in PostgreSQL. Tombstones are rows of `mpreg.fingerprint`, which nodes
+ * of every release prune.
+ */
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { statement } from '../../../core/storage/postgres/statement.ts'
+import {
+  ERASED_ID_SECONDS,
+  ERASED_RELAY_SECONDS,
+  TAGS_HEADER,
+  type Tags,
+} from '../../wire/index.ts'
+import { TOMBSTONE_LOCK } from './functions/erasure.ts'
+import { APPLIES_EVENTS } from './life-cycle.ts'
+
+interface Jobs {
+  readonly queue: number
+  readonly ids: readonly string[]
+}
+
+interface Selection {
+  readonly queue: number
+  /** JSON text. */
+  readonly tags: string
+  readonly untilMs: number
+}
+
+interface Counts {
+  readonly messages: number
+  readonly deadLetters: number
+}
+
+const ERASED_AT_ONCE = 10_000
+
+const fence = (tombstones: string) =>
+  statement<Jobs>(`
+  INSERT INTO mpreg.fingerprint AS f (queue, text, message, ends)
+  SELECT DISTINCT ON (text) @queue::integer, text, message, now() + seconds * interval '1 s'
+  FROM unnest(@ids::text[]) id, LATERAL (VALUES ${tombstones}) tombstone (text, message, seconds)
+  WHERE text IS NOT NULL
+  ORDER BY text
+  ON CONFLICT (queue, text) DO UPDATE SET message = excluded.message, ends = greatest(f.ends, excluded.ends)`)
+
+const fenceRelays = fence(`('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
+
+/** The third row stops a node that has read a blocked job, and is about to release it. */
+const fenceJobs = fence(`
+    ('erased ' || id, '', ${ERASED_ID_SECONDS}),
+    ('id ' || id, id, ${ERASED_ID_SECONDS}),
+    ((SELECT 'id ' || substring(message FROM '"repeatKey":"([0-9A-Z]{26})"')
+      FROM mpreg.job WHERE queue = @queue AND name = id AND starts_with(message, '{')), '', ${ERASED_RELAY_SECONDS})`)
+
+/** Waits for the statements that have looked for a tombstone before it was there. */
+const awaitInserts = statement<{ queue: number }>(
+  `SELECT pg_advisory_xact_lock(${TOMBSTONE_LOCK}, @queue::integer)`,
+)
+
+/**
+ * Deletes what the queue remembers about the `name` and the `key` of the rows `gone`. Only the
+ * fingerprints of contents have no space.
+ */
+const FORGET = `
+  fingerprints AS (
+    DELETE FROM mpreg.fingerprint
+    WHERE EXISTS (SELECT FROM gone)
+      AND (SELECT (config::json->>'enable_deduplication')::boolean FROM mpreg.queue WHERE number = @queue)
+      AND queue = @queue AND strpos(text, ' ') = 0 AND message IN (SELECT name FROM gone)),
+  served AS (DELETE FROM mpreg.last_key WHERE queue = @queue AND key IN (SELECT key FROM gone))`
+
+/** Each row is found by its own lookup, so that no plan scans the queue. */
+const rowsOf = (table: string): string =>
+  `unnest(@ids::text[]) wanted, LATERAL (SELECT * FROM mpreg.${table} WHERE queue = @queue AND name = wanted OFFSET 0) found`
+
+/** The count makes the statement lock the messages before their jobs, as all statements do. */
+const deleteJobs = statement<Jobs, { readonly name: string }>(`
+  WITH messages AS (
+    DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM ${rowsOf('message')})) AND ${APPLIES_EVENTS}
+    RETURNING id),
+  gone AS (
+    DELETE FROM mpreg.job
+    WHERE (SELECT count(*) FROM messages) >= 0 AND queue = @queue AND name = ANY (@ids)
+    RETURNING name, key),
+  ${FORGET}
+  SELECT name FROM gone`)
+
+/**
+ * It is a statement of its own, because `deleteJobs` may have waited for a signal's transaction.
+ */
+const deleteLeftovers = statement<Jobs>(`
+  WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (@ids::text[]))
+  DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (@ids)`)
+
+/** `OFFSET 0` keeps the planner from reading the whole queue through another index. */
+const TAGGED = `(SELECT id, queue, name, sent, died, is_job FROM mpreg.message WHERE tags @> @tags::jsonb OFFSET 0) m
+  WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= @untilMs::float8
+    AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
+const COUNTS =
+  '(count(*) - count(died))::integer AS messages, count(died)::integer AS "deadLetters"'
+
+const countMessages = statement<Selection, Counts>(`SELECT ${COUNTS} FROM ${TAGGED}`)
+
+const deleteMessages = statement<Selection, Counts>(`
+  WITH gone AS (
+    DELETE FROM mpreg.message
+    WHERE id = ANY (ARRAY(SELECT id FROM ${TAGGED} LIMIT ${ERASED_AT_ONCE})) AND ${APPLIES_EVENTS}
+    RETURNING name, fair_key AS key, died),
+  ${FORGET}
+  SELECT ${COUNTS} FROM gone`)
+
+const findSchedules = statement<
+  { queue: number },
+  { readonly name: string; readonly body: string }
+>(`
+  SELECT name, body FROM mpreg.schedule WHERE queue = @queue AND strpos(body, '${TAGS_HEADER}') > 0`)
+
+const readUser = statement<object, { readonly name: string }>('SELECT session_user::text AS name')
+
+export class PostgresErasureTables {
+  readonly #query: Query
+
+  constructor(query: Query) {
+    this.#query = query
+  }
+
+  async fenceRelays(queue: number, ids: readonly string[]): Promise<void> {
+    await fenceRelays(this.#query, { queue, ids })
+    await awaitInserts(this.#query, { queue })
+  }
+
+  async eraseJobs(queue: number, ids: readonly string[]): Promise<string[]> {
+    await fenceJobs(this.#query, { queue, ids })
+    const rows = await deleteJobs(this.#query, { queue, ids })
+    await deleteLeftovers(this.#query, { queue, ids })
+    return rows.map(({ name }) => name)
+  }
+
+  async eraseMessages(
+    queue: number,
+    { isDryRun, tags, untilMs }: { tags: Tags; untilMs: number; isDryRun: boolean },
+  ): Promise<Counts> {
+    const run = isDryRun ? countMessages : deleteMessages
+    return (await run(this.#query, { queue, tags: JSON.stringify(tags), untilMs }))[0] as Counts
+  }
+
+  schedulesWithTags(queue: number) {
+    return findSchedules(this.#query, { queue })
+  }
+
+  /** Returns the user of the database, who is the actor of a process without a node. */
+  async user(): Promise<string | undefined> {
+    return (await readUser(this.#query, {}))[0]?.name
+  }
+}

@@ -1,0 +1,80 @@
+/** Erasures through crashes and outages, in virtual time. */
+import { expect, it } from 'vitest'
+import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
+import { sampled } from '../../support/sampled.ts'
+import { simulated } from '../workflows/generated/worlds.ts'
+import { STORED, setUp } from '../workflows/sim-world.ts'
+import { checkErasures } from './generated.ts'
+import { NOTHING, stateOf } from './promises.ts'
+
+const tags = { customer: 'c-17' }
+
+it('leaves nothing of generated programs', async () => {
+  for (let seed = 1; seed <= sampled(4); seed++) await checkErasures(simulated, seed)
+})
+
+it('continues after a crash, spares a newer run, and frees the id after ten minutes', async () => {
+  const { fabric, node, pause } = await setUp(STORED)
+  node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), { cancellation: 'unwind' })
+  const start = (id: string) => fabric.settle(fabric.node(0).workflows.start('order', null, { id, tags }))
+  const state = (id: string) => fabric.settle(stateOf(fabric.node(0).workflows.get('order', id)))
+  const wait = (ms: number) => fabric.settle(pause(ms), 2 * ms)
+  const restart = async () => {
+    fabric.crash(0)
+    await fabric.start(0)
+  }
+  await start('old')
+  await wait(2_000)
+  node.erase({ tags }).catch(() => {})
+  await wait(2_000)
+  await restart()
+  await start('new')
+  expect(await state('old')).not.toBe('unknown')
+  await wait(45_000)
+  expect([await state('old'), await state('new')]).toEqual(['unknown', 'waiting'])
+  await wait(400_000)
+  await restart()
+  await expect(start('old')).rejects.toMatchObject({ errorCode: 'id_taken' })
+  await wait(200_000)
+  expect((await start('old')).isNew).toBe(true)
+})
+
+it.each([1_000, 900_000])('is incomplete while a node has been down for %i ms, and ends on its return', async (ms) => {
+  const { fabric, node, pause } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
+  await fabric.settle(fabric.node(1).call('queue_create', 'mails'))
+  await fabric.settle(node.call('queue_create', 'workflow.order'))
+  node.workflow('order', (run) => run.job('mail', 'mails', 0, { id: 'mail' }))
+  const run = await fabric.settle(node.workflows.start('order', null))
+  await fabric.settle(pause(2_000))
+  expect(await fabric.settle(stateOf(node.job('mails', 'mail')))).toBe('waiting')
+  fabric.crash(1)
+  await fabric.settle(pause(ms), 2 * ms)
+  for (const target of [{ tags }, { workflow: 'order', id: run.id }])
+    await expect(fabric.settle(node.erase(target), 120_000)).rejects.toMatchObject({ code: 'erasure_incomplete', message: expect.stringContaining('mails') })
+  expect(await fabric.settle(stateOf(run))).toBe('cancelled')
+  await fabric.start(1)
+  await fabric.settle(pause(90_000), 100_000)
+  for (const job of [run, node.job('mails', 'mail')]) expect(await fabric.settle(stateOf(job))).toBe('unknown')
+})
+
+it('waits for a cleanup that takes longer than a call may', async () => {
+  const { fabric, node, pause, start } = await setUp()
+  node.workflow('order', (run) => run.waitFor('go').finally(() => run.sleep('cleanup', 50_000)), { cancellation: 'unwind' })
+  const { id } = await start('order')
+  await fabric.settle(pause(2_000))
+  const erasing = node.erase({ workflow: 'order', id }, { cleanupMs: 60_000 })
+  expect(await fabric.settle(erasing, 55_000)).toEqual({ ...NOTHING, runs: 1 })
+})
+
+it('does not list the pruned children of a run that starts over forever', async () => {
+  const { fabric, node, start } = await setUp()
+  node.workflow('child', () => 0, { queue: { keepJobsMax: 5 } })
+  node.workflow('loop', async (run, round) => {
+    await run.child('child', 'child', null)
+    await run.sleep('rest', 1_000)
+    return Number(round) < 65 && run.continueAsNew(Number(round) + 1)
+  })
+  const run = await start('loop', 0)
+  await fabric.settle(run.result(), 200_000)
+  expect(await node.queues?.get(run.queue)?.jobs.partSizes(run.id, JOB_PARTS.descendant)).toHaveLength(7)
+})
