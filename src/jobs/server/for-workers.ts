@@ -46,6 +46,8 @@ export interface WorkerQueuesInit {
 export const CALL_MS = 30_000
 /** Within this time, a blocked job asks for a missing queue again. */
 const DEPENDENCY_RETRY_MS = 10_000
+/** An erasure counts as work that is due this soon, so that the session lasts until its end. */
+const ERASURE_POLL_MS = 100
 /** Nothing is published here, so the topic routes of queues are left to the nodes. */
 const NO_TOPICS = { subscribe: () => ({ ok: true }) as const, unsubscribe: () => true }
 /** Only the HTTP API of a node shows timelines. */
@@ -170,7 +172,7 @@ export class WorkerQueues {
       this.#storage.shared.nextDueInMs(served),
       this.#limits.nextRoundInMs(served.consumed),
     ]
-    const inMs = Math.min(...(await Promise.all(times)))
+    const inMs = Math.min(...(await Promise.all(times)), ...(this.#erasures.isResuming ? [ERASURE_POLL_MS] : []))
     const lostInMs = this.#queuesLostMs - this.#clock.monotonic()
     return lostInMs > -DEPENDENCY_RETRY_MS ? Math.min(inMs, lostInMs) : inMs
   }

@@ -1,5 +1,7 @@
 /** Who may erase, and what the audit log says about it. */
 import { expect, it, onTestFinished } from 'vitest'
+import { startSite } from '../../cluster/users/users-world.ts'
+import { erase } from '../../../src/jobs/client/erase.ts'
 import * as current from '../../../src/index.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { startNode } from '../../releases/nodes.ts'
@@ -9,12 +11,12 @@ import { stateOf, WAIT } from './promises.ts'
 const tags = { customer: 'c-17' }
 
 it('needs the right queue_erase, and records the name of the token', async () => {
-  const { json, node, stop } = await startManaged('ada', TOKENS)
+  const { json, node, stop } = await startManaged('ada', { authTokens: { worker: 'worker-token', privacy: 'privacy-token' }, tokenRights: { worker: { call: ['queue_receive', 'queue_job_cancel'] }, privacy: { call: ['queue_erase', 'queue_erase_step'] } } })
   onTestFinished(stop)
   await node.declareQueue('mails')
   await node.submit('mails', 0, { tags })
-  await using worker = await current.connect({ url: node.url, token: 'worker-token' })
-  await using privacy = await current.connect({ url: node.url, token: 'privacy-token' })
+  await using worker = await current.connect({ url: node.url, authToken: 'worker-token' })
+  await using privacy = await current.connect({ url: node.url, authToken: 'privacy-token' })
   await expect(worker.erase({ tags })).rejects.toMatchObject({ rpcCode: 403 })
   await expect(privacy.call('queue_erase_step', 'mails', 'find', { tags })).rejects.toMatchObject({ rpcCode: 403 })
   await privacy.erase({ tags }, { by: 'request 7' })
@@ -23,17 +25,12 @@ it('needs the right queue_erase, and records the name of the token', async () =>
 })
 
 it("is refused to the application's users, whatever their grant says", async () => {
-  const node = await current.createNode(
-    { host: '127.0.0.1', port: 0, logLevel: 'CRITICAL', monitoringEnabled: false },
-    { users: { authenticate: () => ({ id: 'ada', call: ['#', 'queue_erase'] }) } },
-  )
-  onTestFinished(() => node.stop())
-  await node.start()
+  const { logIn, node } = await startSite()
   await node.declareQueue('mails')
   const job = await node.submit('mails', 0, { tags, user: 'ada' })
-  await using user = await current.connect({ url: node.url, token: 'ada' })
+  const user = await logIn({ id: 'ada', call: ['#', 'queue_erase'], submit: ['mails'] })
   for (const target of [{ tags }, { queue: 'mails', id: job.id }])
-    await expect(user.erase(target)).rejects.toMatchObject({ rpcCode: 403 })
+    await expect(erase(user, target)).rejects.toMatchObject({ rpcCode: 403 })
   expect(await stateOf(job)).toBe('waiting')
 })
 
@@ -52,7 +49,7 @@ it('is an action with a preview and a confirmation, also on a node without queue
   expect(await run('act tags erase customer=c-17')).toContain('cannot be undone')
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['waiting', 'waiting'])
   expect(await run('act tags erase customer=c-17 --yes')).toContain('was erased: 1 job')
-  expect(await run('act queue job-erase mails job_id=one --yes')).toContain('job one of mails was erased')
+  expect(await run('act queue job-erase mails --input job_id=one --yes')).toContain('job one of mails was erased')
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['unknown', 'unknown'])
   expect((await run('audit')).match(/was erased: 1 job/g)).toHaveLength(2)
 })

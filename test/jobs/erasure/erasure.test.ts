@@ -13,6 +13,8 @@ it('leaves nothing of generated programs', async () => {
   for (let seed = 1; seed <= sampled(4); seed++) await checkErasures(simulated, seed)
 })
 
+it('keeps refusing a late job after its queue was merged', () => checkErasures(simulated, 14))
+
 it('continues after a crash, spares a newer run, and frees the id after ten minutes', async () => {
   const { fabric, node, pause } = await setUp(STORED)
   node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), { cancellation: 'unwind' })
@@ -41,12 +43,12 @@ it('continues after a crash, spares a newer run, and frees the id after ten minu
 
 it.each([1_000, 900_000])('is incomplete while a node has been down for %i ms, and ends on its return', async (ms) => {
   const { fabric, node, pause } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
-  await fabric.settle(fabric.node(1).call('queue_create', 'mails'))
+  await fabric.settle(fabric.node(1).call('queue_create', 'workflow.mails'))
   await fabric.settle(node.call('queue_create', 'workflow.order'))
-  node.workflow('order', (run) => run.job('mail', 'mails', 0, { id: 'mail' }))
+  node.workflow('order', (run) => run.child('mail', 'mails', 0, { id: 'mail' }))
   const run = await fabric.settle(node.workflows.start('order', null))
   await fabric.settle(pause(2_000))
-  expect(await fabric.settle(stateOf(node.job('mails', 'mail')))).toBe('waiting')
+  expect(await fabric.settle(stateOf(node.workflows.get('mails', 'mail')))).toBe('waiting')
   fabric.crash(1)
   await fabric.settle(pause(ms), 2 * ms)
   for (const target of [{ tags }, { workflow: 'order', id: run.id }])
@@ -54,7 +56,7 @@ it.each([1_000, 900_000])('is incomplete while a node has been down for %i ms, a
   expect(await fabric.settle(stateOf(run))).toBe('cancelled')
   await fabric.start(1)
   await fabric.settle(pause(90_000), 100_000)
-  for (const job of [run, node.job('mails', 'mail')]) expect(await fabric.settle(stateOf(job))).toBe('unknown')
+  for (const job of [run, node.workflows.get('mails', 'mail')]) expect(await fabric.settle(stateOf(job))).toBe('unknown')
 })
 
 it('waits for a cleanup that takes longer than a call may', async () => {

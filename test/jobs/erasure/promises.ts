@@ -110,7 +110,7 @@ export function erasurePromises(site: () => Site): void {
     await node.declareQueue(name, { maxSize: 1 })
     await node.send(name, 'fills the queue')
     const worker = define(name, (run, text) => text && Promise.all([
-      run.job('planned', name, text, { id: 'child' }),
+      run.job('planned', name, text),
       run.step('slow', async ({ output }) => {
         begun.resolve()
         await slow.promise
@@ -145,11 +145,12 @@ export function erasurePromises(site: () => Site): void {
   it('answers the parent and the dependents of an erased job', async () => {
     const { define, eraser, name, node } = setUp()
     await node.declareQueue(name)
-    define(name, (run) => run.job('job', name, 0, { id: 'job' }).catch(() => 'went on'))
+    define(name, (run) => run.job('job', name, 0).catch(() => 'went on'))
     const run = await node.workflows.start(name, null)
     await suspended(run)
-    const dependent = await node.submit(name, 0, { after: [node.job(name, 'job')] })
-    expect(await eraser.erase({ queue: name, id: 'job' })).toEqual({ ...NOTHING, jobs: 1 })
+    const id = (await node.jobs.list(name)).jobs[0]?.job_id as string
+    const dependent = await node.submit(name, 0, { after: [node.job(name, id)] })
+    expect(await eraser.erase({ queue: name, id })).toEqual({ ...NOTHING, jobs: 1 })
     expect(await run.result()).toBe('went on')
     await expect(dependent.result()).rejects.toThrow('it waited for job')
   })

@@ -94,6 +94,18 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     expect((await dumpOf(server)).includes('a private signal')).toBe(false)
   })
 
+  it('is continued by a worker without a node, even if a cleanup never ends', async () => {
+    const options = { databaseUrl: server.url, clusterId: 'serverless' }
+    await using worker = await connectToDatabase(options)
+    worker.workflow('left', (one) => one.waitFor('go').catch(() => one.waitFor('never')), { cancellation: 'unwind' })
+    const run = await worker.workflows.start('left', null)
+    await worker.work({ forMs: 60_000 })
+    const request = { target: { queue_name: run.queue, job_id: run.id }, cleanupMs: 1_500, actor: 'Ada', address: '' }
+    await openPool().query("INSERT INTO mpreg.pair VALUES ('serverless/@/queue.erasures', 'a', $1)", [{ request, savedMs: 0 }])
+    await worker.work({ forMs: 60_000 })
+    expect(await stateOf(run)).toBe('unknown')
+  })
+
   it('is continued by a later replica, which also has the records of processes that have ended', async () => {
     const earlier = await start({ databaseUrl: server.url })
     const worker = earlier.workflow('left', (run) => run.waitFor('go'), { cancellation: 'unwind' })

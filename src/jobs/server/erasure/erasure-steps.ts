@@ -40,9 +40,16 @@ export class ErasureSteps {
   async run(queue: Queue, name: string, input: object): Promise<unknown> {
     if (name === 'run' || !Object.hasOwn(ErasureSteps.prototype, name))
       throw new Error(`its node does not know the step '${name}' of an erasure; upgrade that node`)
-    // Data in transit is in neither queue.
+    this.#checkStays(queue)
+    const output = await this[name as StepName](queue, input as never)
+    this.#checkStays(queue)
+    return output
+  }
+
+  /** Data that moves could pass from a queue that is yet to be searched to one that has been. */
+  #checkStays(queue: Queue): void {
     if (this.#access.isMerging(queue)) throw new Error('it is being merged')
-    return this[name as StepName](queue, input as never)
+    if (this.#queues.get(queue.name) !== queue) throw new Error('it has just been moved or closed')
   }
 
   /** Removes the schedules with these tags, and returns their number. */

@@ -37,6 +37,7 @@ export class Erasures {
   readonly host: ErasureHost
   readonly #deps: ErasuresDeps
   readonly #running = new Map<ErasureOrder, AbortController>()
+  readonly #resumed = new Set<string>()
   #stage: 'new' | 'started' | 'closed' = 'new'
   #cancelSweep: Cancel | undefined
 
@@ -51,6 +52,10 @@ export class Erasures {
     this.#stage = 'started'
     // A node with a storage of its own must first learn of the other nodes' queues.
     void this.#sweep({ resumes: this.host.isShared })
+  }
+
+  get isResuming(): boolean {
+    return this.#resumed.size > 0
   }
 
   close(): void {
@@ -144,9 +149,15 @@ export class Erasures {
   }
 
   async #resume(keys: Promised<KeyValueStore>, id: string, stored: StoredOrder): Promise<void> {
-    const { clock, log } = this.#deps.env
+    const { clock } = this.#deps.env
     if (Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
-    const order = new ErasureOrder(clock, keys, id, stored)
+    if (this.#resumed.has(id)) return
+    this.#resumed.add(id)
+    await this.#finish(new ErasureOrder(clock, keys, id, stored)).finally(() => this.#resumed.delete(id))
+  }
+
+  async #finish(order: ErasureOrder): Promise<void> {
+    const { log } = this.#deps.env
     const problem = await this.#attempt(order)
     if (problem !== undefined)
       return log

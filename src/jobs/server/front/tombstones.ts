@@ -21,12 +21,19 @@ export class Tombstones {
   }
 
   add(id: string, forMs: number): void {
+    const endsMs = Math.max(this.#endsMs.get(id) ?? 0, this.#clock.monotonic() + forMs)
     this.#endsMs.delete(id)
-    this.#endsMs.set(id, this.#clock.monotonic() + forMs)
+    this.#endsMs.set(id, endsMs)
     for (const oldest of this.#endsMs.keys()) {
       if (this.#has(oldest) && this.#endsMs.size <= TOMBSTONES_MAX) return
       this.#endsMs.delete(oldest)
     }
+  }
+
+  /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */
+  asKeys(): string[] {
+    const nowMs = this.#clock.monotonic()
+    return [...this.#endsMs].flatMap(([id, endsMs]) => endsMs > nowMs ? `${TOMBSTONE_PREFIX}${id} ${Math.ceil(endsMs - nowMs)}` : [])
   }
 
   refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {
@@ -38,4 +45,11 @@ export class Tombstones {
   #has(id = ''): boolean {
     return (this.#endsMs.get(id) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
   }
+}
+
+/** Reverses {@link Tombstones.asKeys}. Returns undefined for a repeat key. */
+export function tombstoneIn(key: string): [id: string, forMs: number] | undefined {
+  if (!key.startsWith(TOMBSTONE_PREFIX)) return undefined
+  const [id = '', forMs] = key.slice(TOMBSTONE_PREFIX.length).split(' ')
+  return [id, Number(forMs)]
 }

@@ -12,7 +12,6 @@ import { fingerprintOf } from '../../front/deduplication.ts'
 import type { ErasedMessages, ErasureStore, TagSelection } from '../../front/erasure-store.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
-import { TOMBSTONE_PREFIX } from '../../front/tombstones.ts'
 import type { LocalContents } from './contents.ts'
 import type { LocalJobs } from './jobs/local-jobs.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -47,13 +46,13 @@ export class LocalErasure implements ErasureStore {
   }
 
   async fenceRelays(relays: readonly string[]): Promise<void> {
-    this.#fence(relays, ERASED_RELAY_SECONDS)
+    for (const id of relays) this.#state.addTombstone(id, ERASED_RELAY_SECONDS * 1000)
     await this.#state.journal?.written()
   }
 
   async eraseJobs(ids: readonly string[]): Promise<string[]> {
     const { jobs: records, journal } = this.#state
-    this.#fence(ids, ERASED_ID_SECONDS)
+    for (const id of ids) this.#state.addTombstone(id, ERASED_ID_SECONDS * 1000)
     const stored = await Promise.all(ids.map((id) => this.jobs.stored(id)))
     const contents = stored.flatMap((job) => job?.message ?? [])
     this.#forgetFingerprints(
@@ -121,14 +120,6 @@ export class LocalErasure implements ErasureStore {
     if (row !== undefined && stored?.order !== row) backlog?.remove(row)
     else if (stored?.place === 'in_flight') lifecycle.erase(stored)
     else if (stored !== undefined) contents.remove(stored)
-  }
-
-  #fence(ids: readonly string[], seconds: number): void {
-    const { jobs, journal, tombstones } = this.#state
-    for (const id of ids) {
-      tombstones.add(id, seconds * 1000)
-      journal?.record(['addFingerprint', { text: TOMBSTONE_PREFIX + id, endsMs: jobs.nowMs() + seconds * 1000 }])
-    }
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
+import { TOMBSTONE_PREFIX } from '../../front/tombstones.ts'
 import type { QueueProgress } from '../../../wire/index.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
@@ -57,6 +58,11 @@ export class LocalQueueState extends QueueState {
       place,
       journal: this.journal,
     })
+  }
+
+  addTombstone(id: string, forMs: number): void {
+    this.tombstones.add(id, forMs)
+    this.journal?.record(['addFingerprint', { text: TOMBSTONE_PREFIX + id, endsMs: this.jobs.nowMs() + forMs }])
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The transfer of the messages of a queue that belongs to one node. */
 
 import { workflowOfQueue } from '../../../../core/wire/index.ts'
+import { tombstoneIn } from '../../front/tombstones.ts'
 import { hasEnded } from '../../../storage/index.ts'
 import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
 import { ARRIVING, type DescribedCopy } from '../../front/jobs/job-copies.ts'
@@ -117,7 +118,7 @@ export class LocalTransfer implements MessageTransfer {
   }
 
   senderKeys(): readonly string[] {
-    return this.#state.sends.keys()
+    return [...this.#state.sends.keys(), ...this.#state.tombstones.asKeys()]
   }
 
   runningJobs(): string[] {
@@ -184,7 +185,10 @@ export class LocalTransfer implements MessageTransfer {
     return this.#enqueuer.takeOver(admitted, isRun ? tried : undefined)
   }
 
-  async takeOverKeys(keys: readonly string[]): Promise<void> {
+  async takeOverKeys(all: readonly string[]): Promise<void> {
+    const keys = all.filter((key) => tombstoneIn(key) === undefined)
+    for (const found of all.map(tombstoneIn)) if (found) this.#state.addTombstone(...found)
+    if (keys.length < all.length) await this.#state.journal?.written()
     const { sends } = this.#state
     await this.#store?.addSenderKeys(keys.filter((key) => !sends.isAcceptedHere(key)))
     for (const key of keys) sends.acceptedElsewhere(key)
