@@ -15,28 +15,39 @@ it('an erasure is incomplete while a node of release 0.6.0 has a queue', async (
   await old.declareQueue('mails')
   const node = await startNode(current, { peers: [old.url], enableDefaultQueue: true })
   await expect.poll(() => node.jobs.list('mails'), WAIT).toBeDefined()
-  await expect(node.erase({ tags })).rejects.toMatchObject({ code: 'erasure_incomplete', message: expect.stringContaining('upgrade') })
+  await expect(node.erase({ tags })).rejects.toMatchObject({
+    code: 'erasure_incomplete',
+    message: expect.stringContaining('upgrade'),
+  })
 })
 
-it.runIf(isPostgresNeeded)('what a replica of release 0.6.0 has started is erased for good', async () => {
-  const storage = await inPostgres()
-  const node = await startNode(current, storage)
-  const old = await startNode(release, storage)
-  await old.workflow('child', () => 0).ready
-  await old.workflow('order', async (run, isLast) => {
-    await run.child('child', 'child', null)
-    return isLast ? run.step('last', () => 0) : run.continueAsNew(true)
-  }).ready
-  const run = await node.workflows.start('order', false, { id: 'run', tags })
-  await run.result()
-  await (await old.workflows.fork('order', 'run', { from: 'last' })).result()
-  const [relay = ''] = /mpreg-relay\/\w+/.exec(JSON.stringify(await old.call('queue_job_history', run.queue, 'run'))) ?? []
+it.runIf(isPostgresNeeded)(
+  'what a replica of release 0.6.0 has started is erased for good',
+  async () => {
+    const storage = await inPostgres()
+    const node = await startNode(current, storage)
+    const old = await startNode(release, storage)
+    await old.workflow('child', () => 0).ready
+    await old.workflow('order', async (run, isLast) => {
+      await run.child('child', 'child', null)
+      return isLast ? run.step('last', () => 0) : run.continueAsNew(true)
+    }).ready
+    const run = await node.workflows.start('order', false, { id: 'run', tags })
+    await run.result()
+    await (await old.workflows.fork('order', 'run', { from: 'last' })).result()
+    const [relay = ''] =
+      /mpreg-relay\/\w+/.exec(
+        JSON.stringify(await old.call('queue_job_history', run.queue, 'run')),
+      ) ?? []
 
-  expect(await node.erase({ tags })).toMatchObject({ runs: 4 })
-  const headers = jobWaiterHeaders({ queue_name: run.queue, job_id: relay })
-  await old.workflows.start('child', null, { id: 'late', headers })
-  await expect(old.workflows.start('order', false, { id: 'run' })).rejects.toThrow('ten minutes')
-  await expect(old.workflows.startOrSignal('order', false, { id: 'run', signal: 'a', value: 0 })).rejects.toThrow('erased')
-  expect(await stateOf(run)).toBe('unknown')
-  expect((await node.workflows.list()).runs).toEqual([])
-})
+    expect(await node.erase({ tags })).toMatchObject({ runs: 4 })
+    const headers = jobWaiterHeaders({ queue_name: run.queue, job_id: relay })
+    await old.workflows.start('child', null, { id: 'late', headers })
+    await expect(old.workflows.start('order', false, { id: 'run' })).rejects.toThrow('ten minutes')
+    await expect(
+      old.workflows.startOrSignal('order', false, { id: 'run', signal: 'a', value: 0 }),
+    ).rejects.toThrow('erased')
+    expect(await stateOf(run)).toBe('unknown')
+    expect((await node.workflows.list()).runs).toEqual([])
+  },
+)

@@ -172,7 +172,10 @@ export class WorkerQueues {
       this.#storage.shared.nextDueInMs(served),
       this.#limits.nextRoundInMs(served.consumed),
     ]
-    const inMs = Math.min(...(await Promise.all(times)), ...(this.#erasures.isResuming ? [ERASURE_POLL_MS] : []))
+    const inMs = Math.min(
+      ...(await Promise.all(times)),
+      ...(this.#erasures.isResuming ? [ERASURE_POLL_MS] : []),
+    )
     const lostInMs = this.#queuesLostMs - this.#clock.monotonic()
     return lostInMs > -DEPENDENCY_RETRY_MS ? Math.min(inMs, lostInMs) : inMs
   }

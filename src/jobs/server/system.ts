@@ -6,7 +6,7 @@ import { eraseActions } from './actions/erase-actions.ts'
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
-import { tagActions } from './actions/tag-actions.ts'
+import { tagActions, tagsSubject } from './actions/tag-actions.ts'
 import { queueDoctor } from './diagnosis/doctor.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { type QueueSystemSnapshot, queueMetrics } from './serving/metrics.ts'
@@ -43,7 +43,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
   ),
   changes: queueChanges,
   actions: [...queueActions, ...jobActions, forkAction, ...tagActions, ...eraseActions],
-  subjects: { queue: queueSubject },
+  subjects: { queue: queueSubject, tags: tagsSubject },
   includedRights: {
     queue_declare: ['queue_update'],
     queue_list: ['queue_counts'],

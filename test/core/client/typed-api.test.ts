@@ -4,8 +4,8 @@
 import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, expectTypeOf, it } from 'vitest'
-import type { Erasing } from '../../../src/client-node.ts'
 import { z } from 'zod'
+import type { Erasing } from '../../../src/client-node.ts'
 import {
   type Client,
   connect,

@@ -1,8 +1,8 @@
 /** Who may erase, and what the audit log says about it. */
 import { expect, it, onTestFinished } from 'vitest'
-import { startSite } from '../../cluster/users/users-world.ts'
-import { erase } from '../../../src/jobs/client/erase.ts'
 import * as current from '../../../src/index.ts'
+import { erase } from '../../../src/jobs/client/erase.ts'
+import { startSite } from '../../cluster/users/users-world.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { startNode } from '../../releases/nodes.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
@@ -11,17 +11,30 @@ import { stateOf, WAIT } from './promises.ts'
 const tags = { customer: 'c-17' }
 
 it('needs the right queue_erase, and records the name of the token', async () => {
-  const { json, node, stop } = await startManaged('ada', { authTokens: { worker: 'worker-token', privacy: 'privacy-token' }, tokenRights: { worker: { call: ['queue_receive', 'queue_job_cancel'] }, privacy: { call: ['queue_erase', 'queue_erase_step'] } } })
+  const { json, node, stop } = await startManaged('ada', {
+    authTokens: { worker: 'worker-token', privacy: 'privacy-token' },
+    tokenRights: {
+      worker: { call: ['queue_receive', 'queue_job_cancel'] },
+      privacy: { call: ['queue_erase', 'queue_erase_step'] },
+    },
+  })
   onTestFinished(stop)
   await node.declareQueue('mails')
   await node.submit('mails', 0, { tags })
   await using worker = await current.connect({ url: node.url, authToken: 'worker-token' })
   await using privacy = await current.connect({ url: node.url, authToken: 'privacy-token' })
   await expect(worker.erase({ tags })).rejects.toMatchObject({ rpcCode: 403 })
-  await expect(privacy.call('queue_erase_step', 'mails', 'find', { tags })).rejects.toMatchObject({ rpcCode: 403 })
+  await expect(privacy.call('queue_erase_step', 'mails', 'find', { tags })).rejects.toMatchObject({
+    rpcCode: 403,
+  })
   await privacy.erase({ tags }, { by: 'request 7' })
-  const { body } = await json('/mgmt/v1/audit', { headers: { Authorization: `Bearer ${OPERATOR}` } })
-  expect(body.records[0]).toMatchObject({ actor: 'privacy (request 7)', text: 'the data with the tags customer=c-17 was erased: 1 job' })
+  const { body } = await json('/mgmt/v1/audit', {
+    headers: { Authorization: `Bearer ${OPERATOR}` },
+  })
+  expect(body.records[0]).toMatchObject({
+    actor: 'privacy (request 7)',
+    text: 'the data with the tags customer=c-17 was erased: 1 job',
+  })
 })
 
 it("is refused to the application's users, whatever their grant says", async () => {
@@ -44,12 +57,19 @@ it('is an action with a preview and a confirmation, also on a node without queue
     return stdout + stderr
   }
   await ada.node.declareQueue('mails')
-  const jobs = [await ada.node.submit('mails', 0, { tags }), await ada.node.submit('mails', 0, { messageId: 'one' })]
-  await expect.poll(() => run('act tags erase customer=c-17 --dry-run'), WAIT).toContain('deletes 1 job')
+  const jobs = [
+    await ada.node.submit('mails', 0, { tags }),
+    await ada.node.submit('mails', 0, { messageId: 'one' }),
+  ]
+  await expect
+    .poll(() => run('act tags erase customer=c-17 --dry-run'), WAIT)
+    .toContain('deletes 1 job')
   expect(await run('act tags erase customer=c-17')).toContain('cannot be undone')
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['waiting', 'waiting'])
   expect(await run('act tags erase customer=c-17 --yes')).toContain('was erased: 1 job')
-  expect(await run('act queue job-erase mails --input job_id=one --yes')).toContain('job one of mails was erased')
+  expect(await run('act queue job-erase mails --input job_id=one --yes')).toContain(
+    'job one of mails was erased',
+  )
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['unknown', 'unknown'])
   expect((await run('audit')).match(/was erased: 1 job/g)).toHaveLength(2)
 })

@@ -17,8 +17,11 @@ it('keeps refusing a late job after its queue was merged', () => checkErasures(s
 
 it('continues after a crash, spares a newer run, and frees the id after ten minutes', async () => {
   const { fabric, node, pause } = await setUp(STORED)
-  node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), { cancellation: 'unwind' })
-  const start = (id: string) => fabric.settle(fabric.node(0).workflows.start('order', null, { id, tags }))
+  node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), {
+    cancellation: 'unwind',
+  })
+  const start = (id: string) =>
+    fabric.settle(fabric.node(0).workflows.start('order', null, { id, tags }))
   const state = (id: string) => fabric.settle(stateOf(fabric.node(0).workflows.get('order', id)))
   const wait = (ms: number) => fabric.settle(pause(ms), 2 * ms)
   const restart = async () => {
@@ -41,27 +44,36 @@ it('continues after a crash, spares a newer run, and frees the id after ten minu
   expect((await start('old')).isNew).toBe(true)
 })
 
-it.each([1_000, 900_000])('is incomplete while a node has been down for %i ms, and ends on its return', async (ms) => {
-  const { fabric, node, pause } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
-  await fabric.settle(fabric.node(1).call('queue_create', 'workflow.mails'))
-  await fabric.settle(node.call('queue_create', 'workflow.order'))
-  node.workflow('order', (run) => run.child('mail', 'mails', 0, { id: 'mail' }))
-  const run = await fabric.settle(node.workflows.start('order', null))
-  await fabric.settle(pause(2_000))
-  expect(await fabric.settle(stateOf(node.workflows.get('mails', 'mail')))).toBe('waiting')
-  fabric.crash(1)
-  await fabric.settle(pause(ms), 2 * ms)
-  for (const target of [{ tags }, { workflow: 'order', id: run.id }])
-    await expect(fabric.settle(node.erase(target), 120_000)).rejects.toMatchObject({ code: 'erasure_incomplete', message: expect.stringContaining('mails') })
-  expect(await fabric.settle(stateOf(run))).toBe('cancelled')
-  await fabric.start(1)
-  await fabric.settle(pause(90_000), 100_000)
-  for (const job of [run, node.workflows.get('mails', 'mail')]) expect(await fabric.settle(stateOf(job))).toBe('unknown')
-})
+it.each([1_000, 900_000])(
+  'is incomplete while a node has been down for %i ms, and ends on its return',
+  async (ms) => {
+    const { fabric, node, pause } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
+    await fabric.settle(fabric.node(1).call('queue_create', 'workflow.mails'))
+    await fabric.settle(node.call('queue_create', 'workflow.order'))
+    node.workflow('order', (run) => run.child('mail', 'mails', 0, { id: 'mail' }))
+    const run = await fabric.settle(node.workflows.start('order', null))
+    await fabric.settle(pause(2_000))
+    expect(await fabric.settle(stateOf(node.workflows.get('mails', 'mail')))).toBe('waiting')
+    fabric.crash(1)
+    await fabric.settle(pause(ms), 2 * ms)
+    for (const target of [{ tags }, { workflow: 'order', id: run.id }])
+      await expect(fabric.settle(node.erase(target), 120_000)).rejects.toMatchObject({
+        code: 'erasure_incomplete',
+        message: expect.stringContaining('mails'),
+      })
+    expect(await fabric.settle(stateOf(run))).toBe('cancelled')
+    await fabric.start(1)
+    await fabric.settle(pause(90_000), 100_000)
+    for (const job of [run, node.workflows.get('mails', 'mail')])
+      expect(await fabric.settle(stateOf(job))).toBe('unknown')
+  },
+)
 
 it('waits for a cleanup that takes longer than a call may', async () => {
   const { fabric, node, pause, start } = await setUp()
-  node.workflow('order', (run) => run.waitFor('go').finally(() => run.sleep('cleanup', 50_000)), { cancellation: 'unwind' })
+  node.workflow('order', (run) => run.waitFor('go').finally(() => run.sleep('cleanup', 50_000)), {
+    cancellation: 'unwind',
+  })
   const { id } = await start('order')
   await fabric.settle(pause(2_000))
   const erasing = node.erase({ workflow: 'order', id }, { cleanupMs: 60_000 })
@@ -78,5 +90,7 @@ it('does not list the pruned children of a run that starts over forever', async 
   })
   const run = await start('loop', 0)
   await fabric.settle(run.result(), 200_000)
-  expect(await node.queues?.get(run.queue)?.jobs.partSizes(run.id, JOB_PARTS.descendant)).toHaveLength(7)
+  expect(
+    await node.queues?.get(run.queue)?.jobs.partSizes(run.id, JOB_PARTS.descendant),
+  ).toHaveLength(7)
 })

@@ -1,6 +1,6 @@
 /**
- * Erases generated programs at random moments, while workers and nodes die and requests arrive late.
- * Half of the runs have no tags, and are erased by their ids.
+ * Erases generated programs at random moments, while workers and nodes die and requests arrive
+ * late. Half of the runs have no tags, and are erased by their ids.
  */
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
@@ -20,9 +20,23 @@ const AFTERMATH_MS = 12_000
 export async function checkErasures(open: OpenWorld, seed: number): Promise<void> {
   const given = generateCase(seed, 20, { isReleased: false, features: featuresOf(seed) })
   const random = createSeededRandom(seed, () => 0)
-  const late = [0, 1].map((index): Fault => ({ kind: 'stragglers', index, atMs: 0, fun: 'submit|step|restart|output|complete' }))
-  const faults: Fault[] = [...given.faults, ...late, { kind: seed % 2 ? 'restart' : 'crash', index: random.int(2), atMs: random.int(3_000) }]
-  const world = await open(seed, faults.some(({ kind }) => kind === 'merge'))
+  const late = [0, 1].map(
+    (index): Fault => ({
+      kind: 'stragglers',
+      index,
+      atMs: 0,
+      fun: 'submit|step|restart|output|complete',
+    }),
+  )
+  const faults: Fault[] = [
+    ...given.faults,
+    ...late,
+    { kind: seed % 2 ? 'restart' : 'crash', index: random.int(2), atMs: random.int(3_000) },
+  ]
+  const world = await open(
+    seed,
+    faults.some(({ kind }) => kind === 'merge'),
+  )
   const { env } = world
   const fleet = new Fleet(world, { ...given, faults }, new Observations())
   const clients = [new FaultyClient(world, 0), new FaultyClient(world, 1)] as const
@@ -43,8 +57,11 @@ export async function checkErasures(open: OpenWorld, seed: number): Promise<void
     const [workflow, id] = [workflowOf(unwinds), `run-${number}`]
     const tags = number % 2 ? { customer: id } : undefined
     const input = JSON.stringify({ part, key, path: `${number}` })
-    const run = await persist(() => client.workflows.start(workflow, input, { id, tags, fairKey: key }))
-    for (const { atMs, signal } of events) if (signal) void pause(env, atMs).then(() => run.signal(signal, 0).catch(() => {}))
+    const run = await persist(() =>
+      client.workflows.start(workflow, input, { id, tags, fairKey: key }),
+    )
+    for (const { atMs, signal } of events)
+      if (signal) void pause(env, atMs).then(() => run.signal(signal, 0).catch(() => {}))
     await pause(env, random.int(3_000))
     // The erasures of the other runs must have left this one alone.
     await persist(async () => expect((await run.status()).state, id).not.toBe('unknown'))
@@ -57,9 +74,19 @@ export async function checkErasures(open: OpenWorld, seed: number): Promise<void
 
   async function runAll(): Promise<void> {
     for (const [index, one] of clients.entries()) {
-      for (const [queue, maxSize] of [['roomy', 1_000], ['tight', 1]] as const) {
+      for (const [queue, maxSize] of [
+        ['roomy', 1_000],
+        ['tight', 1],
+      ] as const) {
         await one.declareQueue(queue, { maxSize, maxRetries: 0 })
-        one.consume(queue, () => pause(env, random.int(500)).then(() => random.int(3) || Promise.reject(new Error('broken'))), { concurrency: 2, onError() {} })
+        one.consume(
+          queue,
+          () =>
+            pause(env, random.int(500)).then(
+              () => random.int(3) || Promise.reject(new Error('broken')),
+            ),
+          { concurrency: 2, onError() {} },
+        )
       }
       await fleet.start(index)
       await pause(env, 200)
@@ -67,7 +94,9 @@ export async function checkErasures(open: OpenWorld, seed: number): Promise<void
     const faultsEnd = fleet.play()
     await Promise.all(given.programs.map((program) => play(program, faultsEnd)))
     await pause(env, AFTERMATH_MS)
-    expect(await leftIn(world), `seed ${seed}, faults ${faults.map(({ kind }) => kind)}`).toEqual([])
+    expect(await leftIn(world), `seed ${seed}, faults ${faults.map(({ kind }) => kind)}`).toEqual(
+      [],
+    )
   }
 
   try {
@@ -82,9 +111,18 @@ export async function checkErasures(open: OpenWorld, seed: number): Promise<void
 async function leftIn(world: World): Promise<string[]> {
   const left: string[] = []
   for (const queue of [0, 1].flatMap((index) => world.node(index)?.queues?.list() ?? [])) {
-    const jobs = await queue.jobs.scan({ states: STORED_STATES, before: LATEST, sinceMs: 0, max: 100 })
+    const jobs = await queue.jobs.scan({
+      states: STORED_STATES,
+      before: LATEST,
+      sinceMs: 0,
+      max: 100,
+    })
     const ids = [...jobs, ...(await queue.operations.letters())].map(({ id }) => id)
-    left.push(...[...ids, ...(await queue.peek(100)).map(({ message_id }) => message_id)].map((id) => `${queue.name} ${id}`))
+    left.push(
+      ...[...ids, ...(await queue.peek(100)).map(({ message_id }) => message_id)].map(
+        (id) => `${queue.name} ${id}`,
+      ),
+    )
   }
   return left
 }

@@ -5,13 +5,25 @@ import { Pool } from 'pg'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, createNode, type Node, type SettingsInput } from '../../../src/index.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
-import { createPostgresServer, isPostgresNeeded, type PostgresServer } from '../../node/storage/postgres-server.ts'
+import {
+  createPostgresServer,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { dumpOf, filesIn } from './stored.ts'
 
 async function start(settings: SettingsInput): Promise<Node> {
-  const node = await createNode({ host: '127.0.0.1', port: 0, clusterId: 'shop', logLevel: 'CRITICAL', monitoringEnabled: false, enableDefaultQueue: true, ...settings })
+  const node = await createNode({
+    host: '127.0.0.1',
+    port: 0,
+    clusterId: 'shop',
+    logLevel: 'CRITICAL',
+    monitoringEnabled: false,
+    enableDefaultQueue: true,
+    ...settings,
+  })
   await node.start()
   return node
 }
@@ -48,7 +60,10 @@ describe('an erasure in SQLite, by a client of another node', () => {
     for (const queue of ['many', 'purged']) await node.declareQueue(queue)
     await node.send('purged', 'a private text'.repeat(5_000))
     await node.call('queue_purge', 'purged')
-    const add = () => [node.submit('many', 'a private text', { tags }), node.send('many', 'a private text', { tags })]
+    const add = () => [
+      node.submit('many', 'a private text', { tags }),
+      node.send('many', 'a private text', { tags }),
+    ]
     await Promise.all(Array.from({ length: 1_100 }, add).flat())
     await node.send('many', 'stays')
     expect(await eraser.erase({ tags })).toMatchObject({ jobs: 1_100, messages: 1_100 })
@@ -97,11 +112,21 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   it('is continued by a worker without a node, even if a cleanup never ends', async () => {
     const options = { databaseUrl: server.url, clusterId: 'serverless' }
     await using worker = await connectToDatabase(options)
-    worker.workflow('left', (one) => one.waitFor('go').catch(() => one.waitFor('never')), { cancellation: 'unwind' })
+    worker.workflow('left', (one) => one.waitFor('go').catch(() => one.waitFor('never')), {
+      cancellation: 'unwind',
+    })
     const run = await worker.workflows.start('left', null)
     await worker.work({ forMs: 60_000 })
-    const request = { target: { queue_name: run.queue, job_id: run.id }, cleanupMs: 1_500, actor: 'Ada', address: '' }
-    await openPool().query("INSERT INTO mpreg.pair VALUES ('serverless/@/queue.erasures', 'a', $1)", [{ request, savedMs: 0 }])
+    const request = {
+      target: { queue_name: run.queue, job_id: run.id },
+      cleanupMs: 1_500,
+      actor: 'Ada',
+      address: '',
+    }
+    await openPool().query(
+      "INSERT INTO mpreg.pair VALUES ('serverless/@/queue.erasures', 'a', $1)",
+      [{ request, savedMs: 0 }],
+    )
     await worker.work({ forMs: 60_000 })
     expect(await stateOf(run)).toBe('unknown')
   })
@@ -118,19 +143,27 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     await expect.poll(() => stateOf(run), WAIT).toBe('waiting')
     await earlier.stop()
     // This stands for the time after which an order counts as abandoned.
-    await openPool().query(`UPDATE mpreg.pair SET value = value::jsonb || '{"savedMs":0}' WHERE namespace LIKE '%erasures'`)
+    await openPool().query(
+      `UPDATE mpreg.pair SET value = value::jsonb || '{"savedMs":0}' WHERE namespace LIKE '%erasures'`,
+    )
 
     const later = await startManaged('later', { databaseUrl: server.url })
     onTestFinished(() => later.stop())
     later.node.workflow('left', (one) => one.waitFor('go'), { cancellation: 'unwind' })
     const records = async () => {
-      const { body } = await later.json('/mgmt/v1/audit', { headers: { Authorization: `Bearer ${OPERATOR}` } })
-      return (body.records as Record<string, string>[]).filter(({ outcome, text }) => outcome === 'done' && text?.includes('left='))
+      const { body } = await later.json('/mgmt/v1/audit', {
+        headers: { Authorization: `Bearer ${OPERATOR}` },
+      })
+      return (body.records as Record<string, string>[]).filter(
+        ({ outcome, text }) => outcome === 'done' && text?.includes('left='),
+      )
     }
-    await expect.poll(records, WAIT).toMatchObject([
-      { actor: 'this node', text: 'the data with the tags left=a was erased: 1 run' },
-      { node_id: earlier.url },
-      { actor: expect.stringMatching(/^database user \w+ \(Grace\)$/) },
-    ])
+    await expect
+      .poll(records, WAIT)
+      .toMatchObject([
+        { actor: 'this node', text: 'the data with the tags left=a was erased: 1 run' },
+        { node_id: earlier.url },
+        { actor: expect.stringMatching(/^database user \w+ \(Grace\)$/) },
+      ])
   })
 })

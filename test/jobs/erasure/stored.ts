@@ -14,5 +14,6 @@ export async function filesIn(folder: string): Promise<string> {
 
 export async function dumpOf({ programs, url }: PostgresServer): Promise<string> {
   const options = { maxBuffer: 2 ** 28 }
-  return (await promisify(execFile)(join(programs, 'pg_dump'), ['--data-only', url], options)).stdout
+  return (await promisify(execFile)(join(programs, 'pg_dump'), ['--data-only', url], options))
+    .stdout
 }

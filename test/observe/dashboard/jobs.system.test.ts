@@ -114,12 +114,32 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByRole('link', { name: 'foreign' }).waitFor({ state: 'detached' })
     await page.getByRole('link', { name: 'own', exact: true }).click()
     await page.getByRole('link', { name: 'customer=c-17' }).click()
-    await page.getByRole('button', { name: 'Cancel all…' }).click()
+    await page.getByRole('button', { name: 'Cancel all jobs…' }).click()
     await page.getByText('1 job of mails will be cancelled').waitFor()
-    await page.screenshot({ path: '/tmp/tg/s.png' })
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
     await expect(job.result()).rejects.toThrow('cancelled')
     expect(complaints).toEqual([])
+  })
+
+  it('erases one job, and all with a tag, after a preview', async () => {
+    await client.declareQueue('letters')
+    const visitor = await visit(browser, `${ada.url}/ui/settings`)
+    const { page } = visitor
+    await signIn(visitor, OPERATOR)
+    for (const [messageId, path, name] of [
+      ['one', 'queues/shop/letters/jobs', 'letters'],
+      ['all', 'workflows?tags=customer%3Dc-18', 'customer=c-18'],
+    ] as const) {
+      const job = await client.submit('letters', 0, { messageId, tags: { customer: 'c-18' } })
+      await page.goto(`${ada.url}/ui/${path}`)
+      if (messageId === 'one') await page.getByRole('link', { name: 'one', exact: true }).click()
+      await page.getByRole('button', { name: /^Erase/ }).click()
+      const dialog = page.getByRole('dialog')
+      await dialog.getByText('deletes 1 job').waitFor()
+      await dialog.getByLabel(name).fill(name)
+      await dialog.getByRole('button', { name: /^Erase/ }).click()
+      await expect.poll(() => job.status(), { timeout: 30_000 }).toMatchObject({ state: 'unknown' })
+    }
   })
 
   it('follows the output of a job as text, and drops that of a failed attempt', async () => {

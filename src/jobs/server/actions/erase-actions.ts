@@ -25,7 +25,6 @@ export const eraseActions = [
     description:
       'Cancel and delete all runs, jobs, messages and schedules with these tags, with their descendants',
     done: 'used to erase data',
-    isShared: true,
     input: { cleanup_ms },
     ...erasing(({ name }) => ({ tags: parseTagFilter('the action', name) })),
   }),

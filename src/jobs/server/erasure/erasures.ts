@@ -153,7 +153,9 @@ export class Erasures {
     if (Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
     if (this.#resumed.has(id)) return
     this.#resumed.add(id)
-    await this.#finish(new ErasureOrder(clock, keys, id, stored)).finally(() => this.#resumed.delete(id))
+    await this.#finish(new ErasureOrder(clock, keys, id, stored)).finally(() =>
+      this.#resumed.delete(id),
+    )
   }
 
   async #finish(order: ErasureOrder): Promise<void> {

@@ -33,7 +33,9 @@ export class Tombstones {
   /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */
   asKeys(): string[] {
     const nowMs = this.#clock.monotonic()
-    return [...this.#endsMs].flatMap(([id, endsMs]) => endsMs > nowMs ? `${TOMBSTONE_PREFIX}${id} ${Math.ceil(endsMs - nowMs)}` : [])
+    return [...this.#endsMs].flatMap(([id, endsMs]) =>
+      endsMs > nowMs ? `${TOMBSTONE_PREFIX}${id} ${Math.ceil(endsMs - nowMs)}` : [],
+    )
   }
 
   refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {

@@ -76,7 +76,9 @@ export class PostgresLimitTable implements LimitTable {
     return (await swapLimit(this.#query, all)).length > 0
   }
 
-  /** For a client, which runs no rounds. A round that has already read the waiter calls it in vain. */
+  /**
+   * For a client, which runs no rounds. A round that has already read the waiter calls it in vain.
+   */
   async dropWaiter(name: string, ticket: string): Promise<void> {
     await deleteWaiter(this.#query, { ...this.#placeOf(name), ticket })
   }

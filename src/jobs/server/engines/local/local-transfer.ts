@@ -1,7 +1,6 @@
 /** The transfer of the messages of a queue that belongs to one node. */
 
 import { workflowOfQueue } from '../../../../core/wire/index.ts'
-import { tombstoneIn } from '../../front/tombstones.ts'
 import { hasEnded } from '../../../storage/index.ts'
 import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../wire/index.ts'
 import { ARRIVING, type DescribedCopy } from '../../front/jobs/job-copies.ts'
@@ -11,6 +10,7 @@ import { messageBytes } from '../../front/message-size.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import type { FollowQueue } from '../../front/subscriptions.ts'
+import { tombstoneIn } from '../../front/tombstones.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
 import { LeavingJobs } from './jobs/job-transfer.ts'
