@@ -41,7 +41,7 @@ it("is refused to the application's users, whatever their grant says", async () 
   const { logIn, node } = await startSite()
   await node.declareQueue('mails')
   const job = await node.submit('mails', 0, { tags, user: 'ada' })
-  const user = await logIn({ id: 'ada', call: ['#', 'queue_erase'], submit: ['mails'] })
+  const user = await logIn({ id: 'ada', call: ['#'], submit: ['mails'] })
   for (const target of [{ tags }, { queue: 'mails', id: job.id }])
     await expect(erase(user, target)).rejects.toMatchObject({ rpcCode: 403 })
   expect(await stateOf(job)).toBe('waiting')
@@ -64,14 +64,14 @@ it('is an action with a preview and a confirmation, also on a node without queue
   await expect
     .poll(() => run('act tags erase customer=c-17 --dry-run'), WAIT)
     .toContain('deletes 1 job')
-  expect(await run('act tags erase customer=c-17')).toContain('cannot be undone')
+  expect(await run('act tags erase customer=c-17')).toContain('Confirm it with --yes')
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['waiting', 'waiting'])
   expect(await run('act tags erase customer=c-17 --yes')).toContain('was erased: 1 job')
   expect(await run('act queue job-erase mails --input job_id=one --yes')).toContain(
     'job one of mails was erased',
   )
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['unknown', 'unknown'])
-  expect((await run('audit')).match(/was erased: 1 job/g)).toHaveLength(2)
+  expect((await run('audit list')).match(/was erased: 1 job/g)).toHaveLength(2)
 })
 
 it('reaches the queues of other nodes from a node without any', async () => {

@@ -19,9 +19,9 @@ it.runIf(isPostgresNeeded)(
     await node.declareQueue('workflow.order')
     await node.stop()
     async function query(text: string) {
-      const db = new Client(url)
+      const db = new Client({ connectionString: url })
       await db.connect()
-      return (await db.query(text).finally(() => db.end())).rows?.[0]
+      return (await db.query<{ sum?: string }>(text).finally(() => db.end())).rows?.[0]
     }
     /** A session reports its statistics when it ends. */
     async function pagesSoFar(): Promise<number> {
@@ -33,7 +33,7 @@ it.runIf(isPostgresNeeded)(
           await query(
             'SELECT sum(heap_blks_read + heap_blks_hit + idx_blks_read + idx_blks_hit) FROM pg_statio_user_tables',
           )
-        ).sum,
+        )?.sum,
       )
     }
     await query('ALTER SYSTEM SET autovacuum = off')

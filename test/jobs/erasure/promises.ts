@@ -1,5 +1,6 @@
 /** What an erasure promises on every storage. */
 import { randomUUID } from 'node:crypto'
+import { collect } from '../../support/collect.ts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Erasing, Job, Node } from '../../../src/index.ts'
 import { JOB_RELAY_HEADER, jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
@@ -55,10 +56,10 @@ export function erasurePromises(site: () => Site): void {
             'write',
             async (step) => {
               await step.output.write(`${text}`.repeat(500))
-              await step.saveCheckpoint(text)
+              await step.saveCheckpoint(`${text}`)
               fail(`${text}`)
             },
-            { retries: 0 },
+            { retries: 0, checkpoint: '' },
           )
           .catch(() => {})
         await run.child('child', `${name}-child`, text)
@@ -91,7 +92,7 @@ export function erasurePromises(site: () => Site): void {
     const waits = Promise.allSettled([
       run.result(),
       run.request('unanswered', secret),
-      Array.fromAsync(run.output()),
+      collect(run.output()),
     ])
     await expectStored(secret, true)
 

@@ -147,7 +147,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
       `UPDATE mpreg.pair SET value = value::jsonb || '{"savedMs":0}' WHERE namespace LIKE '%erasures'`,
     )
 
-    const later = await startManaged('later', { databaseUrl: server.url })
+    const later = await startManaged('', { databaseUrl: server.url, name: undefined })
     onTestFinished(() => later.stop())
     later.node.workflow('left', (one) => one.waitFor('go'), { cancellation: 'unwind' })
     const records = async () => {
@@ -159,7 +159,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
       )
     }
     await expect
-      .poll(records, WAIT)
+      .poll(records, { ...WAIT, interval: 200 })
       .toMatchObject([
         { actor: 'this node', text: 'the data with the tags left=a was erased: 1 run' },
         { node_id: earlier.url },

@@ -136,7 +136,7 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
       await page.getByRole('button', { name: /^Erase/ }).click()
       const dialog = page.getByRole('dialog')
       await dialog.getByText('deletes 1 job').waitFor()
-      await dialog.getByLabel(name).fill(name)
+      await dialog.getByLabel('To confirm').fill(name)
       await dialog.getByRole('button', { name: /^Erase/ }).click()
       await expect.poll(() => job.status(), { timeout: 30_000 }).toMatchObject({ state: 'unknown' })
     }

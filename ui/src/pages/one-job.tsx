@@ -61,7 +61,7 @@ export function OneJob({ id, ...queue }: QueueProps & { readonly id: string }) {
               'job-retry': job.can_retry && chosen,
               'job-signal': job.can_cancel && hasRuns(queue) && chosen,
               'job-cancel': job.can_cancel && chosen,
-              'job-erase': chosen,
+              'job-erase': { job_id: id },
             }}
           />
           <JobFacts job={job} queue={queue} />

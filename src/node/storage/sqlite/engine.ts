@@ -236,11 +236,8 @@ export function openEngine(options: SqliteOptions) {
       // Other programs can use or free disk space even while this storage writes nothing.
       limit.refresh()
       const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
-      return {
-        ...limit.read(),
-        synchronous: LEVELS[row.synchronous],
-        isDamaged: hasNotedDamage(path),
-      }
+      const isDamaged = hasNotedDamage(path)
+      return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
     },
     rewrite: () => rewrite(tables, path),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
