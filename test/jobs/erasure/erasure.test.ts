@@ -1,8 +1,9 @@
 /** Erasures through crashes and outages, in virtual time. */
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import type { Node } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 import { sampled } from '../../support/sampled.ts'
-import { simulated } from '../workflows/generated/worlds.ts'
+import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
 import { checkErasures } from './generated.ts'
 import { NOTHING, stateOf } from './promises.ts'
@@ -13,7 +14,23 @@ it('leaves nothing of generated programs', async () => {
   for (let seed = 1; seed <= sampled(4); seed++) await checkErasures(simulated, seed)
 })
 
-it('keeps refusing a late job after its queue was merged', () => checkErasures(simulated, 14))
+it('refuses a late job that an earlier generation had only planned', () =>
+  checkErasures(simulated, 14))
+
+it('keeps refusing an erased id after its queue was merged', async () => {
+  const world = await simulated(1, true)
+  onTestFinished(() => world.close())
+  const [ada, bob] = [world.node(0), world.node(1)] as [Node, Node]
+  const submit = (node: Node) => world.settle(node.submit('mails', 0, { messageId: 'a', tags }))
+  for (const node of [ada, bob])
+    await world.settle(node.declareQueue('mails').then(() => pauseIn(world.env, 200)))
+  await submit(bob)
+  // The queue has forgotten the repeat key by then.
+  await world.settle(pauseIn(world.env, 610_000))
+  await world.settle(bob.erase({ tags }))
+  await world.settle(world.meet().then(() => pauseIn(world.env, 60_000)))
+  await expect(submit(ada)).rejects.toThrow('erased')
+})
 
 it('continues after a crash, spares a newer run, and frees the id after ten minutes', async () => {
   const { fabric, node, pause } = await setUp(STORED)

@@ -1,9 +1,9 @@
 /** What an erasure promises on every storage. */
 import { randomUUID } from 'node:crypto'
-import { collect } from '../../support/collect.ts'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { Erasing, Job, Node } from '../../../src/index.ts'
 import { JOB_RELAY_HEADER, jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
+import { collect } from '../../support/collect.ts'
 import { fail, suspended } from '../workflows/flows.ts'
 
 export interface Site {
@@ -55,13 +55,13 @@ export function erasurePromises(site: () => Site): void {
           .step(
             'write',
             async (step) => {
-              await step.output.write(`${text}`.repeat(500))
               await step.saveCheckpoint(`${text}`)
               fail(`${text}`)
             },
             { retries: 0, checkpoint: '' },
           )
           .catch(() => {})
+        await run.step('output', ({ output }) => output.write(`${text}`.repeat(500)))
         await run.child('child', `${name}-child`, text)
         await run.job('mail', name, text).catch(() => {})
         await run.answer('ask', (question) => question)

@@ -9,7 +9,7 @@ import type { ErasureHost } from './erasure-host.ts'
 import type { ErasureOrder } from './erasure-order.ts'
 import type { StepInput } from './erasure-steps.ts'
 import type { Candidate } from './inspect-job.ts'
-import { batchesOf, JobFamily, type Member } from './job-family.ts'
+import { batchesOf, type FamilyMember, JobFamily } from './job-family.ts'
 
 /** Cleanups and steps that were running may add work with the tags, which a further pass finds. */
 const PASSES_MAX = 10
@@ -198,7 +198,7 @@ function kindOf({ name }: QueueLocation): keyof Erased {
   return workflowOfQueue(name) === undefined ? 'jobs' : 'runs'
 }
 
-function byQueue(all: readonly Member[]) {
+function byQueue(all: readonly FamilyMember[]) {
   return [...Map.groupBy(all, ({ queue }) => queue)].flatMap(([queue, same]) =>
     batchesOf(same).map((members) => ({
       queue,

@@ -5,7 +5,7 @@ import type { QueueLocation } from '../registry/queue-access.ts'
 import type { ClusterQueues } from './cluster-queues.ts'
 import { type Candidate, distinct, type InspectedJob, keyOfCandidate } from './inspect-job.ts'
 
-export interface Member extends InspectedJob {
+export interface FamilyMember extends InspectedJob {
   readonly candidate: Candidate
   readonly queue: QueueLocation
   readonly key: string
@@ -20,7 +20,7 @@ export function batchesOf<T>(all: readonly T[]): T[][] {
 export class JobFamily {
   readonly #queues: ClusterQueues
   readonly #jobs: Pick<NodeJobs, 'isInOtherCluster'>
-  readonly #members = new Map<string, Member>()
+  readonly #members = new Map<string, FamilyMember>()
   /** The candidates that have met their conditions. Only these tie a job to its ancestor. */
   readonly #proven = new Set<string>()
 
@@ -30,7 +30,7 @@ export class JobFamily {
   }
 
   /** The members in the queues that have not failed. */
-  get members(): Member[] {
+  get members(): FamilyMember[] {
     return [...this.#members.values()].filter(({ queue }) => !this.#queues.hasFailed(queue))
   }
 
@@ -42,7 +42,7 @@ export class JobFamily {
     const seen = new Set<string>()
     for (let next = distinct(first); next.length > 0; ) {
       for (const one of next) seen.add(keyOfCandidate(one))
-      const found: Member[] = []
+      const found: FamilyMember[] = []
       for (const [name, all] of Map.groupBy(next, ({ queue_name }) => queue_name))
         for (const candidates of batchesOf(all))
           found.push(...(await this.#inspect(name, { candidates, fences })))
@@ -57,7 +57,7 @@ export class JobFamily {
    * Returns the open jobs that no open run has started. A run cancels its own children, and may
    * need new ones for its cleanup.
    */
-  topmostOpen(): Member[] {
+  topmostOpen(): FamilyMember[] {
     const open = this.members.filter(({ stage }) => stage === 'open')
     const children = new Set(
       open.flatMap((one) =>
@@ -73,7 +73,7 @@ export class JobFamily {
    * Yields the members in layers, descendants first, so that all that is left can be found after a
    * crash. For the same reason, it leaves out a run with a descendant in a queue that has failed.
    */
-  *leavesFirst(): Generator<Member[]> {
+  *leavesFirst(): Generator<FamilyMember[]> {
     const hasProblem = ({ queue_name }: JobReference) => this.#queues.problems.has(queue_name)
     for (const left = new Set(this.members); ; ) {
       const kept = new Set([...left].map(({ candidate }) => referenceText(candidate)))
@@ -92,14 +92,14 @@ export class JobFamily {
     }
   }
 
-  #childrenOf({ descendants }: Member): Candidate[] {
+  #childrenOf({ descendants }: FamilyMember): Candidate[] {
     return descendants.filter((one) => this.#proven.has(keyOfCandidate(one)))
   }
 
   async #inspect(
     name: string,
     input: { candidates: Candidate[]; fences: boolean },
-  ): Promise<Member[]> {
+  ): Promise<FamilyMember[]> {
     const queues = await this.#queues.named(name)
     const ids = input.candidates.map(({ job_id }) => job_id)
     if (queues.length === 0 && (await this.#jobs.isInOtherCluster(name, ids)))
@@ -107,7 +107,7 @@ export class JobFamily {
         name,
         `it belongs to another cluster; erase its jobs there, such as ${ids[0]}`,
       )
-    const found: Member[] = []
+    const found: FamilyMember[] = []
     for (const queue of queues) {
       const answers = (await this.#queues.ask(queue, 'inspect', input)) ?? []
       for (const [at, job] of answers.entries())
@@ -117,7 +117,7 @@ export class JobFamily {
   }
 
   /** A member that has been pruned meanwhile stays, because only it names its descendants. */
-  #note(queue: QueueLocation, candidate: Candidate, job: InspectedJob | null): Member[] {
+  #note(queue: QueueLocation, candidate: Candidate, job: InspectedJob | null): FamilyMember[] {
     const key = `${queue.node} ${referenceText(candidate)}`
     const known = this.#members.get(key)
     const isGone =

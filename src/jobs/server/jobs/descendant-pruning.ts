@@ -6,6 +6,8 @@ import type { Queue } from '../front/queue.ts'
 
 /** A list is pruned about once in this many generations. */
 export const PRUNING_INTERVAL = 32
+/** For this long, a planned job that is unknown may still be on its way. */
+const PLANNED_SECONDS = 3_600
 /** A page has about a hundred descendants. */
 const PAGE_CHARACTERS = 10_000
 
@@ -15,12 +17,14 @@ const PAGE_CHARACTERS = 10_000
  */
 export async function pruneDescendants(
   { jobs, name }: Queue,
-  id: string,
+  { id, now }: { readonly id: string; readonly now: number },
   reportsOf: (queue: string, ids: readonly string[]) => Promise<readonly JobReport[]>,
 ): Promise<void> {
   for (let after: string | undefined = ''; after !== undefined; ) {
     const parts = await jobs.parts(id, JOB_PARTS.descendant, after, PAGE_CHARACTERS)
-    const listed = parts.map((part) => ({ ...descendantIn(name, part), id, name: part.name }))
+    const listed = parts
+      .map((part) => ({ ...descendantIn(name, part), id, name: part.name }))
+      .filter(({ planned_at = 0 }) => planned_at < now - PLANNED_SECONDS)
     const gone: typeof listed = []
     for (const [queue, all] of Map.groupBy(listed, ({ queue_name }) => queue_name)) {
       const reports = await reportsOf(

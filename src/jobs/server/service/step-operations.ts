@@ -8,6 +8,7 @@ import {
   type StepRecord,
 } from '../../wire/index.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
+import { plannedParts } from '../front/jobs/descendant-parts.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
@@ -90,7 +91,9 @@ function appendOperation(
     checkPlaces(name, id, { place, attempt })
     const records = recordsIn(name, text)
     const answers = fun === 'queue_job_answer' ? answersIn(text) : undefined
-    const added = await jobs.steps.append(claimOf(input), place, text, answers)
+    const planned = plannedParts(records)
+    const parts = planned.length === 0 ? answers : [...(answers ?? []), ...planned]
+    const added = await jobs.steps.append(claimOf(input), place, text, parts)
     if (added === undefined) return { stored: false }
     for (const { generation = 0, has_checkpoint, name: step, state } of records)
       if (has_checkpoint && state === 'completed')

@@ -29,11 +29,23 @@ export function descendantPart(
   return { id: ancestor, name: JOB_PARTS.descendant + id, value: JSON.stringify(after) }
 }
 
+/**
+ * Returns the parts for the jobs that these records plan. Such a job may be submitted and never get
+ * its relay. Otherwise the relay corrects its id, to which the submission may have added a user.
+ */
+export function plannedParts(records: readonly StepRecord[]): JobPart[] {
+  return records.flatMap(({ at, is_submitted, job, refusals, relay }) =>
+    job && relay && !is_submitted && !refusals
+      ? { name: JOB_PARTS.descendant + relay, value: JSON.stringify([{ ...job, planned_at: at }]) }
+      : [],
+  )
+}
+
 /** Reads such a part of a run in this queue. A fork has no relay. */
 export function descendantIn(
   queue: string,
   { name, value }: JobPart,
-): JobReference & { readonly relay?: string } {
+): JobReference & { readonly relay?: string; readonly planned_at?: number } {
   const id = name.slice(JOB_PARTS.descendant.length)
   const [job] = JSON.parse(value) as JobReference[]
   return job === undefined ? { queue_name: queue, job_id: id } : { ...job, relay: id }

@@ -48,7 +48,8 @@ BEGIN
     INSERT INTO mpreg.job_part (queue, job, name, value)
     SELECT queue, name, '${JOB_PARTS.descendant}' || NEW.name, NEW.after
     FROM mpreg.job WHERE queue = NEW.queue AND name = ancestor FOR KEY SHARE
-    ON CONFLICT DO NOTHING;
+    ON CONFLICT (queue, job, name) DO UPDATE SET value = excluded.value
+    WHERE NOT starts_with(job_part.value, left(excluded.value, -2));
   END IF;
   RETURN NULL;
 END $$;
