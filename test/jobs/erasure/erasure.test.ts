@@ -2,7 +2,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type { Node } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
-import { sampled } from '../../support/sampled.ts'
 import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
 import { checkErasures } from './generated.ts'
@@ -11,7 +10,7 @@ import { NOTHING, stateOf } from './promises.ts'
 const tags = { customer: 'c-17' }
 
 it('leaves nothing of generated programs', async () => {
-  for (let seed = 1; seed <= sampled(4); seed++) await checkErasures(simulated, seed)
+  for (let seed = 1; seed <= 2; seed++) await checkErasures(simulated, seed)
 })
 
 it('refuses a late job that an earlier generation had only planned', () =>

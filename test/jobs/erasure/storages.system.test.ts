@@ -3,7 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Pool } from 'pg'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { RawJson } from '../../../src/core/wire/index.ts'
 import { connect, createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { PLAIN_JOB } from '../../../src/jobs/server/front/jobs/job-store.ts'
+import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import {
   createPostgresServer,
@@ -93,6 +96,28 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     onTestFinished(() => pool.end())
     return pool
   }
+
+  it('refuses the late release of a blocked job', async () => {
+    const { node } = site
+    await node.declareQueue('blocked')
+    const job = await node.submit('blocked', 0, { after: [await node.submit('blocked', 0)] })
+    const queue = node.queues?.get('blocked')
+    const { repeatKey } = (await queue?.jobs.blockedJob(job.id)) ?? {}
+    await node.erase({ queue: 'blocked', id: job.id })
+    await node
+      .system(queueSystem)
+      ?.get('blocked')
+      ?.enqueue({
+        topic: 'a',
+        payload: new RawJson('0'),
+        options: PLAIN_JOB,
+        id: job.id,
+        repeatKey,
+        isRelease: true,
+      })
+    expect(repeatKey).toBeDefined()
+    expect(await stateOf(job)).toBe('unknown')
+  })
 
   it('deletes the signal of a transaction that commits meanwhile', async () => {
     const { node } = site

@@ -4,14 +4,10 @@
  */
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import {
-  ERASED_ID_SECONDS,
-  ERASED_RELAY_SECONDS,
-  TAGS_HEADER,
-  type Tags,
-} from '../../wire/index.ts'
+import { ERASED_ID_SECONDS, ERASED_RELAY_SECONDS, type Tags } from '../../wire/index.ts'
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
+import { afterMember } from './older-rows.ts'
 
 interface Jobs {
   readonly queue: number
@@ -47,8 +43,8 @@ const fenceRelays = fence(`('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
 const fenceJobs = fence(`
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
     ('id ' || id, id, ${ERASED_ID_SECONDS}),
-    ((SELECT 'id ' || substring(message FROM '"repeatKey":"([0-9A-Z]{26})"')
-      FROM mpreg.job WHERE queue = @queue AND name = id AND starts_with(message, '{')), '', ${ERASED_RELAY_SECONDS})`)
+    ((SELECT 'id ' || substring(${afterMember('job', 'repeatKey')} FROM '^"([0-9A-Z]{26})"')
+      FROM mpreg.job WHERE queue = @queue AND name = id AND children IS NOT NULL), '', ${ERASED_RELAY_SECONDS})`)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
@@ -111,7 +107,7 @@ const findSchedules = statement<
   { queue: number },
   { readonly name: string; readonly body: string }
 >(`
-  SELECT name, body FROM mpreg.schedule WHERE queue = @queue AND strpos(body, '${TAGS_HEADER}') > 0`)
+  SELECT name, body FROM mpreg.schedule WHERE queue = @queue`)
 
 const readUser = statement<object, { readonly name: string }>('SELECT session_user::text AS name')
 
@@ -142,7 +138,7 @@ export class PostgresErasureTables {
     return (await run(this.#query, { queue, tags: JSON.stringify(tags), untilMs }))[0] as Counts
   }
 
-  schedulesWithTags(queue: number) {
+  schedules(queue: number) {
     return findSchedules(this.#query, { queue })
   }
 

@@ -43,7 +43,7 @@ export class PostgresErasure implements ErasureStore {
   }
 
   async taggedSchedules(tags: Tags): Promise<string[]> {
-    const all = await this.#rows.store.erasure.schedulesWithTags(this.#rows.number)
+    const all = await this.#rows.store.erasure.schedules(this.#rows.number)
     return all.flatMap(({ body, name }) => {
       const { options } = JSON.parse(body) as { readonly options?: QueueSendOptions }
       return hasTags(tagsIn(options?.headers ?? undefined), tags) ? name : []

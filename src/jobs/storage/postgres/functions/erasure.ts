@@ -11,20 +11,21 @@ import {
 } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
 import { APPLIES_EVENTS } from '../life-cycle.ts'
+import { afterMember } from '../older-rows.ts'
 
 /** With this lock, either a new job sees its tombstone, or the erasure then sees the job. */
 export const TOMBSTONE_LOCK = "hashtext('mpreg tombstones')"
 
-/** The id that follows `before` in a JSON text. An id has only visible ASCII characters. */
-const idAfter = (text: string, before: string): string =>
-  String.raw`substring(split_part(${text}, '${before}', 2) FROM $re$^"(?:[^"\\]|\\["\\])*"$re$)::json #>> '{}'`
+/** The id with which a JSON text begins. An id has only visible ASCII characters. */
+const leadingId = (text: string): string =>
+  String.raw`substring(${text} FROM $re$^"(?:[^"\\]|\\["\\])*"$re$)::json #>> '{}'`
 
 export const ERASURE_FUNCTIONS = `
 CREATE OR REPLACE FUNCTION mpreg.job_was_added() RETURNS trigger LANGUAGE plpgsql
 SET enable_seqscan = off AS $$
 DECLARE
   relay text := substring(
-    coalesce(NEW.parent, split_part(NEW.message, '"${JOB_WAITER_HEADER}":', 2)) FROM '${JOB_RELAY_PREFIX}[0-9A-Za-z_]+');
+    coalesce(NEW.parent, ${afterMember('NEW', JOB_WAITER_HEADER)}) FROM '${JOB_RELAY_PREFIX}[0-9A-Za-z_]+');
   ancestor text;
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, NEW.queue);
@@ -39,9 +40,9 @@ BEGIN
     DELETE FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND ${APPLIES_EVENTS};
     DELETE FROM mpreg.job WHERE queue = NEW.queue AND name = NEW.name;
   ELSIF starts_with(NEW.name, '${JOB_RELAY_PREFIX}') THEN
-    ancestor := ${idAfter('NEW.message', `"${JOB_RELAY_HEADER}":`)};
-  ELSIF strpos(NEW.message, '"x-mpreg-run-fork":') > 0 THEN
-    SELECT ${idAfter('value', '"fork_of":{"job_id":')} INTO ancestor
+    ancestor := ${leadingId(afterMember('NEW', JOB_RELAY_HEADER))};
+  ELSIF ${afterMember('NEW', 'x-mpreg-run-fork')} <> '' THEN
+    SELECT ${leadingId(`split_part(value, '"fork_of":{"job_id":', 2)`)} INTO ancestor
     FROM mpreg.job_part WHERE queue = NEW.queue AND job = NEW.name AND name = 'step/00000000';
   END IF;
   IF ancestor IS NOT NULL THEN
