@@ -45,3 +45,4 @@ export type {
   Storage,
   StorageRemark,
 } from './storage.ts'
+export { SharedAuditLog } from './postgres/shared-audit-log.ts'

@@ -61,7 +61,10 @@ export async function erase(
   } catch (cause) {
     if (thrownClassOf(cause) !== 'ErasureIncompleteError') throw cause
     throw new ErasureIncompleteError(
-      (cause as Error).message.replace('ErasureIncompleteError: ', ''),
+      (cause as Error).message.replace(
+        /^(?:RPC execution failed: )?(?:ErasureIncompleteError: )?/,
+        '',
+      ),
       { cause },
     )
   }

@@ -4,7 +4,7 @@
  */
 import { type Cancel, type Env, withTimeLimit } from '../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../core/storage/index.ts'
-import { SharedAuditLog } from '../../core/storage/postgres/shared-audit-log.ts'
+import { SharedAuditLog } from '../../core/storage/index.ts'
 import { type AuditRecord, errorLine } from '../../core/wire/index.ts'
 
 const WAIT_MS = 2_000

@@ -16,6 +16,8 @@ it('leaves nothing of generated programs', async () => {
 it('refuses a late job that an earlier generation had only planned', () =>
   checkErasures(simulated, 14))
 
+it('refuses a late start while its queue is being merged', () => checkErasures(simulated, 319))
+
 it('keeps refusing an erased id after its queue was merged', async () => {
   const world = await simulated(1, true)
   onTestFinished(() => world.close())

@@ -1,7 +1,6 @@
 /** What erasures need from the node, worker or client in which they run. */
 import type { Env } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
-import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
 import type { AuditRecord } from '../../../core/wire/index.ts'
 import type { PostgresQueueStore } from '../../storage/index.ts'
 
@@ -29,7 +28,7 @@ export function databaseErasureHost(
     keys: () => store.clusterKeys,
     ownName: async () => `database user ${await store.erasure.user()}`,
     audit: (attempt) =>
-      new SharedAuditLog<AuditRecord>(store.clusterKeys).append({
+      store.audit.append({
         ...attempt,
         ...place,
         id: random.ulid(),

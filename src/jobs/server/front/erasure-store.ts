@@ -2,12 +2,15 @@
 import type { Erased, Tags } from '../../wire/index.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
+import type { Tombstones } from './tombstones.ts'
 
 /** Promises reject with `StorageError`, and resolve once their change is durable. */
 export interface ErasureStore {
   /** The jobs and the messages as the engine stores them. */
   readonly jobs: JobStore
   readonly operations: MessageOperations
+  /** Set only by the engine that keeps them in memory. */
+  readonly tombstones?: Tombstones
   /**
    * From now on, the queue refuses these relays, and the jobs that announce one as their waiter.
    */

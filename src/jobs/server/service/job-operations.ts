@@ -109,9 +109,7 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps)
   return async (input: Submission, call: Call): Promise<unknown> => {
     const { after = null, job_id: id = null, options = null, topic = null } = input
     const { local_only: isLocal = false, must_exist: mustExist, queue_name: queueName } = input
-    const policy = input.on_dependency_failure ?? null
-    if (policy !== null && !DEPENDENCY_FAILURE_POLICIES.includes(policy))
-      throw new JobArgumentError(queueName, 'on_dependency_failure', 'fail, run or wait')
+    const policy = policyOf(input)
     const job = {
       id: id === null ? null : checkMessageId(queueName, id),
       topic: topic ?? queueName,
@@ -120,6 +118,10 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps)
       after: referencesIn(queueName, parsed(after) ?? []),
       onDependencyFailure: policy ?? undefined,
     }
+    // A queue that is being merged forwards jobs before the other one has its tombstones.
+    const erased = queues.get(queueName)?.erasure.tombstones?.refusalOf(id ?? '', job.options)
+    if (erased)
+      return { job_id: id, error_message: erased.text, error_code: erased.code, is_new: false }
     // Nothing is awaited for a known queue, or a later message would overtake this job.
     const isKnown = access.isListed(queueName)
     const creates = queues.autoCreates && !isLocal && !isKnown && !mustExist
@@ -141,6 +143,11 @@ function createSubmit(access: QueueAccess, jobs: NodeJobs, deps: JobServiceDeps)
       }),
     )
   }
+}
+
+function policyOf({ on_dependency_failure: policy = null, queue_name: queueName }: Submission) {
+  if (policy === null || DEPENDENCY_FAILURE_POLICIES.includes(policy)) return policy
+  throw new JobArgumentError(queueName, 'on_dependency_failure', 'fail, run or wait')
 }
 
 function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {

@@ -7,12 +7,12 @@ import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
 import {
+  answeredError,
   MISSING_FUNCTION_TEXT,
   type MpregError,
   type QueueEntry,
   RawJson,
   REPORT_FUNCTION,
-  RpcError,
   remoteFailure,
 } from '../../../core/wire/index.ts'
 import type { QueueSendResult } from '../../wire/index.ts'
@@ -134,7 +134,7 @@ export class FabricAccess extends QueueAccess {
       })
       const value = answer instanceof RawJson ? answer.parse() : answer
       const failure = remoteFailure(value)
-      if (failure) throw new RpcError(failure)
+      if (failure) throw answeredError(failure)
       return value as T
     }
     return { name, node, ask }

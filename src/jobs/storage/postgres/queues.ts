@@ -6,6 +6,8 @@
  */
 
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
+import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
+import type { AuditRecord } from '../../../core/wire/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
@@ -85,6 +87,7 @@ export class PostgresQueueTables {
   readonly choose: ReturnType<typeof createChoices>
   readonly jobs: PostgresJobTables
   readonly limits: PostgresLimitTable
+  readonly audit: SharedAuditLog<AuditRecord>
   readonly erasure: PostgresErasureTables
   /** The keys that all processes of the cluster share. */
   readonly clusterKeys: ReturnType<typeof createPairTables>
@@ -119,6 +122,7 @@ export class PostgresQueueTables {
     this.limits = new PostgresLimitTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
     this.clusterKeys = createPairTables(query, clusterHome(cluster))
+    this.audit = new SharedAuditLog(this.clusterKeys)
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
   }

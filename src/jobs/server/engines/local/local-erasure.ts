@@ -35,12 +35,14 @@ type Content = Pick<QueueMessage, 'payload' | 'topic'> & { readonly options: Que
 export class LocalErasure implements ErasureStore {
   readonly jobs: LocalJobs
   readonly operations: MessageOperations
+  readonly tombstones: LocalQueueState['tombstones']
   readonly #state: LocalQueueState
   readonly #parts: EngineParts
 
   constructor(state: LocalQueueState, parts: EngineParts) {
     this.jobs = parts.jobs
     this.operations = parts.operations
+    this.tombstones = state.tombstones
     this.#state = state
     this.#parts = parts
   }
