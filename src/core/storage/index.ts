@@ -22,6 +22,7 @@ export type { LogBounds, LogStore } from './log-store.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
 export type { LastingEvent, LockingSession, LockQueues } from './postgres/lock-queues.ts'
 export type { RegisteredReplica, ReplicaTable } from './postgres/replicas.ts'
+export { SharedAuditLog } from './postgres/shared-audit-log.ts'
 export type { SharedPairs } from './postgres/shared-pairs.ts'
 export { storableText } from './postgres/storable-text.ts'
 export { type ChainedRecord, recordOfLine } from './records/record-chain.ts'
@@ -45,4 +46,3 @@ export type {
   Storage,
   StorageRemark,
 } from './storage.ts'
-export { SharedAuditLog } from './postgres/shared-audit-log.ts'

@@ -6,11 +6,11 @@
  */
 
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
-import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
-import type { AuditRecord } from '../../../core/wire/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
+import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
+import type { AuditRecord } from '../../../core/wire/index.ts'
 import type { Tags } from '../../wire/index.ts'
 import { AcknowledgementBatches } from './acknowledgements.ts'
 import { createAdds } from './adds.ts'
