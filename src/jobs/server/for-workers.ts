@@ -8,6 +8,8 @@ import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
+import { databaseErasureHost } from './erasure/erasure-host.ts'
+import { Erasures } from './erasure/erasures.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
@@ -46,6 +48,8 @@ export interface WorkerQueuesInit {
 export const CALL_MS = 30_000
 /** Within this time, a blocked job asks for a missing queue again. */
 const DEPENDENCY_RETRY_MS = 10_000
+/** An erasure counts as work that is due this soon, so that the session lasts until its end. */
+const ERASURE_POLL_MS = 100
 /** Nothing is published here, so the topic routes of queues are left to the nodes. */
 const NO_TOPICS = { subscribe: () => ({ ok: true }) as const, unsubscribe: () => true }
 /** Only the HTTP API of a node shows timelines. */
@@ -58,6 +62,7 @@ export class WorkerQueues {
   readonly #queues: QueueRegistry
   readonly #access: QueueAccess
   readonly #limits: NodeLimits
+  readonly #erasures: Erasures
   readonly #clock: Env['clock']
   /** The monotonic time from which the missing queues of dependencies count as lost. */
   #queuesLostMs = Number.NEGATIVE_INFINITY
@@ -103,6 +108,16 @@ export class WorkerQueues {
       signal: (signal) => this.service.call('queue_job_signal', signal, { timeoutMs: CALL_MS }),
       declareQueue: () => this.#declare(LIMITS_QUEUE, {}),
     })
+    this.#erasures = new Erasures({
+      env,
+      access: this.#access,
+      queues: this.#queues,
+      jobs: this.service.jobs,
+      host: databaseErasureHost(env, init.storage.shared, {
+        clusterId,
+        leaveLimit: (limit, ticket) => this.#limits.ask({ name: limit }, { to: 'leave', ticket }),
+      }),
+    })
     this.service.add([
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),
@@ -125,6 +140,7 @@ export class WorkerQueues {
   start(): void {
     this.#queues.restore()
     this.service.jobs.start()
+    this.#erasures.start()
     this.#limits.start(this.#queues)
     void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs([])])
   }
@@ -158,7 +174,10 @@ export class WorkerQueues {
       this.#storage.shared.nextDueInMs(served),
       this.#limits.nextRoundInMs(served.consumed),
     ]
-    const inMs = Math.min(...(await Promise.all(times)))
+    const inMs = Math.min(
+      ...(await Promise.all(times)),
+      ...(this.#erasures.isResuming ? [ERASURE_POLL_MS] : []),
+    )
     const lostInMs = this.#queuesLostMs - this.#clock.monotonic()
     return lostInMs > -DEPENDENCY_RETRY_MS ? Math.min(inMs, lostInMs) : inMs
   }
@@ -172,6 +191,7 @@ export class WorkerQueues {
   }
 
   close(): void {
+    this.#erasures.close()
     this.service.jobs.close()
     this.#limits.close()
     this.#queues.close()

@@ -4,6 +4,7 @@
  */
 
 export * from './ciphertext.ts'
+export * from './erasure.ts'
 export * from './job-output.ts'
 export * from './job-steps.ts'
 export * from './jobs.ts'

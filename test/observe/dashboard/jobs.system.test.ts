@@ -121,6 +121,27 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     expect(complaints).toEqual([])
   })
 
+  it('erases one job, and all with a tag, after a preview', async () => {
+    await client.declareQueue('letters')
+    const visitor = await visit(browser, `${ada.url}/ui/settings`)
+    const { page } = visitor
+    await signIn(visitor, OPERATOR)
+    for (const [messageId, path, name] of [
+      ['one', 'queues/shop/letters/jobs', 'letters'],
+      ['all', 'workflows?tags=customer%3Dc-18', 'customer=c-18'],
+    ] as const) {
+      const job = await client.submit('letters', 0, { messageId, tags: { customer: 'c-18' } })
+      await page.goto(`${ada.url}/ui/${path}`)
+      if (messageId === 'one') await page.getByRole('link', { name: 'one', exact: true }).click()
+      await page.getByRole('button', { name: /^Erase/ }).click()
+      const dialog = page.getByRole('dialog')
+      await dialog.getByText('deletes 1 job').waitFor()
+      await dialog.getByLabel('To confirm').fill(name)
+      await dialog.getByRole('button', { name: /^Erase/ }).click()
+      await expect.poll(() => job.status(), { timeout: 30_000 }).toMatchObject({ state: 'unknown' })
+    }
+  })
+
   it('follows the output of a job as text, and drops that of a failed attempt', async () => {
     const seen = Promise.withResolvers<void>()
     await client.declareQueue('chat', { retryBackoffSeconds: 0 })

@@ -249,6 +249,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.delete-dead-letters': { subject: queue },
   'queue.delete-messages': { subject: queue, input: { message_ids: ['none'] } },
   'queue.job-cancel': { subject: () => queueWithJob('waiting'), input: { job_ids: ['report'] } },
+  'queue.job-erase': { subject: () => queueWithJob('waiting'), input: { job_id: 'report' } },
   'queue.job-fork': { subject: workflowWithRun, input: { job_id: 'report', step: 'write' } },
   'queue.job-retry': { subject: () => queueWithJob('cancelled'), input: { state: 'cancelled' } },
   'queue.job-signal': {
@@ -262,6 +263,7 @@ const EXAMPLES: Readonly<Record<string, Example>> = {
   'queue.resume': { subject: queue },
   'queue.update': { subject: queue, input: { option: 'max_retries', value: '7' } },
   'tags.cancel': { subject: () => tagsOfJob('waiting') },
+  'tags.erase': { subject: () => tagsOfJob('waiting') },
   'tags.retry': { subject: () => tagsOfJob('cancelled'), input: { state: 'cancelled' } },
   'token.create': { subject: async () => 'ada' },
   'token.revoke': { subject: tokenOfAda },
@@ -355,11 +357,13 @@ const NOT_ON_PAGE = [
   'node.attach',
   'queue.delete-messages',
   'queue.job-cancel',
+  'queue.job-erase',
   'queue.job-fork',
   'queue.job-retry',
   'queue.job-signal',
   'queue.update',
   'tags.cancel',
+  'tags.erase',
   'tags.retry',
 ]
 

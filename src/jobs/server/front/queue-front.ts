@@ -22,6 +22,7 @@ import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
 import { isEncrypted } from './encryption/encrypted-content.ts'
 import { QueueEncryption } from './encryption/queue-encryption.ts'
+import type { ErasureStore } from './erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
@@ -39,6 +40,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   readonly durably: DurableCalls
   readonly blocking: BlockingCalls | undefined
   readonly operations: MessageOperations
+  readonly erasure: ErasureStore
   readonly jobs: Engine['jobs']
   readonly shared: Engine['shared']
   readonly moves: Engine['moves']
@@ -54,6 +56,7 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
     this.#engine = engine
     this.#admission = admission
     this.operations = engine.operations
+    this.erasure = engine.erasure
     this.jobs = engine.jobs
     this.shared = engine.shared
     this.moves = engine.moves

@@ -44,7 +44,7 @@ export interface ForkOrder extends ForkChoice {
 /**
  * Names the fork, so that a queue with deduplication does not take it for the original's message.
  */
-const FORK_HEADER = 'x-mpreg-run-fork'
+export const FORK_HEADER = 'x-mpreg-run-fork'
 
 /** Rejects with `RunNotForkableError`, `JobMovingError`, `QueueOptionError` or `StorageError`. */
 export async function forkRun(
@@ -55,6 +55,7 @@ export async function forkRun(
   const { jobs, name } = queue
   const refuse = (why: string) => new RunNotForkableError(name, originalId, why)
   if (workflowOfQueue(name) === undefined) throw refuse('only the runs of a workflow have steps')
+  // Such headers could tie the fork to the parent or the rivals of another run.
   const reserved = Object.keys(order.headers ?? {}).find((one) =>
     one.startsWith(RESERVED_HEADER_PREFIX),
   )

@@ -8,10 +8,12 @@ import {
   type StepRecord,
 } from '../../wire/index.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
+import { plannedParts } from '../front/jobs/descendant-parts.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { LATEST_SECONDS, storedWaitOf } from '../front/jobs/run-waits.ts'
 import { checkCount } from '../front/request-checks.ts'
 import { deleteCheckpoint, readCheckpoint, writeCheckpoint } from '../jobs/checkpoints.ts'
+import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import { checkedLenders, lendSlots } from '../jobs/lend-slots.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { answersIn, pruneAnswers } from '../jobs/run-answers.ts'
@@ -56,6 +58,8 @@ export function stepOperations(
       )
       if (start?.answered) await pruneAnswers(queue.jobs, id, Number(start.answered))
       const stored = await queue.jobs.steps.restart(claim, records, dropped)
+      if (stored && Number(start?.generation) % PRUNING_INTERVAL === 0)
+        jobs.pruneDescendants(queue, id)
       return stored && input.token !== null ? { stored, is_over: true } : { stored }
     }),
     closeOperation(access),
@@ -93,7 +97,9 @@ function appendOperation(
     checkPlaces(name, id, { place, attempt })
     const records = recordsIn(name, text)
     const answers = fun === 'queue_job_answer' ? answersIn(text) : undefined
-    const added = await jobs.steps.append(claimOf(input), place, text, answers)
+    const planned = plannedParts(records)
+    const parts = planned.length === 0 ? answers : [...(answers ?? []), ...planned]
+    const added = await jobs.steps.append(claimOf(input), place, text, parts)
     if (added === undefined) return { stored: false }
     for (const { generation = 0, has_checkpoint, name: step, state } of records)
       if (has_checkpoint && state === 'completed')

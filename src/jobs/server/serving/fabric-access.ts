@@ -7,12 +7,12 @@ import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
 import {
+  answeredError,
   MISSING_FUNCTION_TEXT,
   type MpregError,
   type QueueEntry,
   RawJson,
   REPORT_FUNCTION,
-  RpcError,
   remoteFailure,
 } from '../../../core/wire/index.ts'
 import type { QueueSendResult } from '../../wire/index.ts'
@@ -101,7 +101,8 @@ export class FabricAccess extends QueueAccess {
     return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
   }
 
-  override async allQueues(call: Call): Promise<QueueLocation[]> {
+  /** @param options.withLongAbsent Includes the stored queues of nodes that have long been down. */
+  override async allQueues(call: Call, { withLongAbsent = false } = {}): Promise<QueueLocation[]> {
     const { anywhere, host, queues } = this.#deps
     await this.joined?.fabric.synced()
     const own = await super.allQueues(call)
@@ -111,6 +112,8 @@ export class FabricAccess extends QueueAccess {
       .flatMap((name) => [
         ...this.announced(name).map((entry) => ({ entry, problem: this.problemOf(entry.node_id) })),
         ...(absent?.lately(name) ?? []),
+        ...((withLongAbsent && absent?.of(name).filter(({ entry }) => !absent.isGivenUp(entry))) ||
+          []),
       ])
       .filter(({ entry }) => entry.cluster_id === this.clusterId && entry.node_id !== host.nodeId())
       .filter(({ entry }) => queueOf(entry) !== queues.get(entry.queue_name)?.shared?.id)
@@ -131,7 +134,7 @@ export class FabricAccess extends QueueAccess {
       })
       const value = answer instanceof RawJson ? answer.parse() : answer
       const failure = remoteFailure(value)
-      if (failure) throw new RpcError(failure)
+      if (failure) throw answeredError(failure)
       return value as T
     }
     return { name, node, ask }

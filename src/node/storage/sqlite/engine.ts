@@ -12,6 +12,7 @@ import { bringUpToDate, markEncrypted, readIndexes } from '../../../core/storage
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
+import { rewriteFile } from '../../../core/storage/sqlite/rewrite-file.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
 import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
@@ -237,12 +238,10 @@ export function openEngine(options: SqliteOptions) {
       // Other programs can use or free disk space even while this storage writes nothing.
       limit.refresh()
       const row = db.prepare('PRAGMA synchronous').get() as { synchronous: number }
-      return {
-        ...limit.read(),
-        synchronous: LEVELS[row.synchronous],
-        isDamaged: hasNotedDamage(path),
-      }
+      const isDamaged = hasNotedDamage(path)
+      return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
     },
+    rewrite: () => rewrite(tables, path),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
@@ -253,6 +252,16 @@ export function openEngine(options: SqliteOptions) {
       }
     },
     close,
+  }
+}
+
+/** The rows of deleted queues go first, because the new file would otherwise keep them. */
+function rewrite({ db, queues }: ReturnType<typeof openTables>, path: string): EngineAnswer {
+  try {
+    while (queues.hasEnded) queues.tidy()
+    return { value: rewriteFile(db, path) }
+  } catch (error) {
+    return { error: storageError(error, path) }
   }
 }
 

@@ -9,6 +9,7 @@ import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
+import { TOMBSTONE_PREFIX } from '../../front/tombstones.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
 import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'
@@ -57,6 +58,14 @@ export class LocalQueueState extends QueueState {
       place,
       journal: this.journal,
     })
+  }
+
+  addTombstone(id: string, forMs: number): void {
+    this.tombstones.add(id, forMs)
+    this.journal?.record([
+      'addFingerprint',
+      { text: TOMBSTONE_PREFIX + id, endsMs: this.jobs.nowMs() + forMs },
+    ])
   }
 
   /**

@@ -10,6 +10,7 @@ import { messageBytes } from '../../front/message-size.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import type { FollowQueue } from '../../front/subscriptions.ts'
+import { tombstoneIn } from '../../front/tombstones.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
 import { LeavingJobs } from './jobs/job-transfer.ts'
@@ -117,7 +118,7 @@ export class LocalTransfer implements MessageTransfer {
   }
 
   senderKeys(): readonly string[] {
-    return this.#state.sends.keys()
+    return [...this.#state.sends.keys(), ...this.#state.tombstones.asKeys()]
   }
 
   runningJobs(): string[] {
@@ -184,7 +185,10 @@ export class LocalTransfer implements MessageTransfer {
     return this.#enqueuer.takeOver(admitted, isRun ? tried : undefined)
   }
 
-  async takeOverKeys(keys: readonly string[]): Promise<void> {
+  async takeOverKeys(all: readonly string[]): Promise<void> {
+    const keys = all.filter((key) => tombstoneIn(key) === undefined)
+    for (const found of all.map(tombstoneIn)) if (found) this.#state.addTombstone(...found)
+    if (keys.length < all.length) await this.#state.journal?.written()
     const { sends } = this.#state
     await this.#store?.addSenderKeys(keys.filter((key) => !sends.isAcceptedHere(key)))
     for (const key of keys) sends.acceptedElsewhere(key)

@@ -9,6 +9,7 @@
  */
 
 import { ENCRYPTED_WORK_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/encrypted-work.ts'
+import { ERASURE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/erasure.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
 import { OLDER_WRITER_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
@@ -27,6 +28,7 @@ export const FUNCTIONS: string = [
   SIGNAL_FUNCTIONS,
   SLOT_FUNCTIONS,
   TAG_FUNCTIONS,
+  ERASURE_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
   ENCRYPTED_WORK_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
