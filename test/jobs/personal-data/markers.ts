@@ -1,0 +1,102 @@
+/** The markers that stand for a customer's data, and how to find them in bytes of any kind. */
+import { gunzipSync, inflateRawSync } from 'node:zlib'
+
+/** These are handed over as data. */
+const VALUES = [
+  'input',
+  'header',
+  'result',
+  'stepResult',
+  'signal',
+  'operatorSignal',
+  'request',
+  'answer',
+  'refusal',
+  'output',
+  'progress',
+  'checkpoint',
+  'childInput',
+  'childResult',
+  'nextInput',
+  'failedInput',
+  'jobPayload',
+  'jobProgress',
+  'dependencyResult',
+  'message',
+  'messageHeader',
+  'deadLetter',
+  'queueSchedule',
+  'runSchedule',
+  'chatQuestion',
+  'chatAnswer',
+  'callArgument',
+  'errorDetails',
+  'errorStack',
+] as const
+
+/** An error quotes these in the way of a driver or a validator. */
+const QUOTED = [
+  'stepQuery',
+  'stepCause',
+  'jobQuery',
+  'jobCause',
+  'messageQuery',
+  'messageCause',
+  'callQuery',
+  'callCause',
+  'hookQuery',
+  'hookCause',
+  'refusedInput',
+  'refusedSignal',
+  'refusedMessage',
+  'cancelAddress',
+  'soughtAddress',
+] as const
+
+/** These are plain words in a sentence, which only `withholdErrorMessages` can remove. */
+export const WORDS = [
+  'stepWord',
+  'causeWord',
+  'runWord',
+  'jobWord',
+  'messageWord',
+  'callWord',
+  'cancelWord',
+] as const
+
+export const MARKER_NAMES = [...VALUES, ...QUOTED, ...WORDS]
+export type MarkerName = (typeof MARKER_NAMES)[number]
+
+/** Each is a word in lower case, so that no rule for ids or keys removes it by luck. */
+export const MARKERS = Object.fromEntries(
+  MARKER_NAMES.map((name) => [name, `xa${name.toLowerCase()}ax`]),
+) as Readonly<Record<MarkerName, string>>
+
+/** Also finds markers in UTF-16, hex, base64, gzip, and deflated base64. */
+export function markersIn(content: string | Uint8Array): MarkerName[] {
+  const bytes = Buffer.from(content)
+  const text = (unpacked(gunzipSync, bytes) ?? bytes).toString('latin1')
+  const inflated = (text.match(/[A-Za-z\d+/]{24,}/g) ?? []).map((run) =>
+    unpacked(inflateRawSync, Buffer.from(run, 'base64')),
+  )
+  const all = text + inflated.join('\n')
+  return MARKER_NAMES.filter((name) => spellings(MARKERS[name]).some((one) => all.includes(one)))
+}
+
+function spellings(marker: string): string[] {
+  const bytes = Buffer.from(marker)
+  // Base64 has three alignments, and its last group depends on the bytes that follow.
+  const base64 = [0, 1, 2].map((skipped) =>
+    bytes.subarray(skipped, bytes.length - ((bytes.length - skipped) % 3)).toString('base64'),
+  )
+  const hex = bytes.toString('hex')
+  return [marker, [...marker].join('\0'), hex, hex.toUpperCase(), ...base64]
+}
+
+function unpacked(unpack: (bytes: Buffer) => Buffer, bytes: Buffer): Buffer | undefined {
+  try {
+    return unpack(bytes)
+  } catch {
+    return undefined
+  }
+}
