@@ -27,8 +27,8 @@ export async function plantMarkers(site: Site, start: object = {}): Promise<void
     ),
   )
   const steps = async () => (await site.ask('/mgmt/v1/work?kind=step')).text()
-  await expect.poll(steps, WAIT).toContain('query/save')
-  await expect.poll(() => JSON.stringify(site.alerts.posted), WAIT).toContain("'query'")
+  await expect.poll(steps, WAIT).toContain('call/look')
+  await expect.poll(() => JSON.stringify(site.alerts.posted), WAIT).toContain('dead letters')
   await expect.poll(() => JSON.stringify(site.traces.posted), WAIT).toContain('lookUp')
 }
 
@@ -49,7 +49,7 @@ async function plantRun({ ask, node }: Site, start: object): Promise<void> {
   }).ready
   // The first run drops its records when it continues, and the second one keeps them.
   for (const input of [M.input, [M.input]]) {
-    const run = await node.workflows.start('order', input, { headers: { note: M.header }, ...start })
+    const run = await node.workflows.start('order', input, start)
     await expect(run.request('quote', 0)).rejects.toThrow(M.refusal)
     expect(await run.request('quote', M.request)).toBe(M.answer)
     await run.signal('paid', M.signal)
@@ -72,6 +72,7 @@ async function plantFailedRuns({ connect, node }: Site, start: object): Promise<
   node.register('lookUp', () => failQuery(M.callQuery, M.callCause))
   node.register('greet', () => failPlainly(M.callWord))
   const client = await connect()
+  const headers = { note: M.header }
   let hooks = 0
   const onFailed = () => hooks++ === 0 && failQuery(M.hookQuery, M.hookCause)
   const workers = {
@@ -98,7 +99,7 @@ async function plantFailedRuns({ connect, node }: Site, start: object): Promise<
   for (const [name, worker] of Object.entries(workers)) {
     await worker.ready
     await repeat(async () => {
-      const run = await node.workflows.start(name, M.failedInput, start)
+      const run = await node.workflows.start(name, M.failedInput, { headers, ...start })
       // The application itself still gets the whole error.
       await expect(run.result()).rejects.toThrow(/xa[a-z]+ax/)
     })
@@ -186,7 +187,7 @@ async function plantChat({ node }: Site, start: object): Promise<void> {
     },
   })
   await chat.ready
-  await chat.ask({ user: { id: 'ada' }, chatId: 'help', message: M.chatQuestion, ...start })
+  await chat.ask({ user: { id: 'ada' }, chatId: 'help', text: M.chatQuestion, ...start })
   await expect.poll(() => JSON.stringify(saved), WAIT).toContain(M.chatAnswer)
 }
 

@@ -24,7 +24,7 @@ const run = promisify(execFile)
 
 /** These tables and files hold the records of jobs, messages and schedules. */
 export const STORED_RECORD =
-  /^(?:(?:postgres|sqlite) (?:job|job_part|message|dead_letter|schedule)|file .*\.sqlite(?:-wal)?)$/
+  /^(?:(?:postgres|sqlite) (?:job|job_part|message|letter|schedule|pair queue\.schedules)|file .*\.sqlite(?:-wal)?)$/
 /** These answers show such a record to a caller who has the right to data. */
 export const SHOWN_RECORD =
   /^operator (?:.*\/(?:jobs|jobs\/\{id\}|output|messages|dead-letters|investigation)|MCP (?:jobs?|investigate))$/
@@ -61,23 +61,24 @@ export async function readPlaces(site: Site): Promise<Places> {
 
 type Subjects = Awaited<ReturnType<typeof subjectsOf>>
 
-async function subjectsOf({ ask }: Site) {
+async function subjectsOf({ ask, node }: Site) {
   const get = async (path: string): Promise<Json> => (await ask(path, TOKENS.operator)).json()
   const work = ((await get(`${ROOT}/work?last=3600`)).work as Json[])
     .filter(({ kind }) => ['call', 'message', 'run', 'step'].includes(kind))
     .map(({ kind, name }) => ({ kind, name }))
-  const queues = work.filter(({ kind }) => kind === 'message').map(({ name }) => String(name))
+  const queues = node.queues.list().map(({ name }) => name)
   const jobs: { name: string; id: string }[] = []
-  for (const name of new Set(queues)) {
+  for (const name of queues) {
     const all: Json[] = (await get(`${ROOT}/queues/${CLUSTER}/${name}/jobs`)).jobs
     const alike = Map.groupBy(all, (job) => job.error?.slice(-30) ?? job.job_id)
     for (const [job] of alike.values()) jobs.push({ name, id: job.job_id })
   }
-  const paths = Object.entries<Json>((await get('/openapi.json')).paths)
+  const [older, newer] = [await get('/openapi.json'), await get(`${ROOT}/openapi.json`)]
+  const paths = Object.entries<Json>({ ...older.paths, ...newer.paths })
   return {
     work,
     jobs,
-    queues: [...new Set(queues)].map((name) => ({ name })),
+    queues: queues.map((name) => ({ name })),
     problems: ((await get(`${ROOT}/problems`)).problems as Json[]).map(({ id }) => ({ id })),
     paths: paths.filter(([path, { get }]) => get && !UNREAD.test(path)).map(([path]) => path),
   }
