@@ -19,6 +19,7 @@ import {
   type TypedClusterClient,
 } from './client.ts'
 import {
+  consoleLogWith,
   createRealEnv,
   isOpenTelemetryRegistered,
   silentLog,
@@ -27,6 +28,7 @@ import {
 import { connectOptions } from './core/client/check-options.ts'
 import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
 import { ownProgram, releaseIn } from './core/platform/program-name.ts'
+import { errorForms, withErrorForms } from './core/telemetry/index.ts'
 import { createSocketNetwork, type SocketNetwork } from './core/transport/index.ts'
 
 export * from './client.ts'
@@ -57,7 +59,9 @@ export function connect<F = Functions>(target: string | ClientOptions): Promise<
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   refuseDatabase(target)
   const options = connectOptions(target, second)
-  return substituteOf(options) ?? connectWith(dialer(), await withTracer(withDefaults(options)))
+  return (
+    substituteOf(options) ?? connectWith(dialer(), await withTracer(withLog(withDefaults(options))))
+  )
 }
 
 /**
@@ -85,7 +89,8 @@ export function connectCluster<F = Functions>(
 ): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return (
-    substituteOf(options) ?? connectClusterWith(dialer(), await withTracer(withDefaults(options)))
+    substituteOf(options) ??
+    connectClusterWith(dialer(), await withTracer(withLog(withDefaults(options))))
   )
 }
 
@@ -128,8 +133,22 @@ function withDefaults<O extends Pick<ClientOptions, 'logDebugScopes' | 'program'
 async function withTracer<O extends Pick<ClientOptions, 'env' | 'tracer'>>(options: O): Promise<O> {
   if (options?.tracer !== undefined || !isOpenTelemetryRegistered()) return options
   const { createClientTracer } = await import('./core/platform/client-tracer.ts')
-  const { clock } = options.env ?? createRealEnv({ log: silentLog })
-  return { ...options, tracer: createClientTracer(clock) }
+  const env = options.env ?? createRealEnv({ log: silentLog })
+  return { ...options, tracer: createClientTracer(env) }
+}
+
+/** A server's log outlives the jobs that it mentions, so it gets only the forms of errors. */
+function withLog<O extends Pick<ClientOptions, 'env' | 'logDebugScopes' | 'withholdErrorMessages'>>(
+  options: O,
+): O {
+  if (typeof options !== 'object' || options === null) return options
+  const { env, logDebugScopes: scopes, withholdErrorMessages: isStrict } = options
+  // Like `onError`, the application's own log gets whole errors, unless it asks otherwise.
+  if (env !== undefined && isStrict !== true) return options
+  // The client checks its options later, and then refuses scopes that are no list.
+  const given = env?.log ?? consoleLogWith(Array.isArray(scopes) ? scopes.map(String) : [])
+  const log = withErrorForms(given, errorForms(isStrict))
+  return { ...options, env: env ? { ...env, log } : createRealEnv({ log }) }
 }
 
 function dialer(): Dial {

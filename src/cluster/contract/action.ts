@@ -94,6 +94,11 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    */
   readonly endsWithProcess?: boolean
   /**
+   * The inputs that hold a customer's data. With `withholdErrorMessages`, an order that has one of
+   * them is not written to disk, so it is not resumed after a restart.
+   */
+  readonly privateInputs?: readonly string[] | undefined
+  /**
    * The caller waits however long the action takes, because the answer is the only copy of its
    * result. Other actions answer `accepted` after 8 seconds and continue in the background.
    */

@@ -176,7 +176,7 @@ export class UserErrors {
   #logWhole(text: string): void {
     this.#once.log(text.slice(0, KEY_CHARACTERS_MAX).replace(/\b[A-Z_a-z]*\d\w*/g, ''), (more) =>
       this.#log.warn(
-        `the details of this error were hidden from a user: ${printable(text, LOGGED_CHARACTERS_MAX)}${more}`,
+        `the details of this error were hidden from a user: ${printable(this.#log.errors?.text(text) ?? text, LOGGED_CHARACTERS_MAX)}${more}`,
       ),
     )
   }

@@ -89,6 +89,18 @@ export interface LogScope {
    * such as `fabric.gossip` or `core.transport.circuit_breaker`.
    */
   scope(name: string): LogScope
+  /** The forms in which this program logs and measures errors. Browsers have none. */
+  readonly errors?: ErrorForms | undefined
+}
+
+/** Removes the application's values from errors, for every place but the record of their job. */
+export interface ErrorForms {
+  /** Whether only the class, the code and the place of an error are kept. */
+  readonly isStrict: boolean
+  /** @param thrown The error of this text, which supplies the class and the code. */
+  text(text: string, thrown?: unknown): string
+  /** Returns an error with the same stack frames, and with the forms of all its messages. */
+  copy(thrown: unknown): Error
 }
 
 export interface Env {

@@ -41,6 +41,7 @@ export {
 export * from './defined.ts'
 export * from './development.ts'
 export * from './env/console-log.ts'
+export * from './env/logged-error.ts'
 export * from './env/open-telemetry-global.ts'
 export * from './env/silent-log.ts'
 export * from './env/tracer.ts'

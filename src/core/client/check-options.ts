@@ -41,6 +41,7 @@ export const CONNECTION_RULES = {
   connectTimeoutMs: is.milliseconds,
   pendingMax: is.count,
   raiseRemoteFailures: is.flag,
+  withholdErrorMessages: is.flag,
   logDebugScopes: is.texts,
   env: is.object,
   program: is.object,

@@ -64,6 +64,11 @@ export interface ClientOptions {
    */
   readonly logDebugScopes?: readonly string[] | undefined
   /**
+   * Logs and traces only the class, code and place of an error, like the node's setting of this
+   * name. The build for browsers logs whole errors.
+   */
+  readonly withholdErrorMessages?: boolean | undefined
+  /**
    * The clock, random number source and logger. Tests can pass virtual ones. By default, warnings
    * and errors go to the console.
    */

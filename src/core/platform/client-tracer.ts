@@ -3,18 +3,20 @@
  * application has registered an SDK.
  */
 import * as api from '@opentelemetry/api'
-import type { Clock, Tracer } from '../base/index.ts'
+import type { Env, Tracer } from '../base/index.ts'
 import {
   createBaggageCarrier,
   createOpenTelemetryRecorder,
   createTracer,
+  errorFormsOf,
 } from '../telemetry/index.ts'
 
-export function createClientTracer(clock: Clock): Tracer {
+export function createClientTracer({ clock, log }: Env): Tracer {
   const recorder = createOpenTelemetryRecorder({ api, tracer: api.trace.getTracer('mpreg') })
   const carrier = createBaggageCarrier(api)
   return createTracer({
     clock,
+    errors: errorFormsOf(log),
     node: () => 'client',
     recorder: () => recorder,
     carrier: () => carrier,

@@ -152,6 +152,10 @@ const logging = {
     'text',
     'Format of log lines: plain text, or one JSON object per line.',
   ),
+  withholdErrorMessages: optional(
+    boolean(),
+    'Keep only the class, code and place of an error outside the record of its job: in logs, measurements, alerts and traces, and for readers.',
+  ),
 } satisfies Fields
 
 const transport = {

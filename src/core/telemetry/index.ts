@@ -207,6 +207,7 @@ export {
   type Outlet,
   type SlowConsumerWatch,
 } from './doctor/watches/slow-consumers.ts'
+export * from './errors/error-forms.ts'
 export { strictErrorText } from './errors/strict-error.ts'
 export { EvidenceRefusedError } from './evidence.ts'
 export {

@@ -22,6 +22,7 @@
 import {
   type Clock,
   describeThrown,
+  type ErrorForms,
   isThenable,
   type LogLevel,
   type LogScope,
@@ -52,6 +53,8 @@ export interface LogOptions {
   readonly format?: LogFormat
   /** Whether to colour the level in text lines with ANSI codes. */
   readonly colour?: boolean
+  /** Without these, errors are written with their values. */
+  readonly errors?: ErrorForms
 }
 
 export interface LogSnapshot {
@@ -84,7 +87,7 @@ export interface Log {
 }
 
 export function createLog(options: LogOptions): Log {
-  const { clock, scopes: names = createLogScopes(), sink } = options
+  const { clock, errors, scopes: names = createLogScopes(), sink } = options
   const render = options.format === 'json' ? renderJson : textRenderer(options.colour ?? false)
   const lines: Record<LogLevel, number> = {
     TRACE: 0,
@@ -102,6 +105,7 @@ export function createLog(options: LogOptions): Log {
   const ring = createLogRing(names)
 
   const core: LogCore = {
+    errors,
     admits: (wanted) => severity[wanted] >= severity[level],
     admitsDebugOf: (scope) =>
       severity.DEBUG >= severity[level] ||
@@ -113,7 +117,9 @@ export function createLog(options: LogOptions): Log {
         level: recordLevel,
         scope,
         message: maskCredentials(message),
-        ...(cause !== undefined && { error: maskCredentials(describeCause(cause)) }),
+        ...(cause !== undefined && {
+          error: maskCredentials(describeCause(errors?.copy(cause) ?? cause)),
+        }),
       }
       ring.keep(line)
       if (deliver(sink, render(line))) return
@@ -156,6 +162,7 @@ export function createLog(options: LogOptions): Log {
 }
 
 interface LogCore {
+  readonly errors: ErrorForms | undefined
   admits(level: LogLevel): boolean
   admitsDebugOf(scope: string): boolean
   write(level: LogLevel, scope: string, message: string, cause?: unknown): void
@@ -166,12 +173,14 @@ interface LogCore {
 class ComponentLog implements LogScope {
   debugOn = false
   traceOn = false
+  readonly errors: ErrorForms | undefined
   readonly #name: string
   readonly #core: LogCore
 
   constructor(name: string, core: LogCore) {
     this.#name = name
     this.#core = core
+    this.errors = core.errors
     this.refresh()
   }
 

@@ -87,6 +87,7 @@ export async function createServerlessNode(
         jobOutcomeSeconds,
         jobOutcomesMax,
         name: given.name ?? undefined,
+        withholdErrorMessages: alone.settings.withholdErrorMessages,
       },
       databaseConnectionsMax: databaseConnectionsMax ?? undefined,
       defaults: defaults ?? undefined,

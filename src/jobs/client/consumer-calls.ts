@@ -4,6 +4,7 @@ import {
   describeThrown,
   type Env,
   type LogScope,
+  loggedMessage,
 } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { isPassing, ResultUnknownError } from '../../core/client/errors.ts'
@@ -97,7 +98,7 @@ export class ConsumerCalls {
         this.log.error(`consumer of queue ${this.queue} failed on ${message.messageId}`, error)
       // Log only the error's message, because the stack of a remote error shows only this client,
       // and the next attempt may fail in the same way.
-      else this.log.error(`consumer of queue ${this.queue}: ${describeThrown(error).message}`)
+      else this.log.error(`consumer of queue ${this.queue}: ${loggedMessage(this.log, error)}`)
     } catch (other) {
       this.log.error('onError failed', other)
     }

@@ -363,7 +363,12 @@ class RejectionHints {
   async reject(kwargs: Readonly<Record<string, unknown>>, thrown: unknown): Promise<unknown> {
     const frame = this.#taken.takes_frame && frameOf(storedError(thrown))
     const shown = this.#taken.takes_cause ? innermostCause(thrown) : thrown
-    const cause = !Object.is(shown, thrown) && errorLine(shown)
+    const { errors } = this.#calls.log
+    // The node gets only the message of this error, and a strict form needs its class and its code.
+    const cause =
+      errors?.isStrict && this.#taken.takes_cause
+        ? errors.text(errorLine(thrown), thrown)
+        : !Object.is(shown, thrown) && errorLine(shown)
     try {
       const hinted = { ...kwargs, ...(frame && { frame }), ...(cause && { cause }) }
       this.#taken = (await this.#calls.ask('queue_nack', hinted)) as TakenHints

@@ -7,7 +7,8 @@ import type { PostgresPool } from '../storage/index.ts'
 import type { WorkflowClient } from '../workflows/start-api.ts'
 
 /** Give either `databaseUrl` or `pool`. */
-export interface DatabaseClientOptions extends Pick<ClientOptions, 'contract' | 'tracer'> {
+export interface DatabaseClientOptions
+  extends Pick<ClientOptions, 'contract' | 'tracer' | 'withholdErrorMessages'> {
   /** The URL of the workers' database, or of a pooler in front of it. */
   readonly databaseUrl?: string | undefined
   /** The application's `Pool` of `pg`. The client borrows one connection at a time. */

@@ -9,6 +9,7 @@ import {
   optionProblem,
 } from '../../core/base/index.ts'
 import { contractRule } from '../../core/client/check-options.ts'
+import { errorForms, withErrorForms } from '../../core/telemetry/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { ClientDatabase } from '../storage/for-clients.ts'
 import type { DatabaseClientOptions } from './api.ts'
@@ -20,6 +21,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   clusterId: is.text,
   contract: contractRule,
   tracer: is.object,
+  withholdErrorMessages: is.flag,
   defaults: is.wordOf(...DEFAULTS_RELEASES),
 }
 
@@ -39,10 +41,11 @@ export async function clientParts(
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
   const { defaults = '0.6' } = options
-  const env = createRealEnv({ log: consoleLogWith(undefined) })
+  const errors = errorForms(options.withholdErrorMessages)
+  const env = createRealEnv({ log: withErrorForms(consoleLogWith(undefined), errors) })
   let { tracer } = options
   if (tracer === undefined && isOpenTelemetryRegistered())
-    tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env.clock)
+    tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env)
   const database = new ClientDatabase({
     source: pool ?? databaseUrl,
     cluster: clusterId,

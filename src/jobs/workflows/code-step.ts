@@ -8,6 +8,7 @@ import {
   currentContext,
   foldIds,
   type InContext,
+  loggedError,
   type NestedWork,
   onceResolved,
   runInScope,
@@ -284,10 +285,11 @@ export class CodeStep extends OpenStep {
     if (isTraced) {
       const next = retry === undefined ? 'for good' : 'and is tried again'
       const run = `run ${store.message.messageId} of workflow ${deps.workflow}`
+      const logged = storedError(loggedError(deps.env.log, thrown))
       deps.env.log
         .scope('client.api')
         .warn(
-          `step '${this.name}' of ${run} failed in attempt ${attempt} ${next}: ${storedErrorText(error)}`,
+          `step '${this.name}' of ${run} failed in attempt ${attempt} ${next}: ${storedErrorText(withoutOwnFrames(logged))}`,
         )
     }
     // The code tells an outer step not to retry either. The error of a call does not have it yet.

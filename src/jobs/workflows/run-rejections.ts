@@ -1,5 +1,5 @@
 /** Keeps the rejections that a workflow's function has not handled, so that no process ends. */
-import { hasRejectionListener, type RejectionOwner } from '../../core/base/index.ts'
+import { hasRejectionListener, loggedError, type RejectionOwner } from '../../core/base/index.ts'
 import { storedError, storedErrorText } from '../../core/wire/browser.ts'
 import type { RunDeps } from './open-step.ts'
 import { isCancellation, StepFailedError } from './workflow-errors.ts'
@@ -22,7 +22,7 @@ export class RunRejections implements RejectionOwner {
     this.#unhandled.set(promise, reason)
     // The failure of a step has been logged already. The run may wait for weeks before it ends.
     if (reason instanceof StepFailedError) return
-    const text = storedErrorText(storedError(reason))
+    const text = storedErrorText(storedError(loggedError(env.log, reason)))
     const outlook = hasRejectionListener() ? 'has not awaited' : 'will fail unless it awaits'
     env.log.scope('client.api').warn(`run ${this.#runId} ${outlook} this rejection: ${text}`)
   }

@@ -5,6 +5,8 @@
  * Of several waits for one signal, the oldest gets it. But a wait that has lost a plain
  * `Promise.race` is still open, and it gives way to any newer one.
  */
+
+import { loggedMessage } from '../../core/base/index.ts'
 import { copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { RUN_WAIT_NAMES_MAX, type StepRecord } from '../wire/browser.ts'
 import { AwaitProbe } from './await-probe.ts'
@@ -181,7 +183,9 @@ export class WaitStep extends OpenStep {
       store.history.useSignal(signal.place)
       deps.env.log
         .scope('client.api')
-        .warn(`run ${store.message.messageId} skips a signal: ${error.message}`)
+        .warn(
+          `run ${store.message.messageId} skips a signal: ${loggedMessage(deps.env.log, error)}`,
+        )
       return undefined
     }
   }

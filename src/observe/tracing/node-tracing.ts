@@ -10,6 +10,7 @@ import {
   createBaggageCarrier,
   createOpenTelemetryRecorder,
   createTracer,
+  errorFormsOf,
   type SpanRecorder,
 } from '../../core/telemetry/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
@@ -77,6 +78,7 @@ export function createNodeTracing({ env, nodeId, settings }: NodeTracingDeps) {
   return {
     tracer: createTracer({
       clock: env.clock,
+      errors: errorFormsOf(env.log),
       node: nodeId,
       recorder: look,
       carrier: () => carrier,

@@ -74,13 +74,18 @@ export const MARKERS = Object.fromEntries(
 
 /** Also finds markers in UTF-16, hex, base64, gzip, and deflated base64. */
 export function markersIn(content: string | Uint8Array): MarkerName[] {
+  const all = readable(content)
+  return MARKER_NAMES.filter((name) => spellings(MARKERS[name]).some((one) => all.includes(one)))
+}
+
+/** Returns the content as text, followed by the parts of it that are compressed. */
+export function readable(content: string | Uint8Array): string {
   const bytes = Buffer.from(content)
   const text = (unpacked(gunzipSync, bytes) ?? bytes).toString('latin1')
   const inflated = (text.match(/[A-Za-z\d+/]{24,}/g) ?? []).map((run) =>
     unpacked(inflateRawSync, Buffer.from(run, 'base64')),
   )
-  const all = text + inflated.join('\n')
-  return MARKER_NAMES.filter((name) => spellings(MARKERS[name]).some((one) => all.includes(one)))
+  return text + inflated.join('\n')
 }
 
 function spellings(marker: string): string[] {

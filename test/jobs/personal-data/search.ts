@@ -12,7 +12,7 @@ import { CLUSTER, type Site, TOKENS } from './site.ts'
 
 /** The contents by place, such as `log of the node`, `postgres job` or `reader /problems`. */
 export type Places = Map<string, (string | Uint8Array)[]>
-export type Findings = Record<string, MarkerName[]>
+export type Findings = Record<string, readonly MarkerName[]>
 type Keep = (place: string, content: string | Uint8Array) => void
 // biome-ignore lint/suspicious/noExplicitAny: the answers have every shape
 type Json = any
@@ -66,7 +66,7 @@ async function subjectsOf({ ask, node }: Site) {
   const work = ((await get(`${ROOT}/work?last=3600`)).work as Json[])
     .filter(({ kind }) => ['call', 'message', 'run', 'step'].includes(kind))
     .map(({ kind, name }) => ({ kind, name }))
-  const queues = node.queues.list().map(({ name }) => name)
+  const queues = node.queues?.list().map(({ name }) => name) ?? []
   const jobs: { name: string; id: string }[] = []
   for (const name of queues) {
     const all: Json[] = (await get(`${ROOT}/queues/${CLUSTER}/${name}/jobs`)).jobs

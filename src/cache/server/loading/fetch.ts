@@ -13,6 +13,7 @@ import {
   type Env,
   emptyClock,
   type LogScope,
+  loggedError,
   type OptionRules,
   onceResolved,
   optionProblem,
@@ -371,7 +372,9 @@ export class Fetching {
       // never see the error.
       if (this.#log.debugOn || before !== undefined)
         this.#oncePerKey.log(text, (more) =>
-          this.#log.warn(`loading ${text} failed: ${errorLine(error)}${more}`),
+          this.#log.warn(
+            `loading ${text} failed: ${errorLine(loggedError(this.#log, error))}${more}`,
+          ),
         )
       return { error }
     }

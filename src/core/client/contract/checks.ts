@@ -4,10 +4,10 @@
  */
 import {
   type Clock,
-  describeThrown,
   type Env,
   isThenable,
   type LogScope,
+  loggedMessage,
   matchesTopicGlob,
   onceResolved,
   type StandardSchema,
@@ -353,7 +353,7 @@ export class ContractChecks {
     if (nowMs < this.#quietUntilMs) return
     this.#quietUntilMs = nowMs + LOG_INTERVAL_MS
     this.log.warn(
-      `an event of ${publisher} is skipped (${this.#eventsSkipped} so far): ${describeThrown(error).message}`,
+      `an event of ${publisher} is skipped (${this.#eventsSkipped} so far): ${loggedMessage(this.log, error)}`,
     )
   }
 

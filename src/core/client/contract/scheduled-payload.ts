@@ -1,4 +1,4 @@
-import { describeThrown } from '../../base/index.ts'
+import { loggedMessage } from '../../base/index.ts'
 import type { ContractChecks } from './checks.ts'
 
 /**
@@ -15,7 +15,7 @@ export async function stripScheduled(
     await checks.sending(queue, payload ?? null, () => {})
   } catch (error) {
     checks.log.warn(
-      `schedule '${schedule}' does not fit the contract, so a worker with this contract will fail at each tick. Correct the schedule: ${describeThrown(error).message}`,
+      `schedule '${schedule}' does not fit the contract, so a worker with this contract will fail at each tick. Correct the schedule: ${loggedMessage(checks.log, error)}`,
     )
   }
   return checks.stripMessage(queue, payload)

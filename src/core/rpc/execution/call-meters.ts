@@ -116,7 +116,7 @@ export class CallMeters {
     closeScope(call, error === undefined)
     const totalMs = firstPartMs - startedMs
     const nestedMs = nested?.unionMs(totalMs)
-    const failure = error === undefined ? '' : failureText(error)
+    const failure = error === undefined ? '' : this.#withCode(failureText(error), error)
     if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
     else if (error instanceof NotAuthorized) this.lost(fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
@@ -155,7 +155,10 @@ export class CallMeters {
       .get(fn)
       ?.series.meter(fn.name, this.#credentials.of(origin, caller, clock.monotonic()))
       .note({
-        error: errorLine(error instanceof RpcError ? error : innermostCause(error)),
+        error: this.#withCode(
+          errorLine(error instanceof RpcError ? error : innermostCause(error)),
+          error,
+        ),
         because: calledFunction(error),
         at: clock.wall(),
         atMs: clock.monotonic(),
@@ -170,6 +173,12 @@ export class CallMeters {
     this.#requests
       .meter(fun, origin)
       .lost(reason, times, typeof error === 'string' ? error : failureText(error))
+  }
+
+  /** The table gets only a text, in which it would not find the code for a strict form. */
+  #withCode(text: string, error: unknown): string {
+    const { errors } = this.#table
+    return errors.isStrict ? errors.text(text, error) : text
   }
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {

@@ -2,7 +2,7 @@
  * The calls that a node's application makes to its own job service pass no executor. They still
  * count among the node's requests, are listed if they fail, and are waited for when the node stops.
  */
-import { errorFrom, LinkedList } from '../../base/index.ts'
+import { errorFrom, LinkedList, loggedError } from '../../base/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import type { CallEnd, CallLedger, RunningCall } from '../call.ts'
 import { isNotable } from './call-examples.ts'
@@ -49,7 +49,8 @@ export class DirectRequests implements CallLedger {
       deps.errors.overran(fun, options.deadlineMs)
     }
     deps.errors.failed()
-    if (log.debugOn) log.debug(`request failed u=${requestId} ${errorLine(end.error)}`)
+    if (log.debugOn)
+      log.debug(`request failed u=${requestId} ${errorLine(loggedError(log, end.error))}`)
     return errorFrom(end.error)
   }
 

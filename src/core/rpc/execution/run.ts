@@ -10,6 +10,7 @@ import {
   type LinkedList,
   type ListHandle,
   type LogScope,
+  loggedError,
   NODE_STOPPED_TEXT,
   readableThrown,
   type TraceSpan,
@@ -385,7 +386,9 @@ export abstract class RequestRun {
     deps.errors.failed()
     this.#error = error ?? errorFrom(error)
     if (log.debugOn)
-      log.debug(`request failed u=${this.request.u} code=${object.code} ${errorLine(error)}`)
+      log.debug(
+        `request failed u=${this.request.u} code=${object.code} ${errorLine(loggedError(log, error))}`,
+      )
     this.span?.fail(errorLine(error))
     this.answerFailure(error, object)
     this.cancellation.abort(errorFrom(error))

@@ -16,7 +16,7 @@ import {
   type StoredError,
 } from '../../wire/index.ts'
 
-const WITHHELD = '(message withheld)'
+export const WITHHELD_TEXT = '(message withheld)'
 const READ_CHARACTERS_MAX = 2_000
 const PLACES_MAX = 5
 const CODES_MAX = 4
@@ -32,6 +32,7 @@ const OWN_TEXTS: ReadonlySet<string> = new Set([
   'No subscribers',
   'Rejected by consumer',
   'a newer run has the same replaceKey',
+  'an operator cancelled it',
   'cancelled',
   'expired',
   'failed',
@@ -47,7 +48,8 @@ const OWN_TEXTS: ReadonlySet<string> = new Set([
   'the run that was waiting for it no longer needs it',
 ])
 
-const OTHER_PLACE = /^(?:HTTP \d{3}(?:: |, after it logged |$)|Command execution failed: )/
+const OTHER_PLACE =
+  /^(?:HTTP \d{3}(?:: |, after it logged |$)|RPC execution failed: |the hook for run \S{1,128} has failed, and is called again: |(?:it waited for )?job \S{1,128} of queue \S{1,256} (?:which )?(?:failed|was cancelled|expired): )/
 /** Any other first word may be a value, as in "Ada: no such customer". */
 const CLASS = /^(?:(?:[A-Z]\w{0,60})?(?:Error|Exception)|error)(?=: |$| [A-Z\d_]{1,64}$)/
 const IDENTIFIER = /^[\w$.-]{1,64}$/
@@ -102,15 +104,18 @@ export function strictErrorText(text: string, error?: StoredError): string {
   if (OWN_TEXTS.has(rest)) return place + rest
   const [known] = STRICT_FORM.exec(rest) ?? []
   if (known !== undefined) return place + known
-  const name = error && IDENTIFIER.test(error.name) ? error.name : CLASS.exec(rest)?.[0]
-  const lowerCase = rest.toLowerCase()
+  const chain = chainOf(error)
+  const telling = chain.findLast((one) => codesOf(one).length > 0) ?? chain[0]
+  const name = telling && IDENTIFIER.test(telling.name) ? telling.name : CLASS.exec(rest)?.[0]
+  const words = [...chain.map(({ message }) => message), rest].join('\n')
+  const lowerCase = words.toLowerCase()
   const codes = new Set([
-    ...(error === undefined ? [] : codesOf(error)),
-    ...(rest.match(KNOWN_CODE) ?? []),
+    ...(telling === undefined ? [] : codesOf(telling)),
+    ...(words.match(KNOWN_CODE) ?? []),
     ...KNOWN_PHRASES.filter((phrase) => lowerCase.includes(phrase.toLowerCase())),
   ])
   const listed = codes.size === 0 ? '' : ` [${[...codes].slice(0, CODES_MAX).join(', ')}]`
-  return `${place}${name ?? 'Error'}${listed} ${WITHHELD}`
+  return `${place}${name ?? 'Error'}${listed} ${WITHHELD_TEXT}`
 }
 
 function splitPlace(text: string): [place: string, rest: string] {
@@ -120,6 +125,13 @@ function splitPlace(text: string): [place: string, rest: string] {
     end += (FAILED_STEP.exec(rest) ?? OTHER_PLACE.exec(rest))?.[0].length ?? 0
   }
   return [text.slice(0, end), text.slice(end)]
+}
+
+/** Returns an error and its causes, without those that only say where it has happened. */
+function chainOf(error: StoredError | undefined): StoredError[] {
+  if (error === undefined) return []
+  const isWrapper = error.cause && (error.code === 'step_failed' || error.code === 'job_failed')
+  return [...(isWrapper ? [] : [error]), ...chainOf(error.cause)]
 }
 
 function codesOf({ code, numericCode, status, statusCode = Number(status) }: StoredError) {

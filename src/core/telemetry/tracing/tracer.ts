@@ -9,6 +9,7 @@
  */
 import type {
   Clock,
+  ErrorForms,
   SpanAttributes,
   SpanInit,
   TraceContext,
@@ -16,12 +17,13 @@ import type {
   TraceSpan,
 } from '../../base/index.ts'
 import { isSampled, type TraceHop } from '../../wire/index.ts'
-import { measuredError } from '../work/measured-error.ts'
+import { keptError, REDACTED } from '../errors/error-forms.ts'
 import type { BaggageCarrier, RecordedSpan, SpanRecorder } from './recorder.ts'
 import { createSpanClock } from './span-clock.ts'
 
 export interface TracerDeps {
   readonly clock: Clock
+  readonly errors?: ErrorForms
   /** Returns the node that is named in reports. */
   readonly node: () => string
   /** Called for each request. If it returns undefined, spans are not recorded. */
@@ -36,11 +38,12 @@ const UNFINISHED = 'not finished'
 export function createTracer({
   carrier = () => undefined,
   clock,
+  errors = REDACTED,
   node,
   recorder,
 }: TracerDeps): Tracer {
   const now = createSpanClock(clock)
-  const deps = { carrier, clock, node, now, recorder }
+  const deps = { carrier, clock, errors, node, now, recorder }
   return {
     begins: () => recorder()?.samples() === true,
     start(context, init) {
@@ -213,7 +216,7 @@ class Span implements TraceSpan {
   }
 
   fail(reason: string): void {
-    this.#failure ??= measuredError(reason, FAILURE_CHARACTERS_MAX)
+    this.#failure ??= keptError(this.#deps.errors, reason, FAILURE_CHARACTERS_MAX)
     // OpenTelemetry requires this attribute on a failed span, and defines the fallback value.
     if (!this.#hasErrorType) this.#recorded?.set({ 'error.type': '_OTHER' })
   }

@@ -8,7 +8,7 @@
  * "Forward Decay", 2009). A stratum has *all* its cases above some rank, its floor. So the cases of
  * several strata or nodes that lie above their highest floor are again a fair sample.
  */
-import { type Clock, copiedText } from '../../base/index.ts'
+import { type Clock, copiedText, type ErrorForms } from '../../base/index.ts'
 import {
   attributesFrom,
   type CaseAttribute,
@@ -17,7 +17,7 @@ import {
   type WorkLabels,
   type WorkSubject,
 } from '../../wire/index.ts'
-import { measuredError } from './measured-error.ts'
+import { keptError, REDACTED } from '../errors/error-forms.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 
 export interface RankedCase extends WorkCase {
@@ -66,6 +66,7 @@ export class CaseSamples {
   /** The cases that were left out because there was no room for another stratum. */
   overflows = 0
   readonly #clock: Clock
+  readonly #errors: ErrorForms
   readonly #nodeName: () => string
   readonly #kinds = new Map<WorkKind, Map<string, Map<number, Stratum>>>()
   #strataCount = 0
@@ -74,8 +75,9 @@ export class CaseSamples {
   /** What the latest successful {@link draws} has chosen. */
   #drawn: { readonly stratum: Stratum; readonly rankMs: number; readonly endMs: number } | undefined
 
-  constructor(clock: Clock, nodeName: () => string) {
+  constructor(clock: Clock, nodeName: () => string, errors = REDACTED) {
     this.#clock = clock
+    this.#errors = errors
     this.#nodeName = nodeName
   }
 
@@ -107,7 +109,7 @@ export class CaseSamples {
     const { endMs, rankMs, stratum } = this.#drawn
     this.#drawn = undefined
     const id = copiedText(given.id, NAME_CHARACTERS_MAX)
-    const work = { ...given, id, error: measuredError(given.error, NAME_CHARACTERS_MAX) }
+    const work = { ...given, id, error: keptError(this.#errors, given.error, NAME_CHARACTERS_MAX) }
     const at = stratum.kept.findLastIndex((one) => one.rankMs > rankMs) + 1
     stratum.kept.splice(at, 0, { rankMs, endMs, work })
     this.#trim(stratum, endMs)

@@ -6,8 +6,9 @@
  * interval, only the top rows are reported and the rest is added to "other" rows, so sums stay
  * exact. Reported rows keep their places for the next interval, and all others give them up.
  */
-import { copiedText } from '../../base/index.ts'
+import { copiedText, type ErrorForms } from '../../base/index.ts'
 import { OTHER_WORK, type WorkCell, type WorkLabels } from '../../wire/index.ts'
+import { REDACTED } from '../errors/error-forms.ts'
 import { groupRows } from './cells.ts'
 import type { TableKind, TableRow } from './kinds.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
@@ -39,15 +40,33 @@ interface Candidate {
   readonly cell: WorkCell
 }
 
+/** MPREG words the errors of these kinds itself, without any text of the application. */
+const OWN_WORDS: readonly TableKind[] = [
+  'connection',
+  'database',
+  'dependency',
+  'link_call',
+  'lock',
+  'queue_outcome',
+  'storage',
+]
+
 export class KindRows<Kind extends TableKind = TableKind> {
   readonly #kind: Kind
+  readonly #errors: ErrorForms | undefined
   /** The tracked rows by name, and then by the key of their labels. */
   readonly #names = new Map<string, Map<string, Tally>>()
   readonly #noted = new NotedFailures()
   #size = 0
 
-  constructor(kind: Kind) {
+  constructor(kind: Kind, errors: ErrorForms = REDACTED) {
     this.#kind = kind
+    this.#errors = errors.isStrict && !OWN_WORDS.includes(kind) ? errors : undefined
+  }
+
+  /** Applies `withholdErrorMessages`. Each row applies the default form by itself. */
+  withheld(error: string): string {
+    return this.#errors?.text(error) ?? error
   }
 
   /**

@@ -45,7 +45,6 @@ it.each([
   'The "path" argument must be of type string. Received undefined',
   "ENOENT: no such file or directory, open '/app/src/UserService.ts'",
   'cannot reach ws://10.0.0.7:9001: connection refused',
-  'no mailbox ada@example.com',
   'order 9b2f6c1e-7d3a-4c58-9e21-0a1b2c3d4e5f failed in fulfil/print-label',
 ])('keeps %s', (text) => {
   expect(measuredError(text, 300)).toBe(text)

@@ -1,9 +1,11 @@
 /**
- * The form in which measurements keep the text of an error. They reach dashboards, alerts and
- * models, so the text loses the parts in which Node.js and HTTP clients quote URLs, headers, bodies
- * and arguments. The caller of a function, and the record of a job, get the whole error.
+ * The default form of an error's text, which logs and measurements keep. They reach dashboards,
+ * alerts and models, so the text loses the parts in which Node.js and HTTP clients quote URLs,
+ * headers, bodies and arguments, and those in which databases and validators quote values. The
+ * caller of a function, and the record of a job, get the whole error.
  */
 import { copiedText, withoutRandomTokens } from '../../base/index.ts'
+import { withoutQuotedValues } from '../errors/quoted-values.ts'
 
 /** A text is cut only after its values are gone, but no more than this is read. */
 const READ_CHARACTERS_MAX = 2_000
@@ -38,13 +40,17 @@ const RECEIVED = /(?<=\.) Received (?!undefined|null).*/s
 const REFUSED_URL = /(?<=Failed to parse URL from |Invalid URL: ).+/s
 
 export function measuredError(text: string, charactersMax: number): string {
-  let rest = text.slice(0, READ_CHARACTERS_MAX)
-  if (!MAY_QUOTE.test(rest)) return copiedText(rest, charactersMax)
+  const read = text.slice(0, READ_CHARACTERS_MAX)
+  return copiedText(withoutQuotedValues(withoutRequests(read)), charactersMax)
+}
+
+function withoutRequests(text: string): string {
+  if (!MAY_QUOTE.test(text)) return text
   // JSON may escape its slashes, and a URL inside another one is percent-encoded.
-  rest = rest.replaceAll('\\/', '/').replace(ENCODED_URL, decoded).replace(WORD, withoutPath)
+  let rest = text.replaceAll('\\/', '/').replace(ENCODED_URL, decoded).replace(WORD, withoutPath)
   for (const [value, blank] of QUOTED_VALUES) rest = rest.replace(value, blank)
   if (ABOUT_ARGUMENT.test(rest)) rest = rest.replace(RECEIVED, '')
-  return copiedText(rest.replace(REFUSED_URL, startOf), charactersMax)
+  return rest.replace(REFUSED_URL, startOf)
 }
 
 /** Only the delimiters are decoded, because other sequences may be malformed. */

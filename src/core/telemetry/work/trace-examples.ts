@@ -8,9 +8,16 @@
  *
  * The list of refused, failed and slow calls refers to the same spans.
  */
-import { BoundedQueue, type Clock, copiedText, RecentSet, TokenBucket } from '../../base/index.ts'
+import {
+  BoundedQueue,
+  type Clock,
+  copiedText,
+  type ErrorForms,
+  RecentSet,
+  TokenBucket,
+} from '../../base/index.ts'
 import type { CallOutcomeKind, WorkSpan } from '../../wire/index.ts'
-import { measuredError } from './measured-error.ts'
+import { keptError, REDACTED } from '../errors/error-forms.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
 import type { WorkMeter } from './work-meter.ts'
 
@@ -44,6 +51,7 @@ export class TraceExamples {
   /** Asks another node to keep a trace. It is set once the node has joined the fabric. */
   keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
   readonly #clock: Clock
+  readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
   readonly #kept = new SpanRing(KEPT_MAX)
   readonly #listed = new BoundedQueue<ListedCall>(LISTED_MAX)
@@ -57,8 +65,9 @@ export class TraceExamples {
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, errors = REDACTED) {
     this.#clock = clock
+    this.#errors = errors
     this.#awaited = new RecentSet(clock, { keysMax: KEPT_MAX, windowMs: AWAITED_MS })
     this.#failures = new TokenBucket(clock, KEEPING_RATE)
     this.#slow = new TokenBucket(clock, KEEPING_RATE)
@@ -100,7 +109,7 @@ export class TraceExamples {
 
   /** Returns the spans with these ids and all the spans below them that this node has. */
   find(ids: readonly string[]): WorkSpan[] {
-    return this.#below(ids, [this.#kept, this.#recent]).map(shown)
+    return this.#below(ids, [this.#kept, this.#recent]).map((span) => shown(span, this.#errors))
   }
 
   list(call: ListedCall): void {
@@ -109,7 +118,9 @@ export class TraceExamples {
 
   /** Returns the latest calls that were refused, failed or were slow, newest first. */
   listed(): ListedCall[] {
-    return [...this.#listed].reverse().map((call) => ({ ...call, span: shown(call.span) }))
+    return [...this.#listed]
+      .reverse()
+      .map((call) => ({ ...call, span: shown(call.span, this.#errors) }))
   }
 
   /** Keeps the span of a slow command that ran here for another node, which lists the call. */
@@ -120,7 +131,9 @@ export class TraceExamples {
   /** Returns the spans of the calls that may have blocked this node, the latest start first. */
   notable(): WorkSpan[] {
     const listed = [...this.#listed].map(({ span }) => span)
-    return [...listed, ...this.#slowCommands].sort((a, b) => b.at - a.at).map(shown)
+    return [...listed, ...this.#slowCommands]
+      .sort((a, b) => b.at - a.at)
+      .map((span) => shown(span, this.#errors))
   }
 
   /** Keeps the spans with these ids and all the spans below them. */
@@ -166,9 +179,9 @@ export class TraceExamples {
 }
 
 /** A step may fail after its span was added, so errors lose their values when the span is read. */
-function shown(span: WorkSpan): WorkSpan {
+function shown(span: WorkSpan, errors: ErrorForms): WorkSpan {
   const measured = <Part extends { readonly error: string }>(part: Part): Part =>
-    part.error ? { ...part, error: measuredError(part.error, ERROR_CHARACTERS_MAX) } : part
+    part.error ? { ...part, error: keptError(errors, part.error, ERROR_CHARACTERS_MAX) } : part
   return { ...measured(span), steps: span.steps.map(measured) }
 }
 

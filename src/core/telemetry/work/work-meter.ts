@@ -57,7 +57,7 @@ export class WorkMeter {
   failedOn(subject: string | undefined, error: string, totalMs?: number, nestedMs = 0): void {
     const tally = this.#current(true)
     tally.count(1, 0)
-    tally.failed(error, subject)
+    tally.failed(this.#rows.withheld(error), subject)
     if (totalMs !== undefined) tally.took(totalMs, nestedMs, 1)
   }
 
@@ -65,12 +65,12 @@ export class WorkMeter {
   allFailed(times: number, error: string): void {
     const tally = this.#current(true)
     tally.count(times, 0)
-    tally.failed(error, undefined, times)
+    tally.failed(this.#rows.withheld(error), undefined, times)
   }
 
   /** Records the failure of an operation that was counted when it began. */
   failedLater(error: string): void {
-    this.#current(true).failed(error)
+    this.#current(true).failed(this.#rows.withheld(error))
   }
 
   /** Notes that the caller of a failed operation has succeeded all the same. */
@@ -92,7 +92,8 @@ export class WorkMeter {
 
   /** Notes the time and the cause of a failure. {@link failed} must follow, and counts it. */
   note(failure: NotedFailure): void {
-    this.#rows.note(this.name, this.#current(true), failure)
+    const error = this.#rows.withheld(failure.error)
+    this.#rows.note(this.name, this.#current(true), { ...failure, error })
   }
 
   /** Records how long an operation waited before it began. This does not count the operation. */
@@ -108,7 +109,11 @@ export class WorkMeter {
   /** Records work that was not done. */
   lost(reason: LossReason, times = 1, error?: string): void {
     // A million topics without subscribers must not use up the room that is reserved for failures.
-    this.#current(reason !== 'no_subscriber').lost(reason, times, error)
+    this.#current(reason !== 'no_subscriber').lost(
+      reason,
+      times,
+      error && this.#rows.withheld(error),
+    )
   }
 
   #current(isNotable: boolean): Tally {

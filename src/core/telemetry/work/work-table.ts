@@ -3,7 +3,7 @@
  * resources and changes. Detectors, history and Prometheus read it as a {@link WorkFeed}. The
  * monitoring routes and the doctor's rules read its {@link WorkTable.recent recent rows}.
  */
-import { BoundedQueue, type Cancel, type Env } from '../../base/index.ts'
+import { BoundedQueue, type Cancel, type Env, type ErrorForms } from '../../base/index.ts'
 import {
   type ResourceReading,
   WORK_KINDS,
@@ -12,6 +12,7 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../wire/index.ts'
+import { errorFormsOf } from '../errors/error-forms.ts'
 import { WaitSources } from '../waits/wait-sources.ts'
 import { CaseSamples } from './case-samples.ts'
 import { KindRows } from './kind-rows.ts'
@@ -35,11 +36,10 @@ export class WorkTable implements WorkFeed {
   readonly examples: TraceExamples
   readonly cases: CaseSamples
   readonly waits: WaitSources
+  readonly errors: ErrorForms
   readonly #env: Env
   readonly #nodeName: () => string
-  readonly #rows = new Map<TableKind, KindRows>(
-    [...WORK_KINDS, ...LOCAL_KINDS].map((kind) => [kind, new KindRows(kind)]),
-  )
+  readonly #rows = new Map<TableKind, KindRows>()
   readonly #recent = new Map<TableKind, RecentRows>()
   readonly #resourceReaders = new Set<() => readonly ResourceReading[]>()
   readonly #levelReaders = new Set<() => readonly LevelReading[]>()
@@ -52,8 +52,11 @@ export class WorkTable implements WorkFeed {
   constructor(env: Env, nodeName: () => string) {
     this.#env = env
     this.#nodeName = nodeName
-    this.examples = new TraceExamples(env.clock)
-    this.cases = new CaseSamples(env.clock, nodeName)
+    this.errors = errorFormsOf(env.log)
+    for (const kind of [...WORK_KINDS, ...LOCAL_KINDS])
+      this.#rows.set(kind, new KindRows(kind, this.errors))
+    this.examples = new TraceExamples(env.clock, this.errors)
+    this.cases = new CaseSamples(env.clock, nodeName, this.errors)
     this.waits = new WaitSources(env)
     this.origins = new WorkOrigins(nodeName)
     for (const kind of RECENT_KINDS)

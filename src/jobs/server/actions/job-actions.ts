@@ -134,6 +134,7 @@ export const jobActions = [
     title: 'Send signal',
     description: 'Send a signal to runs of a workflow that have not ended',
     done: 'asked to signal runs',
+    privateInputs: ['value'],
     permission: 'operate',
     input: {
       job_ids: jobIds('Ids of the runs'),

@@ -2,7 +2,7 @@
 import { Type } from 'typebox'
 import { type ActionSubject, actionsOn } from '../../../cluster/contract/index.ts'
 import { counted, KeyedMutex } from '../../../core/base/index.ts'
-import { errorKind } from '../../../core/telemetry/index.ts'
+import { isErrorLike } from '../../../core/telemetry/index.ts'
 import { MpregError } from '../../../core/wire/index.ts'
 import {
   QUEUE_OPERATIONS,
@@ -373,18 +373,18 @@ async function lettersOf(
   isResumed = false,
 ): Promise<string[]> {
   const chosen = wanted && new Set(wanted)
-  const kind = error === undefined ? undefined : errorKind(error)
   const found = (await queue.operations.letters())
     .filter(
       (letter) =>
         chosen?.has(letter.id) !== false &&
         letter.id.endsWith(idEnd) &&
-        (kind === undefined || errorKind(letter.error) === kind) &&
+        (error === undefined || isErrorLike(letter.error, error)) &&
         (chosen !== undefined || !isResumed || letter.diedAt <= at),
     )
     .map(({ id }) => id)
   if (found.length > 0 || isResumed) return found
-  const which = error === undefined ? '' : ` with the error "${error}"`
+  // The refusal goes into the audit log, so it does not repeat a text that may name a customer.
+  const which = error === undefined ? '' : ' with that error'
   throw new NothingToChangeError(
     chosen === undefined
       ? `${queue.name} has no dead letters${which}`

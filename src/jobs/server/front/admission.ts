@@ -14,7 +14,7 @@
  * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
  * behind it, so a burst gets the same results as the same sends made one after another.
  */
-import { isThenable } from '../../../core/base/index.ts'
+import { isThenable, loggedError } from '../../../core/base/index.ts'
 import {
   errorLine,
   type QueueRefusal,
@@ -320,7 +320,9 @@ function deliverAtOnce(state: QueueState, message: QueueMessage): QueueSendResul
       const answer = deliver?.({ ...message, attempt: 1 })
       if (isThenable(answer))
         answer.then(undefined, (error: unknown) =>
-          log.warn(`subscriber ${subscriberId} of queue ${name} failed: ${errorLine(error)}`),
+          log.warn(
+            `subscriber ${subscriberId} of queue ${name} failed: ${errorLine(loggedError(log, error))}`,
+          ),
         )
       delivered.push(subscriberId)
     } catch (error) {

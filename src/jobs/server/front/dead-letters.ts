@@ -2,7 +2,7 @@
  * Holds the dead letters of a queue. The oldest are dropped to make room for newer ones. Each has a
  * number that identifies it in the store of a durable queue.
  */
-import { copiedText } from '../../../core/base/index.ts'
+import { copiedText, type ErrorForms } from '../../../core/base/index.ts'
 import {
   CONSUMER_DISCONNECTED,
   CONSUMER_SILENT,
@@ -25,13 +25,14 @@ export interface NumberedLetter {
 export class DeadLetters {
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
-  readonly #errors = new ErrorCounts()
+  readonly #errors: ErrorCounts
   /** The ids of the dead letters that an operator is moving to another queue. */
   readonly #reserved = new Set<string>()
   /** The ids of the letters that have a `replace_key`, by that key. */
   readonly #byReplaceKey = new Map<string, Set<string>>()
 
-  constructor(queue: string) {
+  constructor(queue: string, forms: ErrorForms | undefined) {
+    this.#errors = new ErrorCounts(forms)
     this.#queue = queue
   }
 

@@ -1,6 +1,7 @@
 /** Lists jobs and describes them, in the same way for every {@link JobStore}. */
 
-import { errorPattern } from '../../../core/telemetry/index.ts'
+import type { ErrorForms } from '../../../core/base/index.ts'
+import { hasErrorPattern } from '../../../core/telemetry/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../storage/index.ts'
 import {
@@ -38,15 +39,22 @@ export const STORED_STATES: readonly string[] = [...OPEN_STATES, ...ENDED_STATES
 /** The start of the year 10000, and a text that sorts after every id. */
 export const LATEST: JobScan['before'] = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
-/** Lists a page of jobs. The caller must have validated the query. */
-export async function listJobs(store: JobStore, query: JobQuery): Promise<JobPage> {
+/**
+ * Lists a page of jobs. The caller must have validated the query.
+ * @param forms Given for a reader, who could otherwise guess a value by searching for it.
+ */
+export async function listJobs(
+  store: JobStore,
+  query: JobQuery,
+  forms?: ErrorForms,
+): Promise<JobPage> {
   const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, until } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
   const ids = id === undefined ? running : [id]
   const filter = { ids, key, states: statesOf(query), sinceMs: millisecondsOf(since) }
   let before = until === undefined ? LATEST : { ...LATEST, submittedMs: millisecondsOf(until) }
   if (cursor !== undefined) before = positionIn(cursor)
-  const isWanted = matcherOf(query)
+  const isWanted = matcherOf(query, forms)
   const found: ScannedJob[] = []
   // The small first scan fills the page, unless a filter has no index.
   for (const max of [limit + 1, EXAMINED_MAX - limit - 1]) {
@@ -106,7 +114,7 @@ export async function describeJob(
   id: string,
   options: DescribeOptions,
 ): Promise<JobDetails | null> {
-  const { withData } = options
+  const { withData, withErrors = withData } = options
   const origin = new RunOrigin()
   const [job, [report], parents, steps] = await Promise.all([
     store.stored(id),
@@ -123,7 +131,7 @@ export async function describeJob(
     ...(origin.releases.size > 0 && { releases: [...origin.releases] }),
     ...(input && { kept_input: input }),
     attempt_log: attemptLog,
-    ...(withData && (await errorDetailsOf(store, job))),
+    ...(withErrors && (await errorDetailsOf(store, job))),
     progress: report.progress,
     parents,
     children,
@@ -223,16 +231,21 @@ function statesOf({ error, open, state }: JobQuery): readonly string[] {
   return [state === 'waiting' || state === 'running' ? 'queued' : state]
 }
 
-function matcherOf({ error, key, open, state }: JobQuery): (job: ScannedJob) => boolean {
+function matcherOf(
+  { error, key, open, state }: JobQuery,
+  forms?: ErrorForms,
+): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
+  const formOf = (found: string | null) => found && (forms?.text(found) ?? found)
   const isSought = (found: string | null): boolean =>
-    found !== null && (found.toLowerCase().includes(text ?? '') || errorPattern(found) === error)
+    found !== null &&
+    (found.toLowerCase().includes(text ?? '') || hasErrorPattern(found, error ?? ''))
   return (job) =>
     !job.id.startsWith(JOB_RELAY_PREFIX) &&
     (state === undefined || job.state === state) &&
     (open !== true || isOpenJob(job.state as JobState)) &&
     (key === undefined || job.key === key) &&
-    (text === undefined || isSought(listedError(job)))
+    (text === undefined || isSought(formOf(listedError(job))))
 }
 
 function listedError({ error, state }: ScannedJob): string | null {

@@ -27,12 +27,14 @@ const UNUSED = { is_unused: true } as const
 export interface DescribeOptions {
   /** Whether to include the payload, results and stack traces. */
   readonly withData: boolean
+  /** Whether to include stack traces and causes even without the other data. */
+  readonly withErrors?: boolean
 }
 
 export async function describeSteps(
   store: JobStore,
   id: string,
-  { withData }: DescribeOptions,
+  { withData, withErrors = withData }: DescribeOptions,
   origin: RunOrigin,
 ): Promise<Pick<JobDetails, 'cancel_asked_at' | 'signals' | 'step_count' | 'steps'>> {
   const signals = await signalsOf(store, id)
@@ -60,7 +62,7 @@ export async function describeSteps(
     steps: [...steps.values()]
       .sort((a, b) => a.started_at - b.started_at)
       .slice(-LISTED_MAX)
-      .map((step) => ({ ...step, ...(withData && errors.of(step.name)) })),
+      .map((step) => ({ ...step, ...(withErrors && errors.of(step.name)) })),
     step_count: steps.size,
     ...(cancel && { cancel_asked_at: cancel.at }),
     signals: signals

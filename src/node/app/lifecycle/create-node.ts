@@ -37,7 +37,7 @@ import {
   type Settings,
   type SettingsInput,
 } from '../../../core/settings/index.ts'
-import { createDiagnostics, createLog } from '../../../core/telemetry/index.ts'
+import { createDiagnostics, createLog, errorForms } from '../../../core/telemetry/index.ts'
 import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ExactWorkflows } from '../../../jobs/workflows/workflow-api.ts'
@@ -233,6 +233,7 @@ async function assemble(
     scopes: declarations.logScopes,
     sink: deps.logSink ?? createStreamSink(process.stderr),
     format: settings.logFormat,
+    errors: errorForms(settings.withholdErrorMessages),
   })
   const env: Env =
     deps.env === undefined

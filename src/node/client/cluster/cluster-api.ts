@@ -38,6 +38,7 @@ type NodeOptions = Pick<
   | 'pendingMax'
   | 'raiseRemoteFailures'
   | 'logDebugScopes'
+  | 'withholdErrorMessages'
   | 'env'
   | 'program'
   | 'release'

@@ -8,7 +8,7 @@
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import type { Piscina } from 'piscina'
-import { type LogScope, markAnswered, silentLog } from '../../../core/base/index.ts'
+import { type LogScope, loggedError, markAnswered, silentLog } from '../../../core/base/index.ts'
 import type { WorkMeter } from '../../../core/telemetry/index.ts'
 import {
   answeredError,
@@ -126,7 +126,7 @@ export function createWorkerPool(options: WorkerPoolOptions) {
         if (log.debugOn) log.debug(`task ended ${task}`)
         return outcome.value
       } catch (error) {
-        if (log.debugOn) log.debug(`task failed ${task}: ${errorLine(error)}`)
+        if (log.debugOn) log.debug(`task failed ${task}: ${errorLine(loggedError(log, error))}`)
         throw error
       }
     },

@@ -33,6 +33,8 @@ export interface Work {
    */
   plan?(): Promise<OrderOutcome>
   run(): Promise<OrderOutcome>
+  /** Whether the input has a customer's data. */
+  readonly isPrivate?: boolean
 }
 
 type Resume = (order: ActionOrder, plan: string | null) => Promise<OrderOutcome>
@@ -116,10 +118,12 @@ export class ActionJournal {
 
   async #begin(key: string, begun: StoredOrder, work: Work): Promise<OrderOutcome> {
     if (this.#keys === undefined) return this.#end(key, begun, work.run)
-    const planned = await work.plan?.()
+    const isWithheld = work.isPrivate === true && this.#log.errors?.isStrict === true
+    const order = isWithheld ? { ...begun.order, input: {} } : begun.order
+    const planned = isWithheld ? undefined : await work.plan?.()
     // Store a plan even if the preview was refused. Whatever was missing, such as another node's
     // queue, may appear before the action runs.
-    const kept = { ...begun, plan: planned === undefined ? null : planOf(begun.order, planned) }
+    const kept = { ...begun, order, plan: planned === undefined ? null : planOf(order, planned) }
     await this.#persist(key, kept)
     return this.#end(key, kept, work.run)
   }

@@ -79,6 +79,7 @@ export class ActionRunner {
         plan: () => this.#preview(action, order),
       }),
       run: () => this.#run(action, order, via),
+      isPrivate: action.definition.privateInputs?.some((name) => name in order.input) === true,
     })
     if (action.definition.isAwaited === true) return work
     return this.#withinTime(work, { ...order, id: this.#journal.recordId(order) })
@@ -216,7 +217,12 @@ export class ActionRunner {
         audit_id: order.id,
       }
     if (action !== undefined && plan !== null) return this.#run(action, order, undefined, plan)
-    const refusal = refused(409, 'its node was restarted in the meantime')
+    const mayBeDone = action?.definition.privateInputs !== undefined
+    const refusal = refused(
+      409,
+      'its node was restarted in the meantime',
+      mayBeDone ? { is_unknown: true } : {},
+    )
     await this.record(order, refusal)
     return refusal
   }

@@ -45,7 +45,7 @@ export interface InvestigationDeps extends ReleaseDeps {
 /** A name is looked for in the last hour, and then in all of the history. */
 const NAMED_SECONDS = [3_600, 30 * 86_400]
 const SEARCHED_WORKFLOWS_MAX = 50
-const WITHHELD = 'Payloads, results and stack traces are shown only to operators.'
+const WITHHELD = 'Payloads, results, progress and whole errors are shown only to operators.'
 
 export function investigationViews(deps: InvestigationDeps): InvestigationViews {
   return {

@@ -12,7 +12,9 @@ import {
 } from '../../../observe/http-api/index.ts'
 import { mergedCounts } from '../jobs/job-counts.ts'
 import type { JobAnswer } from '../jobs/own-jobs.ts'
+import { readersCounts, readersJob, withErrorForm } from '../jobs/readers-job.ts'
 import type { FabricSources } from './fabric-sources.ts'
+import { type ErrorForms } from '../../../core/base/index.ts'
 
 interface Gathered<T> {
   /** The answer of each separate queue. There is at least one. */
@@ -23,17 +25,20 @@ interface Gathered<T> {
 
 type Ask<T> = (nodeId: string) => Promise<JobAnswer<T> | undefined>
 
-export function jobViews(sources: FabricSources): JobViews {
+/** @param forms A queue's node may run an older release, which sends whole errors to everyone. */
+export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
   const { asking, details, self } = sources
   return {
-    async list(queue, query) {
+    async list(queue, query, withData) {
       if (query.cursor !== undefined && !isJobCursor(query.cursor))
         throw new RequestRefusal(400, 'cursor must be the next_cursor of a page')
-      const question = { queue: queue.name, query }
+      const question = { queue: queue.name, query, withData }
       const { found, missing } = await gather(sources, queue, (id) =>
         id === details.nodeId ? self.jobs(question) : asking.ask(id, 'jobs', question),
       )
-      return { ...mergedPages(found, query), missing }
+      const page = mergedPages(found, query)
+      const jobs = withData ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
+      return { ...page, jobs, missing }
     },
 
     async counts(queue) {
@@ -42,14 +47,15 @@ export function jobViews(sources: FabricSources): JobViews {
           ? self.jobCounts(queue.name)
           : asking.ask(id, 'jobCounts', queue.name),
       )
-      return { ...mergedCounts(found), missing }
+      return { ...mergedCounts(found.map((one) => readersCounts(one, forms))), missing }
     },
 
-    detail(queue, jobId, withheld) {
+    async detail(queue, jobId, withheld) {
       const question = { queue: queue.name, id: jobId, withheld }
-      return findJob(sources, queue, jobId, (id) =>
+      const job = await findJob(sources, queue, jobId, (id) =>
         id === details.nodeId ? self.job(question) : asking.ask(id, 'job', question),
       )
+      return job.withheld === null ? job : readersJob(job, forms)
     },
 
     output(queue, jobId, from) {

@@ -1,5 +1,6 @@
 /** Counts the jobs of a queue by state, by what they wait for, and by error. */
 
+import type { ErrorForms } from '../../../core/base/index.ts'
 import { errorPattern } from '../../../core/telemetry/index.ts'
 import type { JobCounts } from '../../../core/wire/index.ts'
 import {
@@ -29,6 +30,7 @@ export async function countJobs(
   queue: Queue,
   now: number,
   schedules: readonly QueueSchedule[],
+  forms: ErrorForms,
 ): Promise<JobCounts> {
   const [open, { examined, isPartial, jobs }] = await Promise.all([
     queue.openGroups(),
@@ -51,9 +53,10 @@ export async function countJobs(
     })),
     errors: jobs
       .filter(({ state }) => state === 'failed')
+      .map(({ ended_at, error }) => ({ ended_at, error: forms.text(error ?? '') }))
       .map(({ ended_at, error }) => ({
-        error: (error ?? '').slice(0, ERROR_LENGTH_MAX),
-        pattern: errorPattern(error ?? ''),
+        error: error.slice(0, ERROR_LENGTH_MAX),
+        pattern: errorPattern(error),
         count: 1,
         last_at: ended_at ?? now,
       })),

@@ -1,6 +1,6 @@
 /** What a node answers about the jobs of its own queues, to itself and to other nodes. */
 
-import { commands } from '../../../core/telemetry/index.ts'
+import { commands, errorFormsOf } from '../../../core/telemetry/index.ts'
 import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
 import {
   describeJob,
@@ -13,6 +13,7 @@ import type { JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { countJobs } from './job-counts.ts'
+import { readersJob, withErrorForm, withErrorsAsForms } from './readers-job.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
 export type JobAnswer<T> =
@@ -22,6 +23,8 @@ export type JobAnswer<T> =
 export interface ListQuestion {
   readonly queue: string
   readonly query: JobQuery
+  /** Whether the caller may see whole errors. Nodes of release 0.6.0 do not say. */
+  readonly withData?: boolean
 }
 
 export interface JobQuestion {
@@ -40,6 +43,7 @@ export type JobAnswers = ReturnType<typeof ownJobAnswers>
 
 export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
   const { settings, systems } = host
+  const forms = errorFormsOf(host.env.log)
 
   /** Another cluster gets an answer only if it may call `fun`, which would give the same data. */
   async function answer<T>(
@@ -86,14 +90,16 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
         readOutput(queue, question),
       )
     },
-    jobs: ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
+    jobs: ({ query, queue, withData }: ListQuestion, cluster = settings.clusterId) =>
       answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
-        const page = await listJobs(jobs, query)
-        return { ...page, jobs: page.jobs.map(shownRow) }
+        const isWhole = withData === true && settings.mgmtEnabled
+        const page = await listJobs(jobs, query, isWhole ? undefined : forms)
+        const rows = isWhole ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
+        return { ...page, jobs: rows.map(shownRow) }
       }),
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
-        countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster)),
+        countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster), forms),
       ),
     job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
       answer(
@@ -102,15 +108,15 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
         async ({ jobs }): Promise<JobDetail | null> => {
           const ofNode = settings.mgmtEnabled
             ? null
-            : `Payloads, results and stack traces are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
+            : `Payloads, results, progress and whole errors are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
           const withheld = ofCaller ?? ofNode
           const withData = withheld === null
-          const job = await describeJob(jobs, id, { withData })
+          const job = await describeJob(jobs, id, { withData, withErrors: true })
           if (job === null) return null
           const address = [`${settings.clusterId}/${queue}`, id] as const
           const isWritten = await hasOutput(jobs, id)
-          return {
-            ...shownJob(job),
+          const detail = {
+            ...shownJob(withData ? job : withErrorsAsForms(job, forms)),
             withheld,
             ...(isWritten && { has_output: true }),
             commands: [
@@ -118,6 +124,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
               ...(isWritten ? [commands.jobTail(...address)] : []),
             ],
           }
+          return withData ? detail : readersJob(detail, forms)
         },
       ),
   }

@@ -2,7 +2,7 @@
  * This node's view of the fabric, for the management API and the dashboard. Local data is returned
  * immediately, and other nodes are queried for the rest.
  */
-import type { Cancel } from '../../../core/base/index.ts'
+import { type Cancel, type ErrorForms } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import type { Explanation } from '../../../core/telemetry/index.ts'
 import type { AuditRecord, Change, NodeRow, Problem } from '../../../core/wire/index.ts'
@@ -78,6 +78,7 @@ export class NodeManagement {
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
+  readonly #errors: ErrorForms
   readonly #records: NodeRecords
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
@@ -90,6 +91,7 @@ export class NodeManagement {
     const { fabric, host, nodeId, remote } = running
     const { env, settings, systems } = host
     const { clock, random } = env
+    this.#errors = host.work.errors
     const { catalog } = fabric
     const { clusterId } = settings
     this.#explain = node.explain
@@ -261,7 +263,7 @@ export class NodeManagement {
   /** An investigation reads the jobs and the problems through the same views as their routes. */
   #inquiryViews(sources: FabricSources, now: () => number) {
     const { details, table } = sources
-    const [jobs, problems] = [jobViews(sources), this.#problemViews()]
+    const [jobs, problems] = [jobViews(sources, this.#errors), this.#problemViews()]
     const investigations = investigationViews({
       ...{ now, work: this.work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),

@@ -1,6 +1,6 @@
 /** Lists the individual messages in this node's queues, for operators. */
 
-import { errorKind } from '../../../core/telemetry/index.ts'
+import { errorKind, isErrorLike, REDACTED } from '../../../core/telemetry/index.ts'
 import {
   type DeadLetterGroup,
   type MessageRow,
@@ -65,8 +65,8 @@ async function deadLetterPage(
   { after, error, limit }: MessagesQuestion,
 ): Promise<DeadLetterPage> {
   const all = await queue.operations.letters()
-  const kinds = Map.groupBy(all, (letter) => errorKind(letter.error))
-  const wanted = (error === null ? all : (kinds.get(errorKind(error)) ?? []))
+  const kinds = Map.groupBy(all.map((letter) => ({ ...letter, error: REDACTED.text(letter.error) })), (letter) => errorKind(letter.error))
+  const wanted = (error === null ? all : all.filter((letter) => isErrorLike(letter.error, error)))
     .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
     .sort((a, b) => (a.key < b.key ? -1 : 1))
   const start = wanted.findIndex(({ key }) => key > after)

@@ -1,5 +1,5 @@
 /** Says what one run or job waits for, what is in its way, and why it has failed. */
-import type { JobDetail } from '../../../core/wire/index.ts'
+import { FAILED_STEP, type JobDetail } from '../../../core/wire/index.ts'
 import { waitOf } from './one-run.ts'
 import type { InvestigationSources, QueuedJob } from './sources.ts'
 import type { RunFacts } from './wording.ts'
@@ -19,7 +19,10 @@ export async function runFacts(
   })
   const failed = job.steps.findLast(({ error, state }) => error !== null && state !== 'completed')
   // A run may have caught the error of a step, and then gone on or failed for another reason.
-  const isCulprit = failed?.state === 'waiting' || job.error?.includes(failed?.error ?? '')
+  const isCulprit =
+    failed?.state === 'waiting' ||
+    job.error?.includes(failed?.error ?? '') ||
+    FAILED_STEP.exec(job.error ?? '')?.[1] === failed?.name
   const culprit = isCulprit ? failed : undefined
   const isWell = job.state === 'completed'
   // A job that was cancelled or has expired may still have the cause of an earlier attempt.

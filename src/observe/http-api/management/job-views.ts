@@ -12,7 +12,12 @@ export interface QueueAddress {
  * or the job is unknown, or if those nodes cannot answer.
  */
 export interface JobViews {
-  list(queue: QueueAddress, query: JobQuery): Promise<JobPage & { readonly missing: string | null }>
+  /** @param withData Whether the caller may see and search whole errors. */
+  list(
+    queue: QueueAddress,
+    query: JobQuery,
+    withData: boolean,
+  ): Promise<JobPage & { readonly missing: string | null }>
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>

@@ -10,6 +10,7 @@
  */
 
 import { backoffMs, DeadlineQueue, isThenable } from '../../../../core/base/index.ts'
+import { errorFormsOf } from '../../../../core/telemetry/index.ts'
 import { errorLine } from '../../../../core/wire/index.ts'
 import type {
   DeadLetter,
@@ -65,7 +66,7 @@ export class MessageLifecycle {
   /** The acknowledgement deadlines of the messages in flight. */
   readonly #timeouts: DeadlineQueue<StoredMessage>
   /** The errors of messages that were dropped because the queue keeps no dead letters. */
-  readonly #droppedErrors = new ErrorCounts()
+  readonly #droppedErrors: ErrorCounts
   /** A token is a random prefix, which differs after a restart and on other nodes, and a count. */
   #tokenPrefix: string | undefined
   #tokens = 0
@@ -74,6 +75,7 @@ export class MessageLifecycle {
     const { clock, timers } = state.env
     this.#state = state
     this.#pending = pending
+    this.#droppedErrors = new ErrorCounts(state.log.errors)
     this.#timeouts = new DeadlineQueue({
       clock,
       timers,
@@ -249,7 +251,7 @@ export class MessageLifecycle {
     const detail = errorLine(error)
     if (log.debugOn)
       log.debug(
-        `subscriber failed queue=${name} id=${stored.message.message_id} subscriber=${delivery.subscriber} ${detail}`,
+        `subscriber failed queue=${name} id=${stored.message.message_id} subscriber=${delivery.subscriber} ${errorFormsOf(log).text(detail)}`,
       )
     this.settle(stored, delivery, 'failed', { reason: 'All deliveries failed', detail })
   }
@@ -423,7 +425,7 @@ export class MessageLifecycle {
     }
     if (log.debugOn)
       log.debug(
-        `dead letter queue=${name} id=${message.message_id} reason=${reason} detail=${detail ?? '-'}`,
+        `dead letter queue=${name} id=${message.message_id} reason=${reason} detail=${detail === null ? '-' : errorFormsOf(log).text(detail)}`,
       )
     tally.failed(message, reason)
     this.#pending.end(stored)

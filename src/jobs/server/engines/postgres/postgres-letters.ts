@@ -8,7 +8,7 @@ import type { PostgresRows } from './postgres-rows.ts'
 export class PostgresLetters {
   readonly #rows: PostgresRows
   /** The errors of the messages that became dead letters on this node. */
-  readonly #errors = new ErrorCounts()
+  readonly #errors: ErrorCounts
   /** The ids of failed messages to delete, because the queue keeps no dead letters. */
   #unwanted: string[] = []
   /**
@@ -21,6 +21,7 @@ export class PostgresLetters {
 
   constructor(rows: PostgresRows) {
     this.#rows = rows
+    this.#errors = new ErrorCounts(rows.state.log.errors)
   }
 
   countError(error: string): void {
@@ -36,7 +37,7 @@ export class PostgresLetters {
   async read(limit = Number.POSITIVE_INFINITY): Promise<DeadLetters> {
     const { number, state, store } = this.#rows
     const rows = await store.letters(number, limit === Number.POSITIVE_INFINITY ? null : limit)
-    const letters = new DeadLetters(state.name)
+    const letters = new DeadLetters(state.name, state.log.errors)
     for (const [index, row] of rows.entries())
       letters.add(letterIn(row, state.storedDefaults), index)
     return letters

@@ -3,7 +3,7 @@
  * fail on every message. An acknowledgement costs only a few additions. Text is kept only for
  * failures.
  */
-import { measuredError, NAME_CHARACTERS_MAX } from '../../../../core/telemetry/index.ts'
+import type { ErrorForms } from '../../../../core/base/index.ts'
 import { ErrorCounts } from './error-counts.ts'
 
 /**
@@ -21,7 +21,7 @@ export class DeliveryOutcomes {
   processedMs = 0
   /** The longest processing time since the reader last reset this field to 0. */
   longestMs = 0
-  readonly #errors = new ErrorCounts()
+  readonly #errors: ErrorCounts
   #messages = 0
   #beganMs = 0
   #latestMs = 0
@@ -31,6 +31,10 @@ export class DeliveryOutcomes {
    */
   #acknowledgedBefore = 0
   #acknowledgedAtLatest = 0
+
+  constructor(forms?: ErrorForms) {
+    this.#errors = new ErrorCounts(forms)
+  }
 
   /** @param ms The time since the message was delivered. */
   complete(ms: number): void {
@@ -52,7 +56,7 @@ export class DeliveryOutcomes {
     }
     if (isFirst) {
       this.#messages++
-      this.#errors.add(measuredError(error, NAME_CHARACTERS_MAX), at)
+      this.#errors.add(error, at)
     }
     this.#latestMs = nowMs
     this.#acknowledgedAtLatest = this.acknowledged

@@ -2,8 +2,13 @@
  * Remembers the innermost causes of each kind of error that handlers and steps have failed with.
  * Dead letters and outcomes keep the outermost message, which may say no more than "Failed query".
  */
-import { copiedText } from '../../../../core/base/index.ts'
-import { errorKind, measuredError, NAME_CHARACTERS_MAX } from '../../../../core/telemetry/index.ts'
+import { copiedText, type ErrorForms } from '../../../../core/base/index.ts'
+import {
+  errorKind,
+  keptError,
+  NAME_CHARACTERS_MAX,
+  REDACTED,
+} from '../../../../core/telemetry/index.ts'
 import {
   errorLine,
   FAILED_STEP,
@@ -26,19 +31,28 @@ interface Cause {
 export class ErrorCauses {
   /** The latest cause of each kind of error comes first. */
   readonly #causes = new Map<string, readonly Cause[]>()
+  readonly #forms: ErrorForms
+
+  constructor(forms = REDACTED) {
+    this.#forms = forms
+  }
 
   /** @param text The text under which the failure is counted. */
   note(subject: string, text: string, error: StoredError): void {
     const cause = innermostCause(error)
-    this.noteCause(subject, text, cause === error ? undefined : errorLine(cause))
+    const line = cause === error ? undefined : errorLine(cause)
+    // The text alone has neither the class nor the code, which are all that a strict form says.
+    const strict = this.#forms.isStrict && this.#forms.text(text.replace(FAILED_STEP, ''), error)
+    this.noteCause(subject, text, strict || line)
   }
 
   /** Like `note`, for a plain message, whose consumer sends only the line of the cause. */
   noteCause(subject: string, text: string, cause: string | undefined): void {
     const step = FAILED_STEP.exec(text)?.[0] ?? ''
-    const shown = cause === undefined ? NO_CAUSE : measuredError(step + cause, NAME_CHARACTERS_MAX)
+    const shown =
+      cause === undefined ? NO_CAUSE : keptError(this.#forms, step + cause, NAME_CHARACTERS_MAX)
     // Some counts keep the text as it is, and others without its values.
-    const forms = [text, measuredError(text, NAME_CHARACTERS_MAX)]
+    const forms = [text, keptError(this.#forms, text, NAME_CHARACTERS_MAX)]
     for (const key of new Set(forms.map((form) => keyOf(subject, form)))) {
       const known = this.#causes.get(key) ?? []
       this.#causes.delete(key)

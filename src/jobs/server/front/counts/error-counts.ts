@@ -2,11 +2,11 @@
  * Counts message errors by their text. Texts that differ only in an id or an address count as one
  * error. Successful messages cost nothing.
  */
-import { copiedText } from '../../../../core/base/index.ts'
-import { errorKind } from '../../../../core/telemetry/index.ts'
+import { copiedText, type ErrorForms } from '../../../../core/base/index.ts'
+import { errorKind, REDACTED } from '../../../../core/telemetry/index.ts'
 
 export interface CountedError {
-  /** The error text of the latest message of this kind. */
+  /** The form of the latest error of this kind, which may outlive its message. */
   readonly error: string
   readonly count: number
   /** When the error last occurred, in Unix seconds. */
@@ -25,9 +25,15 @@ const OTHERS = 'other errors'
 
 export class ErrorCounts {
   readonly #errors = new Map<string, CountedError>()
+  readonly #forms: ErrorForms
+
+  constructor(forms = REDACTED) {
+    this.#forms = forms
+  }
 
   /** @param at When the error occurred, in Unix seconds. */
-  add(text: string, at: number): void {
+  add(whole: string, at: number): void {
+    const text = this.#forms.text(whole)
     const kind = errorKind(text)
     const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
     const key = isListed ? kind : OTHERS
@@ -41,8 +47,8 @@ export class ErrorCounts {
   }
 
   /** Decrements the count when a message with this error is removed. */
-  remove(text: string): void {
-    const kind = errorKind(text)
+  remove(whole: string): void {
+    const kind = errorKind(this.#forms.text(whole))
     const key = this.#errors.has(kind) ? kind : OTHERS
     const known = this.#errors.get(key)
     if (known === undefined) return

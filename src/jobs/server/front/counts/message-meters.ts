@@ -64,7 +64,7 @@ interface ConsumerLabels {
 
 export class MessageMeters {
   readonly runs: RunMeters
-  readonly causes = new ErrorCauses()
+  readonly causes: ErrorCauses
   readonly #clock: Clock
   readonly #work: WorkTable
   readonly #send: WorkSeries
@@ -91,6 +91,7 @@ export class MessageMeters {
   constructor(clock: Clock, work: WorkTable) {
     this.#clock = clock
     this.#work = work
+    this.causes = new ErrorCauses(work.errors)
     this.#send = work.series('message', { operation: 'send', entry: undefined })
     this.#duplicates = work.series('message', {
       operation: 'send',

@@ -36,7 +36,7 @@ type Identified = Pick<QueueMessage, 'message_id'>
 const WARNING_INTERVAL_MS = 10_000
 
 export class QueueTally {
-  readonly outcomes = new DeliveryOutcomes()
+  readonly outcomes: DeliveryOutcomes
   readonly #name: string
   readonly #clock: Env['clock']
   readonly #log: LogScope
@@ -47,6 +47,7 @@ export class QueueTally {
   #lastDeliveryMs: number
 
   constructor({ clock, log }: Env, name: string, observer: QueueObserver | undefined) {
+    this.outcomes = new DeliveryOutcomes(log.errors)
     this.#name = name
     this.#clock = clock
     this.#log = log.scope('queue')

@@ -54,7 +54,8 @@ export function jobRoutes(
       async reply(request) {
         const { after, limit } = askedPage(request, LIMIT_MAX)
         const query = { ...filtersOf(request, now()), limit, cursor: after || undefined }
-        const { cursor, ...found } = await views.jobs.list(queueOf(request), query)
+        const withData = withheldFrom(request, 'Whole errors') === null
+        const { cursor, ...found } = await views.jobs.list(queueOf(request), query, withData)
         return { ...found, page: { limit, next_cursor: pageAfter(limit, 0, cursor).next_cursor } }
       },
     },
@@ -62,12 +63,12 @@ export function jobRoutes(
       method: 'GET',
       path: '/queues/{cluster}/{name}/jobs/{id}',
       description:
-        'A job with its attempts, progress, parents and children. Operators also get its payload and result',
+        'A job with its attempts, parents and children. Operators also get its payload, result, progress and whole errors',
       permission: 'read',
       answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}'],
       async reply(request) {
         const id = pathParameter(request, 'id')
-        const withheld = withheldFrom(request, 'Payloads, results and stack traces')
+        const withheld = withheldFrom(request, 'Payloads, results, progress and whole errors')
         return { job: await views.jobs.detail(queueOf(request), id, withheld) }
       },
     },

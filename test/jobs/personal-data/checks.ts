@@ -1,0 +1,63 @@
+/** With `MARKERS_REPORT=FILE`, each case also appends a table of all that it finds to that file. */
+import { appendFileSync } from 'node:fs'
+import { expect } from 'vitest'
+import { MARKER_NAMES, type MarkerName, WORDS } from './markers.ts'
+import { plantMarkers } from './plant.ts'
+import { findMarkers, type Places, readPlaces, SHOWN_RECORD, STORED_RECORD } from './search.ts'
+import { type SiteOptions, startSite } from './site.ts'
+
+/** Each of these must tell the operator about the failed query. */
+const TELLING = [
+  'alerts',
+  'log of the clients',
+  'log of the node',
+  'reader /mgmt/v1/problems',
+  'reader /mgmt/v1/work',
+  'reader /mgmt/v1/queues/{cluster}/{name}/jobs/{id}',
+  'reader MCP job',
+]
+
+export async function expectValuesOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {
+    const places = await search({ storage })
+    const isValue = (name: MarkerName) => !WORDS.some((word) => word === name)
+    const leaks = Object.entries(findMarkers(places, STORED_RECORD, SHOWN_RECORD))
+      .filter(([, names]) => names.some(isValue))
+      .map(([place, names]) => `${place}: ${names.filter(isValue).join(' ')}`)
+    expect(leaks).toEqual([])
+    expect(silentAbout(places, 'invalid input syntax for type uuid')).toEqual([])
+}
+
+export async function expectWordsOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {
+    const strict = { withholdErrorMessages: true }
+    const places = await search({ storage, settings: strict, clientOptions: strict })
+    expect(findMarkers(places, STORED_RECORD, SHOWN_RECORD)).toEqual({})
+    expect(silentAbout(places, '22P02')).toEqual([])
+}
+
+async function search(options: SiteOptions): Promise<Places> {
+  const site = await startSite(options)
+  await plantMarkers(site)
+  const places = await readPlaces(site)
+  const found = findMarkers(places)
+  const rows = Object.entries(found).map(([place, names]) => `| ${place} | ${names.join(', ')} |\n`)
+  const table = `\n## ${JSON.stringify(options)}\n\n| Place | Markers |\n| --- | --- |\n${rows.sort().join('')}`
+  if (process.env.MARKERS_REPORT) appendFileSync(process.env.MARKERS_REPORT, table)
+  // The search proves nothing unless it finds the markers where they belong.
+  const seen = Object.values(found).flat()
+  const unstored = [
+    'callArgument',
+    'callCause',
+    'hookQuery',
+    'hookCause',
+    'messageCause',
+    'soughtAddress',
+  ]
+  expect(MARKER_NAMES.filter((name) => !seen.includes(name) && !unstored.includes(name))).toEqual(
+    [],
+  )
+  return places
+}
+
+function silentAbout(places: Places, text: string): string[] {
+  return TELLING.filter((place) => !places.get(place)?.join().includes(text))
+}
