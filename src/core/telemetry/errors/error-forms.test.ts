@@ -24,6 +24,7 @@ it.each([
   "Cannot read properties of undefined (reading 'sku')",
   'null value in column "name" of relation "customers" violates not-null constraint',
   'order 17 not found',
+  'status 404: {"error":{"message":"There is no model small-2024."}}',
   '429 {"error":{"message":"Rate limit reached","code":"rate_limit"}}',
 ])('keeps %s by default', (text) => {
   expect(REDACTED.text(text)).toBe(text)

@@ -15,7 +15,7 @@ describe('errors of messages', () => {
     ])
       tally.add(error, 1)
     expect(tally.list().map(({ count, error }) => [count, error])).toEqual([
-      [2, 'SMTP 550 mailbox unavailable: ben@example.com'],
+      [2, 'SMTP 550 mailbox unavailable: …'],
       [2, "order 'B-22' not found after 230 ms"],
       [2, 'no customer 01MAB7RTXQ8W5N2C4D6F8G0H2K'],
       [1, 'SMTP 421 try again later'],
