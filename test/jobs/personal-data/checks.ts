@@ -1,10 +1,10 @@
 /** With `MARKERS_REPORT=FILE`, each case also appends a table of all that it finds to that file. */
 import { appendFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import { MARKER_NAMES, type MarkerName, WORDS } from './markers.ts'
+import { MARKER_NAMES, MARKERS, type MarkerName, WORDS } from './markers.ts'
 import { plantMarkers } from './plant.ts'
 import { findMarkers, type Places, readPlaces, SHOWN_RECORD, STORED_RECORD } from './search.ts'
-import { type SiteOptions, startSite } from './site.ts'
+import { CLUSTER, type SiteOptions, startSite, TOKENS } from './site.ts'
 
 /** Each of these must tell the operator about the failed query. */
 const TELLING = [
@@ -18,25 +18,31 @@ const TELLING = [
 ]
 
 export async function expectValuesOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {
-    const places = await search({ storage })
-    const isValue = (name: MarkerName) => !WORDS.some((word) => word === name)
-    const leaks = Object.entries(findMarkers(places, STORED_RECORD, SHOWN_RECORD))
-      .filter(([, names]) => names.some(isValue))
-      .map(([place, names]) => `${place}: ${names.filter(isValue).join(' ')}`)
-    expect(leaks).toEqual([])
-    expect(silentAbout(places, 'invalid input syntax for type uuid')).toEqual([])
+  const places = await search({ storage })
+  const isValue = (name: MarkerName) => !WORDS.some((word) => word === name)
+  const leaks = Object.entries(findMarkers(places, STORED_RECORD, SHOWN_RECORD))
+    .filter(([, names]) => names.some(isValue))
+    .map(([place, names]) => `${place}: ${names.filter(isValue).join(' ')}`)
+  expect(leaks).toEqual([])
+  expect(silentAbout(places, 'invalid input syntax for type uuid')).toEqual([])
 }
 
 export async function expectWordsOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {
-    const strict = { withholdErrorMessages: true }
-    const places = await search({ storage, settings: strict, clientOptions: strict })
-    expect(findMarkers(places, STORED_RECORD, SHOWN_RECORD)).toEqual({})
-    expect(silentAbout(places, '22P02')).toEqual([])
+  const strict = { withholdErrorMessages: true }
+  const places = await search({ storage, settings: strict, clientOptions: strict })
+  expect(findMarkers(places, STORED_RECORD, SHOWN_RECORD)).toEqual({})
+  expect(silentAbout(places, '22P02')).toEqual([])
 }
 
 async function search(options: SiteOptions): Promise<Places> {
   const site = await startSite(options)
   await plantMarkers(site)
+  // A reader must not be able to guess a value by searching for it.
+  for (const [role, token] of Object.entries(TOKENS)) {
+    const path = `/mgmt/v1/queues/${CLUSTER}/reports/jobs?error=${MARKERS.jobQuery}`
+    const { jobs } = (await (await site.ask(path, token)).json()) as { jobs: unknown[] }
+    expect(jobs.length > 0, role).toBe(role === 'operator')
+  }
   const places = await readPlaces(site)
   const found = findMarkers(places)
   const rows = Object.entries(found).map(([place, names]) => `| ${place} | ${names.join(', ')} |\n`)

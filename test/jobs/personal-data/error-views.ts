@@ -1,7 +1,12 @@
 import { expect } from 'vitest'
 import { describeThrown } from '../../../src/core/base/index.ts'
 import { errorForms } from '../../../src/core/telemetry/index.ts'
-import { errorLine, innermostCause, storedError, storedErrorText } from '../../../src/core/wire/index.ts'
+import {
+  errorLine,
+  innermostCause,
+  storedError,
+  storedErrorText,
+} from '../../../src/core/wire/index.ts'
 
 export const SECRET = 'lovelace'
 

@@ -3,6 +3,9 @@ import { it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { expectValuesOnlyInRecords, expectWordsOnlyInRecords } from './checks.ts'
 
-it.runIf(isPostgresNeeded)('keeps values only in their records, even if an error quotes them', () => expectValuesOnlyInRecords('postgres'))
+it.runIf(isPostgresNeeded)('keeps values only in their records, even if an error quotes them', () =>
+  expectValuesOnlyInRecords('postgres'),
+)
 
-it('keeps even a plain word only in its record, with withholdErrorMessages', () => expectWordsOnlyInRecords('sqlite'))
+it('keeps even a plain word only in its record, with withholdErrorMessages', () =>
+  expectWordsOnlyInRecords('sqlite'))

@@ -3,6 +3,10 @@ import { it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { expectValuesOnlyInRecords, expectWordsOnlyInRecords } from './checks.ts'
 
-it('keeps values only in their records, even if an error quotes them', () => expectValuesOnlyInRecords('sqlite'))
+it('keeps values only in their records, even if an error quotes them', () =>
+  expectValuesOnlyInRecords('sqlite'))
 
-it.runIf(isPostgresNeeded)('keeps even a plain word only in its record, with withholdErrorMessages', () => expectWordsOnlyInRecords('postgres'))
+it.runIf(isPostgresNeeded)(
+  'keeps even a plain word only in its record, with withholdErrorMessages',
+  () => expectWordsOnlyInRecords('postgres'),
+)

@@ -69,7 +69,7 @@ export type MarkerName = (typeof MARKER_NAMES)[number]
 
 /** Each is a word in lower case, so that no rule for ids or keys removes it by luck. */
 export const MARKERS = Object.fromEntries(
-  MARKER_NAMES.map((name) => [name, `xa${name.toLowerCase()}ax`]),
+  MARKER_NAMES.map((name) => [name, `xax${name.toLowerCase()}xax`]),
 ) as Readonly<Record<MarkerName, string>>
 
 /** Also finds markers in UTF-16, hex, base64, gzip, and deflated base64. */

@@ -35,25 +35,42 @@ async function install(): Promise<void> {
   writeFileSync(join(cwd, 'schema.prisma'), SCHEMA)
   await run('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund'], { cwd })
   // These keep Prisma from downloading an engine, and from checking for updates.
-  const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: '1' }
+  const env = {
+    ...process.env,
+    PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    CHECKPOINT_DISABLE: '1',
+  }
   await run(process.execPath, ['node_modules/prisma/build/index.js', 'generate'], { cwd, env })
 }
 
-it.runIf(isPostgresNeeded).each(['colorless', 'minimal', 'pretty'])('says what has failed without the value, from Prisma with %s errors', async (errorFormat) => {
-  await install()
-  const server = await createPostgresServer()
-  onTestFinished(() => server.dispose())
-  await server.start()
-  const load = createRequire(join(cwd, 'package.json'))
-  const adapter = new (load('@prisma/adapter-pg').PrismaPg)({ connectionString: server.url })
-  const prisma = new (load('./client').PrismaClient)({ adapter, errorFormat })
-  onTestFinished(() => prisma.$disconnect())
-  for (const statement of TABLES.split(';')) await prisma.$executeRawUnsafe(statement)
-  const create = (more: object) => thrownBy(() => prisma.customers.create({ data: { name: SECRET, ...more } }))
-  expectForms(await create({}), 'Unique constraint failed on', 'P2002')
-  expectForms(await create({ age: 4 }), 'check constraint "adult"', 'violates check constraint')
-  expectForms(await create({ age: SECRET }), 'Argument `age`', 'PrismaClientValidationError')
-  expectForms(await create({ town: SECRET }), 'Unknown argument `town`', 'PrismaClientValidationError')
-  expectForms(await create({ token: SECRET }), 'for type uuid', 'P2007')
-  expectForms(await thrownBy(() => prisma.$queryRaw`SELECT ${SECRET}::uuid`), 'for type uuid', 'P2010')
-}, 600_000)
+it.runIf(isPostgresNeeded).each(['colorless', 'minimal', 'pretty'])(
+  'says what has failed without the value, from Prisma with %s errors',
+  async (errorFormat) => {
+    await install()
+    const server = await createPostgresServer()
+    onTestFinished(() => server.dispose())
+    await server.start()
+    const load = createRequire(join(cwd, 'package.json'))
+    const adapter = new (load('@prisma/adapter-pg').PrismaPg)({ connectionString: server.url })
+    const prisma = new (load('./client').PrismaClient)({ adapter, errorFormat })
+    onTestFinished(() => prisma.$disconnect())
+    for (const statement of TABLES.split(';')) await prisma.$executeRawUnsafe(statement)
+    const create = (more: object) =>
+      thrownBy(() => prisma.customers.create({ data: { name: SECRET, ...more } }))
+    expectForms(await create({}), 'Unique constraint failed on', 'P2002')
+    expectForms(await create({ age: 4 }), 'check constraint "adult"', 'violates check constraint')
+    expectForms(await create({ age: SECRET }), 'Argument `age`', 'PrismaClientValidationError')
+    expectForms(
+      await create({ town: SECRET }),
+      'Unknown argument `town`',
+      'PrismaClientValidationError',
+    )
+    expectForms(await create({ token: SECRET }), 'for type uuid', 'P2007')
+    expectForms(
+      await thrownBy(() => prisma.$queryRaw`SELECT ${SECRET}::uuid`),
+      'for type uuid',
+      'P2010',
+    )
+  },
+  600_000,
+)

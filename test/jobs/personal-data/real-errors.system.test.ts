@@ -7,7 +7,12 @@ import * as v from 'valibot'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { connect } from '../../../src/postgres.ts'
-import { createPostgresServer, freePort, isPostgresNeeded, type PostgresServer } from '../../node/storage/postgres-server.ts'
+import {
+  createPostgresServer,
+  freePort,
+  isPostgresNeeded,
+  type PostgresServer,
+} from '../../node/storage/postgres-server.ts'
 import { httpSink } from '../../observe/monitoring/http-sink.ts'
 import { expectForms, SECRET, TABLES, thrownBy } from './error-views.ts'
 import { readable } from './markers.ts'
@@ -28,7 +33,11 @@ describe.runIf(isPostgresNeeded)('an error of the database', () => {
 
   it.each([
     ['INSERT INTO customers VALUES ($1, 40)', 'unique constraint "customers_pkey"', '23505'],
-    ['INSERT INTO customers VALUES ($1, 4)', '"customers" violates check constraint "adult"', '23514'],
+    [
+      'INSERT INTO customers VALUES ($1, 4)',
+      '"customers" violates check constraint "adult"',
+      '23514',
+    ],
     ['SELECT $1::uuid', 'for type uuid', '22P02'],
     ['SELECT $1::timestamptz', 'for type timestamp with time zone', '22007'],
     ['SELECT $1::plan', 'for enum plan', '22P02'],
@@ -68,10 +77,25 @@ describe.runIf(isPostgresNeeded)('an error of the database', () => {
 })
 
 it.each<[string, () => unknown, string, string]>([
-  ['Zod', () => z.object({ to: z.array(z.email()) }).parse({ to: [SECRET] }, { reportInput: true }), 'to.0: Invalid email address', 'ZodError'],
-  ['Zod, for a key', () => z.object({ to: z.strictObject({}) }).parse({ to: { [SECRET]: 1 } }), 'to: Unrecognized key', 'ZodError'],
+  [
+    'Zod',
+    () => z.object({ to: z.array(z.email()) }).parse({ to: [SECRET] }, { reportInput: true }),
+    'to.0: Invalid email address',
+    'ZodError',
+  ],
+  [
+    'Zod, for a key',
+    () => z.object({ to: z.strictObject({}) }).parse({ to: { [SECRET]: 1 } }),
+    'to: Unrecognized key',
+    'ZodError',
+  ],
   ['Valibot', () => v.parse(v.number(), SECRET), 'Expected number', 'ValiError'],
-  ['ArkType', () => type({ to: 'string.email' }).assert({ to: SECRET }), 'to must be an email', 'Error'],
+  [
+    'ArkType',
+    () => type({ to: 'string.email' }).assert({ to: SECRET }),
+    'to must be an email',
+    'Error',
+  ],
 ])('names the refused field without its value, from %s', async (_, parse, telling, strict) => {
   expectForms(await thrownBy(parse), telling, strict)
 })

@@ -15,7 +15,10 @@ it.each([
   ["Duplicate entry 'O'Hara' for key 'users.name'", "Duplicate entry '…' for key 'users.name'"],
   [`insert into "t" values ('Ada') - deadlock`, `insert into "t" values ('…') - deadlock`],
   ['refused {"message":"hi","ids":[7,"a"]}', 'refused {"message":"…","ids":[…,"…"]}'],
-  ['Invalid `db.t.create()` invocation: { data: { name: "Ada" } } Argument `age` is missing.', 'Invalid `db.t.create()` invocation: Argument `age` is missing.'],
+  [
+    'Invalid `db.t.create()` invocation: { data: { name: "Ada" } } Argument `age` is missing.',
+    'Invalid `db.t.create()` invocation: Argument `age` is missing.',
+  ],
 ])('removes the values from %s', (text, form) => {
   expect([REDACTED.text(text), REDACTED.text(form)]).toEqual([form, form])
 })
@@ -31,7 +34,20 @@ it.each([
 })
 
 it('keeps no word of a message in the strict form, and nothing that follows that form', () => {
-  const part = fc.constantFrom('Ada', 'ADA', ': ', ' ', '\n', '[', ']', 'TypeError: ', 'HTTP 500', "step 'save' failed: ", 'ECONNRESET', 'timed out')
+  const part = fc.constantFrom(
+    'Ada',
+    'ADA',
+    ': ',
+    ' ',
+    '\n',
+    '[',
+    ']',
+    'TypeError: ',
+    'HTTP 500',
+    "step 'save' failed: ",
+    'ECONNRESET',
+    'timed out',
+  )
   fc.assert(
     fc.property(fc.array(part), (parts) => {
       const form = STRICT.text(`${parts.join(' ')} Ada`)

@@ -34,7 +34,8 @@ export function withoutQuotedValues(text: string): string {
   const words = withoutStrings(jsonAt < 0 ? shorter : shorter.slice(0, jsonAt), jsonAt >= 0)
   const isInValue = words.endsWith(`${BLANK}"`) || words.endsWith(`${BLANK}'`)
   const json = jsonAt < 0 || isInValue ? '' : withoutMembers(shorter.slice(jsonAt))
-  return (words + json).replace(MAIL_ADDRESS, BLANK).replace(PHONE_OR_CARD, BLANK)
+  const rest = (words + json).replace(PHONE_OR_CARD, BLANK)
+  return rest.includes('@') ? rest.replace(MAIL_ADDRESS, BLANK) : rest
 }
 
 function withoutStrings(text: string, isCut: boolean): string {

@@ -3,6 +3,7 @@
  * answers for a queue in PostgreSQL. If nodes have separate queues of one name, all are asked.
  */
 
+import type { ErrorForms } from '../../../core/base/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import { isJobCursor, isMessageId, mergedPages } from '../../../jobs/server/index.ts'
 import {
@@ -14,7 +15,6 @@ import { mergedCounts } from '../jobs/job-counts.ts'
 import type { JobAnswer } from '../jobs/own-jobs.ts'
 import { readersCounts, readersJob, withErrorForm } from '../jobs/readers-job.ts'
 import type { FabricSources } from './fabric-sources.ts'
-import { type ErrorForms } from '../../../core/base/index.ts'
 
 interface Gathered<T> {
   /** The answer of each separate queue. There is at least one. */

@@ -2,9 +2,9 @@
  * What a reader without the right to data sees of a job: the forms of its errors, and no values.
  */
 import type { ErrorForms } from '../../../core/base/index.ts'
+import { errorPattern } from '../../../core/telemetry/index.ts'
 import type { JobCounts, JobDetail, StoredError } from '../../../core/wire/index.ts'
 import type { JobDetails } from '../../../jobs/wire/index.ts'
-import { errorPattern } from '../../../core/telemetry/index.ts'
 
 interface Failed {
   readonly error: string | null

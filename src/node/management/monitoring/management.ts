@@ -2,7 +2,7 @@
  * This node's view of the fabric, for the management API and the dashboard. Local data is returned
  * immediately, and other nodes are queried for the rest.
  */
-import { type Cancel, type ErrorForms } from '../../../core/base/index.ts'
+import type { Cancel, ErrorForms } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import type { Explanation } from '../../../core/telemetry/index.ts'
 import type { AuditRecord, Change, NodeRow, Problem } from '../../../core/wire/index.ts'

@@ -65,7 +65,10 @@ async function deadLetterPage(
   { after, error, limit }: MessagesQuestion,
 ): Promise<DeadLetterPage> {
   const all = await queue.operations.letters()
-  const kinds = Map.groupBy(all.map((letter) => ({ ...letter, error: REDACTED.text(letter.error) })), (letter) => errorKind(letter.error))
+  const kinds = Map.groupBy(
+    all.map((letter) => ({ ...letter, error: REDACTED.text(letter.error) })),
+    (letter) => errorKind(letter.error),
+  )
   const wanted = (error === null ? all : all.filter((letter) => isErrorLike(letter.error, error)))
     .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
     .sort((a, b) => (a.key < b.key ? -1 : 1))
