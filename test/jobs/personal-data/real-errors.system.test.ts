@@ -68,7 +68,7 @@ describe.runIf(isPostgresNeeded)('an error of the database', () => {
     await worker.work({ forMs: 20_000 })
     await expect(run.result()).rejects.toThrow(SECRET)
     const { rows } = await pool.query('SELECT value FROM mpreg.pair')
-    const measured = rows.map(({ value }) => readable(String(value))).join()
+    const measured = rows.map((row) => readable(String(Object(row).value))).join()
     for (const kept of [spies.map((spy) => spy.mock.calls).join(), measured]) {
       expect(kept).toContain('P0001')
       expect(kept).not.toContain(SECRET)

@@ -78,7 +78,6 @@ export class NodeManagement {
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
-  readonly #errors: ErrorForms
   readonly #records: NodeRecords
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
@@ -91,7 +90,6 @@ export class NodeManagement {
     const { fabric, host, nodeId, remote } = running
     const { env, settings, systems } = host
     const { clock, random } = env
-    this.#errors = host.work.errors
     const { catalog } = fabric
     const { clusterId } = settings
     this.#explain = node.explain
@@ -150,7 +148,7 @@ export class NodeManagement {
     this.views = {
       profiles: this.profiles,
       work: this.work,
-      ...this.#inquiryViews(sources, clock.wall),
+      ...this.#inquiryViews(sources, clock.wall, host.work.errors),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.work, clock),
@@ -261,9 +259,9 @@ export class NodeManagement {
   }
 
   /** An investigation reads the jobs and the problems through the same views as their routes. */
-  #inquiryViews(sources: FabricSources, now: () => number) {
+  #inquiryViews(sources: FabricSources, now: () => number, errors: ErrorForms) {
     const { details, table } = sources
-    const [jobs, problems] = [jobViews(sources, this.#errors), this.#problemViews()]
+    const [jobs, problems] = [jobViews(sources, errors), this.#problemViews()]
     const investigations = investigationViews({
       ...{ now, work: this.work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
