@@ -10,6 +10,7 @@ import {
   optionProblem,
 } from '../../core/base/index.ts'
 import { contractRule } from '../../core/client/check-options.ts'
+import { errorForms, withErrorForms } from '../../core/telemetry/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { createKeyring } from '../encryption/index.ts'
 import { ClientDatabase } from '../storage/for-clients.ts'
@@ -23,6 +24,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   contract: contractRule,
   encryption: is.anything,
   tracer: is.object,
+  withholdErrorMessages: is.flag,
   defaults: is.wordOf(...DEFAULTS_RELEASES),
 }
 
@@ -42,11 +44,12 @@ export async function clientParts(
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
   const { defaults = '0.6' } = options
-  const env = createRealEnv({ log: consoleLogWith(undefined) })
+  const errors = errorForms(options.withholdErrorMessages ?? options.encryption !== undefined)
+  const env = createRealEnv({ log: withErrorForms(consoleLogWith(undefined), errors) })
   const keyring = createKeyring(env, options.encryption)
   let { tracer } = options
   if (tracer === undefined && isOpenTelemetryRegistered())
-    tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env.clock)
+    tracer = (await import('../../core/platform/client-tracer.ts')).createClientTracer(env)
   const database = new ClientDatabase({
     source: pool ?? databaseUrl,
     cluster: clusterId,

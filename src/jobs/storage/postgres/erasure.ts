@@ -86,8 +86,7 @@ const deleteLeftovers = statement<Jobs>(`
   WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (@ids::text[]))
   DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (@ids)`)
 
-/** `OFFSET 0` keeps the planner from reading the whole queue through another index. */
-const TAGGED = `(SELECT id, queue, name, sent, died, is_job FROM mpreg.message WHERE tags @> @tags::jsonb OFFSET 0) m
+const TAGGED = `mpreg.tagged_messages(@queue, @tags) m
   WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= @untilMs::float8
     AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
 const COUNTS =

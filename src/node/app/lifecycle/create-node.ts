@@ -37,7 +37,7 @@ import {
   type Settings,
   type SettingsInput,
 } from '../../../core/settings/index.ts'
-import { createDiagnostics, createLog } from '../../../core/telemetry/index.ts'
+import { createDiagnostics, createLog, errorForms } from '../../../core/telemetry/index.ts'
 import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import { createKeyring } from '../../../jobs/encryption/index.ts'
@@ -220,7 +220,7 @@ async function assemble(
   if (substitute !== undefined) return substitute as Node
   if (resolved.settings.development)
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)
-  const own = await withAddress(resolved.settings, deps)
+  const own = await withAddress(withStrictErrors(resolved.settings, deps), deps)
   const supervised =
     network === undefined && isSupervisedProcess()
       ? await (await import('../multiprocess/supervised-process.ts')).takePlace(own)
@@ -242,6 +242,7 @@ async function assemble(
     scopes: declarations.logScopes,
     sink: deps.logSink ?? createStreamSink(process.stderr),
     format: settings.logFormat,
+    errors: errorForms(settings.withholdErrorMessages),
   })
   const env: Env =
     deps.env === undefined
@@ -285,6 +286,12 @@ function checkDeps(deps: NodeDeps): void {
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   if (users !== undefined) checkOwnPortUsers(users)
+}
+
+/** Errors quote values, so encryption would protect little if logs and measurements kept them. */
+function withStrictErrors(settings: Settings, { encryption }: NodeDeps): Settings {
+  if (encryption === undefined) return settings
+  return { ...settings, withholdErrorMessages: settings.withholdErrorMessages ?? true }
 }
 
 /** A replica on a real network must know the address at which the others reach it. */

@@ -3,6 +3,7 @@
  * answers for a queue in PostgreSQL. If nodes have separate queues of one name, all are asked.
  */
 
+import type { ErrorForms } from '../../../core/base/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import { isJobCursor, isMessageId, mergedPages } from '../../../jobs/server/index.ts'
 import type { JobQuery } from '../../../jobs/wire/index.ts'
@@ -13,6 +14,7 @@ import {
 } from '../../../observe/http-api/index.ts'
 import { mergedCounts } from '../jobs/job-counts.ts'
 import type { JobAnswer } from '../jobs/own-jobs.ts'
+import { readersCounts, readersJob, withErrorForm } from '../jobs/readers-job.ts'
 import type { FabricSources } from './fabric-sources.ts'
 
 interface Gathered<T> {
@@ -24,21 +26,27 @@ interface Gathered<T> {
 
 type Ask<T> = (nodeId: string) => Promise<JobAnswer<T> | undefined>
 
-export function jobViews(sources: FabricSources): JobViews {
+/** @param forms A queue's node may run an older release, which sends whole errors to everyone. */
+export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
   const { asking, details, self } = sources
   return {
-    async list(queue, query) {
+    async list(queue, query, withData) {
       checkCursor(query)
-      const question = { queue: queue.name, query }
+      const question = { queue: queue.name, query, withData }
       const { found, missing } = await gather(sources, queue, (id) =>
         id === details.nodeId
           ? self.jobs(question)
           : asking.ask(id, query.tags ? 'taggedJobs' : 'jobs', question),
       )
-      return { ...mergedPages(found, query), missing }
+      const page = mergedPages(found, query)
+      const jobs = withData ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
+      return { ...page, jobs, missing }
     },
 
-    async search(query) {
+    async search(query, withData) {
+      // The queues compare whole errors, so a reader could guess a value by searching for it.
+      if (!withData && query.error !== undefined)
+        throw new RequestRefusal(403, 'only operators can search the errors of all queues; name one queue')
       checkCursor(query)
       const { clusterId: cluster_id, fabric } = details
       const queues = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster_id)
@@ -47,7 +55,8 @@ export function jobViews(sources: FabricSources): JobViews {
         answer ??= await asking.ask(id, 'searchJobs', query)
       answer ??= queues.length === 0 ? { jobs: [], cursor: null, is_partial: false } : NO_SEARCHER
       if ('problem' in answer) throw new RequestRefusal(503, answer.problem)
-      return { ...answer, cluster_id }
+      const jobs = withData ? answer.jobs : answer.jobs.map((job) => withErrorForm(job, forms))
+      return { ...answer, jobs, cluster_id }
     },
 
     async counts(queue) {
@@ -56,14 +65,15 @@ export function jobViews(sources: FabricSources): JobViews {
           ? self.jobCounts(queue.name)
           : asking.ask(id, 'jobCounts', queue.name),
       )
-      return { ...mergedCounts(found), missing }
+      return { ...mergedCounts(found.map((one) => readersCounts(one, forms))), missing }
     },
 
-    detail(queue, jobId, withheld) {
+    async detail(queue, jobId, withheld) {
       const question = { queue: queue.name, id: jobId, withheld }
-      return findJob(sources, queue, jobId, (id) =>
+      const job = await findJob(sources, queue, jobId, (id) =>
         id === details.nodeId ? self.job(question) : asking.ask(id, 'job', question),
       )
+      return job.withheld === null ? job : readersJob(job, forms)
     },
 
     output(queue, jobId, from) {

@@ -1,6 +1,6 @@
 /** What a node answers about the jobs of its own queues, to itself and to other nodes. */
 
-import { commands } from '../../../core/telemetry/index.ts'
+import { commands, errorFormsOf } from '../../../core/telemetry/index.ts'
 import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
 import {
   describeJob,
@@ -14,6 +14,7 @@ import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { countJobs } from './job-counts.ts'
+import { readersJob, withErrorForm, withErrorsAsForms } from './readers-job.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
 export type JobAnswer<T> =
@@ -23,6 +24,8 @@ export type JobAnswer<T> =
 export interface ListQuestion {
   readonly queue: string
   readonly query: JobQuery
+  /** Whether the caller may see whole errors. Nodes of release 0.6.0 do not say. */
+  readonly withData?: boolean
 }
 
 export interface JobQuestion {
@@ -41,6 +44,7 @@ export type JobAnswers = ReturnType<typeof ownJobAnswers>
 
 export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 'remote'>) {
   const { settings, systems } = host
+  const forms = errorFormsOf(host.env.log)
 
   /** Another cluster gets an answer only if it may call `fun`, which would give the same data. */
   async function answer<T>(
@@ -76,10 +80,12 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     return { ...page, chunks: page.chunks.map(([offset, json]) => ({ offset, json })) }
   }
 
-  const list = ({ query, queue }: ListQuestion, cluster = settings.clusterId) =>
+  const list = ({ query, queue, withData }: ListQuestion, cluster = settings.clusterId) =>
     answer(queue, { cluster, fun: 'queue_job_list' }, async ({ jobs }): Promise<JobPage> => {
-      const page = await listJobs(jobs, query)
-      return { ...page, jobs: page.jobs.map(shownRow) }
+      const isWhole = withData === true && settings.mgmtEnabled
+      const page = await listJobs(jobs, query, isWhole ? undefined : forms)
+      const rows = isWhole ? page.jobs : page.jobs.map((job) => withErrorForm(job, forms))
+      return { ...page, jobs: rows.map(shownRow) }
     })
 
   return {
@@ -103,7 +109,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     },
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
-        countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster)),
+        countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster), forms),
       ),
     job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
       answer(
@@ -112,15 +118,15 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
         async ({ jobs }): Promise<JobDetail | null> => {
           const ofNode = settings.mgmtEnabled
             ? null
-            : `Payloads, results and stack traces are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
+            : `Payloads, results, progress and whole errors are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
           const withheld = ofCaller ?? ofNode
           const withData = withheld === null
-          const job = await describeJob(jobs, id, { withData })
+          const job = await describeJob(jobs, id, { withData, withErrors: true })
           if (job === null) return null
           const address = [`${settings.clusterId}/${queue}`, id] as const
           const isWritten = await hasOutput(jobs, id)
-          return {
-            ...shownJob(job),
+          const detail = {
+            ...shownJob(withData ? job : withErrorsAsForms(job, forms)),
             withheld,
             ...(isWritten && { has_output: true }),
             commands: [
@@ -128,6 +134,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
               ...(isWritten ? [commands.jobTail(...address)] : []),
             ],
           }
+          return withData ? detail : readersJob(detail, forms)
         },
       ),
   }

@@ -2,7 +2,7 @@
  * This node's view of the fabric, for the management API and the dashboard. Local data is returned
  * immediately, and other nodes are queried for the rest.
  */
-import type { Cancel } from '../../../core/base/index.ts'
+import type { Cancel, ErrorForms } from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import type { Explanation } from '../../../core/telemetry/index.ts'
 import type { AuditRecord, Change, NodeRow, Problem } from '../../../core/wire/index.ts'
@@ -148,7 +148,7 @@ export class NodeManagement {
     this.views = {
       profiles: this.profiles,
       work: this.work,
-      ...this.#inquiryViews(sources, clock.wall),
+      ...this.#inquiryViews(sources, clock.wall, host.work.errors),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
       ...historyAnswers(sources, shown, this.work, clock),
@@ -259,9 +259,9 @@ export class NodeManagement {
   }
 
   /** An investigation reads the jobs and the problems through the same views as their routes. */
-  #inquiryViews(sources: FabricSources, now: () => number) {
+  #inquiryViews(sources: FabricSources, now: () => number, errors: ErrorForms) {
     const { details, table } = sources
-    const [jobs, problems] = [jobViews(sources), this.#problemViews()]
+    const [jobs, problems] = [jobViews(sources, errors), this.#problemViews()]
     const investigations = investigationViews({
       ...{ now, work: this.work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),

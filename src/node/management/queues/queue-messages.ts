@@ -1,6 +1,6 @@
 /** Lists the individual messages in this node's queues, for operators. */
 
-import { errorKind } from '../../../core/telemetry/index.ts'
+import { errorKind, isErrorLike, REDACTED } from '../../../core/telemetry/index.ts'
 import {
   type DeadLetterGroup,
   type MessageRow,
@@ -70,8 +70,11 @@ async function deadLetterPage(
   const notes = await queue.operations.letters()
   const tagged = tags && new Set(await queue.operations.taggedLetters(tags, notes.length))
   const all = notes.filter(({ id }) => tagged?.has(id) ?? true)
-  const kinds = Map.groupBy(all, (letter) => errorKind(letter.error))
-  const wanted = (error === null ? all : (kinds.get(errorKind(error)) ?? []))
+  const kinds = Map.groupBy(
+    all.map((letter) => ({ ...letter, error: REDACTED.text(letter.error) })),
+    (letter) => errorKind(letter.error),
+  )
+  const wanted = (error === null ? all : all.filter((letter) => isErrorLike(letter.error, error)))
     .map(({ diedAt, id }) => ({ id, key: letterKey(diedAt, id) }))
     .sort((a, b) => (a.key < b.key ? -1 : 1))
   const start = wanted.findIndex(({ key }) => key > after)

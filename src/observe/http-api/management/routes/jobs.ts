@@ -64,7 +64,7 @@ export function jobRoutes(
       permission: 'read',
       query: LIST_QUERY,
       answer: managementAnswers['/queues/{cluster}/{name}/jobs'],
-      reply: (request) => page(request, (query) => views.jobs.list(queueOf(request), query)),
+      reply: (request) => page(request, (query) => views.jobs.list(queueOf(request), query, withheldFrom(request, 'Whole errors') === null)),
     },
     {
       method: 'GET',
@@ -73,18 +73,18 @@ export function jobRoutes(
       permission: 'read',
       query: LIST_QUERY,
       answer: managementAnswers['/jobs'],
-      reply: (request) => page(request, (query) => views.jobs.search(query)),
+      reply: (request) => page(request, (query) => views.jobs.search(query, withheldFrom(request, 'Whole errors') === null)),
     },
     {
       method: 'GET',
       path: '/queues/{cluster}/{name}/jobs/{id}',
       description:
-        'A job with its attempts, progress, parents and children. Operators also get its payload and result',
+        'A job with its attempts, parents and children. Operators also get its payload, result, progress and whole errors',
       permission: 'read',
       answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}'],
       async reply(request) {
         const id = pathParameter(request, 'id')
-        const withheld = withheldFrom(request, 'Payloads, results and stack traces')
+        const withheld = withheldFrom(request, 'Payloads, results, progress and whole errors')
         return { job: await views.jobs.detail(queueOf(request), id, withheld) }
       },
     },
