@@ -1,7 +1,8 @@
 /** With `MARKERS_REPORT=FILE`, each case also appends a table of all that it finds to that file. */
-import { withKeys } from '../encryption/keys.ts'
+
 import { appendFileSync } from 'node:fs'
 import { expect } from 'vitest'
+import { withKeys } from '../encryption/keys.ts'
 import { MARKER_NAMES, MARKERS, type MarkerName, WORDS } from './markers.ts'
 import { plantMarkers } from './plant.ts'
 import { findMarkers, type Places, readPlaces, SHOWN_RECORD, STORED_RECORD } from './search.ts'

@@ -1,7 +1,12 @@
 /** The long test has each case on the other storage. */
 import { it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { expectNothingAfterErasure, expectNothingWithEncryption, expectValuesOnlyInRecords, expectWordsOnlyInRecords } from './checks.ts'
+import {
+  expectNothingAfterErasure,
+  expectNothingWithEncryption,
+  expectValuesOnlyInRecords,
+  expectWordsOnlyInRecords,
+} from './checks.ts'
 
 it('keeps values only in their records, even if an error quotes them', () =>
   expectValuesOnlyInRecords('sqlite'))
@@ -13,4 +18,6 @@ it.runIf(isPostgresNeeded)(
 
 it('stores no value with encryption', () => expectNothingWithEncryption('sqlite'))
 
-it.runIf(isPostgresNeeded)('keeps no value after an erasure', () => expectNothingAfterErasure('postgres'))
+it.runIf(isPostgresNeeded)('keeps no value after an erasure', () =>
+  expectNothingAfterErasure('postgres'),
+)

@@ -62,6 +62,7 @@ const action = actionsOn<QueueApi>('queue')
 export const jobActions = [
   action({
     name: 'job-retry',
+    privateInputs: ['error'],
     title: 'Retry',
     description: 'Run failed, cancelled or expired jobs again: selected ones, or all that match',
     done: 'asked to retry jobs',

@@ -84,6 +84,7 @@ export const queueActions = [
     description:
       'Send dead letters back to their queue: all, selected ones, or those with a given error',
     input: letters,
+    privateInputs: ['error'],
     async preview(queues, { input, name }) {
       const found = await lettersOf(queueOf(queues, name), input)
       return `${messages(found.length)} ${found.length === 1 ? 'goes' : 'go'} back to ${name}`
@@ -109,6 +110,7 @@ export const queueActions = [
     permission: 'operate',
     confirm: true,
     input: letters,
+    privateInputs: ['error'],
     async preview(queues, { input, name }) {
       const found = await lettersOf(queueOf(queues, name), input)
       return `${counted(found.length, 'dead letter')} of ${name} ${found.length === 1 ? 'is' : 'are'} deleted`
@@ -179,6 +181,7 @@ export const queueActions = [
   }),
   action({
     name: 'move',
+    privateInputs: ['error'],
     title: 'Move messages',
     description:
       'Move waiting messages or dead letters to another queue, which may be on another node',

@@ -77,6 +77,7 @@ export const tagActions = [
   }),
   action({
     name: 'retry',
+    privateInputs: ['error'],
     title: 'Retry all jobs',
     description: 'Retry all failed runs and jobs with these tags (NAME=VALUE, separated by commas)',
     done: 'used to retry jobs',

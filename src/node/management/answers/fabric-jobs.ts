@@ -46,7 +46,10 @@ export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
     async search(query, withData) {
       // The queues compare whole errors, so a reader could guess a value by searching for it.
       if (!withData && query.error !== undefined)
-        throw new RequestRefusal(403, 'only operators can search the errors of all queues; name one queue')
+        throw new RequestRefusal(
+          403,
+          'only operators can search the errors of all queues; name one queue',
+        )
       checkCursor(query)
       const { clusterId: cluster_id, fabric } = details
       const queues = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster_id)

@@ -5,7 +5,6 @@
  * the statements of this release.
  */
 
-
 import { TAGS_HEADER } from '../../../wire/index.ts'
 import {
   ENTERING_COLUMNS,

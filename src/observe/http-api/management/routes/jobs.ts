@@ -64,7 +64,10 @@ export function jobRoutes(
       permission: 'read',
       query: LIST_QUERY,
       answer: managementAnswers['/queues/{cluster}/{name}/jobs'],
-      reply: (request) => page(request, (query) => views.jobs.list(queueOf(request), query, withheldFrom(request, 'Whole errors') === null)),
+      reply: (request) =>
+        page(request, (query) =>
+          views.jobs.list(queueOf(request), query, withheldFrom(request, 'Whole errors') === null),
+        ),
     },
     {
       method: 'GET',
@@ -73,7 +76,10 @@ export function jobRoutes(
       permission: 'read',
       query: LIST_QUERY,
       answer: managementAnswers['/jobs'],
-      reply: (request) => page(request, (query) => views.jobs.search(query, withheldFrom(request, 'Whole errors') === null)),
+      reply: (request) =>
+        page(request, (query) =>
+          views.jobs.search(query, withheldFrom(request, 'Whole errors') === null),
+        ),
     },
     {
       method: 'GET',
