@@ -1,6 +1,9 @@
+import { encodeJson } from '../../../src/core/wire/index.ts'
+import { Pool } from 'pg'
+import { setTimeout as sleep } from 'node:timers/promises'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { createNode } from '../../../src/index.ts'
+import type { createNode, Node, SettingsInput } from '../../../src/index.ts'
 import { buildRelease } from '../../releases/releases.ts'
 import { inPostgres, type OpenWorld, pause } from '../workflows/generated/worlds.ts'
 import { encrypted } from './keys.ts'
@@ -13,7 +16,7 @@ export async function loadOlderRelease(): Promise<typeof createNode> {
 /** Both nodes begin on release 0.6.0. While the programs run, a deploy brings encryption. */
 export function upgrading(url: string): OpenWorld {
   return encrypted(async (seed, isApart, options) => {
-    const older = await loadOlderRelease()
+    const older = withPlainArguments(await loadOlderRelease())
     const upgraded = new Set<number>()
     const releaseOf = (index: number) => (upgraded.has(index) ? undefined : older)
     // The proxy that stalls statements would also cut off the migration, which contains them.
@@ -28,7 +31,25 @@ export function upgrading(url: string): OpenWorld {
       upgraded.add(index)
       await restart(index)
     }
-    const deploy = upgrade(1, 300 + 200 * (seed % 5)).then(() => upgrade(0, 6_000))
+    const deploy = firstRun(url, String(world.node(0)?.settings.clusterId)).then(() => upgrade(1, 150 * (seed % 5))).then(() => upgrade(0, 6_000))
     return { ...world, restart, close: () => deploy.finally(() => world.close()) }
   })
+}
+
+/** The set-up of a case does not expect a node to be down. */
+async function firstRun(connectionString: string, cluster: string): Promise<void> {
+  const pool = new Pool({ connectionString })
+  const runs = 'SELECT FROM mpreg.job JOIN mpreg.queue q ON q.number = job.queue WHERE cluster = $1'
+  while ((await pool.query(runs, [cluster])).rows.length === 0) await sleep(20)
+  await pool.end()
+}
+
+/** The workers pass the `RawJson` of this release, which another copy of the package does not know. */
+function withPlainArguments(create: typeof createNode): typeof createNode {
+  return (async (settings: SettingsInput) => {
+    const node: Node = await create(settings)
+    const call = node.callWith.bind(node)
+    const callWith = (...given: unknown[]) => call(...(JSON.parse(encodeJson(given)) as Parameters<typeof call>))
+    return Object.assign(node, { callWith })
+  }) as typeof createNode
 }
