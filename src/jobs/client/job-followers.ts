@@ -4,7 +4,11 @@
  */
 
 import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
-import { CommandNotFoundError, TooManyPendingError } from '../../core/client/errors.ts'
+import {
+  CommandNotFoundError,
+  OperationRefusedError,
+  TooManyPendingError,
+} from '../../core/client/errors.ts'
 import {
   copyValue,
   MISSING_FUNCTION_TEXT,
@@ -163,7 +167,9 @@ export class JobFollowers {
   #deliverReport(queue: string, follower: Follower, report: JobReport<unknown> | undefined): void {
     if (report === undefined || this.#polls.get(queue)?.has(follower) !== true) return
     const { listener } = follower
-    const isOpen = isOpenJob(report.state) && !report.unreadable
+    if (report.unreadable && this.#remove(queue, follower))
+      return listener.onError(new OperationRefusedError(report.unreadable))
+    const isOpen = isOpenJob(report.state)
     follower.wasSeen = true
     follower.version = isOpen ? report.version : PAST_VERSION + report.version
     if (!isOpen && !listener.pastEnd) this.#remove(queue, follower)

@@ -9,7 +9,7 @@ import {
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
-import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
+import { RequestTimeoutError } from '../../core/client/errors.ts'
 import {
   type CodeFlags,
   InvalidOptionError,
@@ -128,9 +128,8 @@ class JobHandle<R> implements Job<R> {
         : this.#jobs.env.timers.after(timeoutMs, () => end.reject(this.#timedOut(timeoutMs)))
     try {
       const report = await unlessAborted(end.promise, signal)
-      const { result, state } = this.#statusOf(report)
-      if (state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
-      return result as R
+      if (report.state !== 'completed') throw jobErrorOf(this.queue, report, this.#jobs.flags)
+      return this.#statusOf(report).result as R
     } finally {
       stop()
       cancelTimer?.()
@@ -143,16 +142,21 @@ class JobHandle<R> implements Job<R> {
     return this.#statusOf((answer as [JobReport<unknown>])[0])
   }
 
-  #statusOf<P = string>(report: JobReport<unknown>): JobStatus<R, P> {
-    const { attempts, error, progress, state, waits_for } = readable(report)
+  #statusOf<P = string>({
+    attempts,
+    error,
+    progress,
+    result,
+    state,
+    waits_for,
+  }: JobReport<unknown>): JobStatus<R, P> {
     const { checks } = this.#jobs
-    const result =
-      checks === undefined ? report.result : checks.decodeFor(this.queue, report.result)
+    const value = checks ? checks.decodeFor(this.queue, result) : result
     return {
       state,
       attempts,
       progress: this.#progressOf<P>(progress.slice(-1))[0],
-      result: state === 'completed' ? (result as R) : undefined,
+      result: state === 'completed' ? (value as R) : undefined,
       error: error ?? undefined,
       waitsFor: waits_for.map(({ job_id, queue_name }) => ({ queue: queue_name, id: job_id })),
     }
@@ -169,8 +173,7 @@ class JobHandle<R> implements Job<R> {
   ): AsyncIterableIterator<P> {
     checkHandleOptions('progress', options)
     let seen = 0
-    for await (const report of this.#reports(options)) {
-      const { progress, progress_count: count } = readable(report)
+    for await (const { progress, progress_count: count } of this.#reports(options)) {
       // The count starts over when the queue's node restarts.
       const unseen = count < seen ? count : count - seen
       seen = count
@@ -221,17 +224,19 @@ class JobHandle<R> implements Job<R> {
     if (reason !== undefined) checkName('the reason of cancel', reason)
     checkHandleOptions('cancel', options)
     const force = options.force === true && { force: true }
-    const kwargs = { queue_name: this.queue, job_id: this.id, reason: reason ?? null, ...force }
     const answer = await onceMoved(this.#jobs.env, () =>
-      this.#jobs.call({ kwargs }, 'queue_job_cancel'),
+      this.#change('queue_job_cancel', { reason: reason ?? null, ...force }),
     )
     return (answer as { readonly cancelled: boolean }).cancelled
   }
 
   async retry(): Promise<boolean> {
-    const kwargs = { queue_name: this.queue, job_id: this.id }
-    const answer = await this.#jobs.call({ kwargs }, 'queue_job_retry')
+    const answer = await this.#change('queue_job_retry')
     return (answer as { readonly retried: boolean }).retried
+  }
+
+  #change(fun: string, more?: object): Promise<unknown> {
+    return this.#jobs.call({ kwargs: { queue_name: this.queue, job_id: this.id, ...more } }, fun)
   }
 
   #follow(listener: Omit<JobListener, 'wasSeen'>): Cancel {
@@ -260,9 +265,4 @@ export function checkJob(what: string, given: Partial<JobId> | undefined): void 
   throw new InvalidOptionError(
     `${what} needs the name of a queue and an id of 1 to 128 visible ASCII characters, got ${String(queue)} and ${String(id)}${hint}`,
   )
-}
-
-function readable(report: JobReport<unknown>): JobReport<unknown> {
-  if (report.unreadable) throw new OperationRefusedError(report.unreadable)
-  return report
 }

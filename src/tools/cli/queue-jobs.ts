@@ -104,8 +104,7 @@ async function showJob(client: Client, name: string, id: string, waits = false):
   const report = print(list.trim().slice(1, -1))
   if (textAt(report, 'state') === 'unknown')
     throw new CommandFailure(`Queue ${name} knows no job ${id}: ${textAt(report, 'error')}.`)
-  const problem = failure ?? textAt(report, 'unreadable')
-  if (problem !== undefined) throw new CommandFailure(problem)
+  if (failure !== undefined) throw new CommandFailure(failure)
 }
 
 /**

@@ -88,6 +88,9 @@ it('a destroyed key gives clear errors, and its runs can still be cancelled', as
   await fabric.advance(61_000)
   for (const ask of [
     () => ended.result(),
+    () => ended.status(),
+    () => ended.watch().next(),
+    () => Promise.race([open.result(), ended.result()]),
     () => ended.output()[Symbol.asyncIterator]().next(),
     () => open.signal('answer', 1),
     () => node.workflows.start('ask', false, ACME),

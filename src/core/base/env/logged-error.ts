@@ -7,5 +7,5 @@ export function loggedError(log: LogScope, thrown: unknown): unknown {
 }
 
 export function loggedMessage(log: LogScope, thrown: unknown): string {
-  return describeThrown(loggedError(log, thrown)).message
+  return describeThrown(log.errors?.copy(thrown) ?? thrown).message
 }

@@ -170,6 +170,9 @@ function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
     }
     try {
       const reports = await jobs.search.status(queueName, isLocal, call, request)
+      // A call about several jobs must still report the others.
+      const unreadable = ids.length === 1 && !isLocal && reports[0]?.unreadable
+      if (unreadable) throw Object.assign(new Error(unreadable), { name: 'EncryptionError' })
       // In the answer to a wait, an end that the caller has seen says that no node could wait.
       return isLocal || waitSeconds > 0
         ? reports
