@@ -10,7 +10,7 @@ import {
   required,
 } from './queue-parameters.ts'
 
-interface ErasureAnswer {
+export interface ErasureAnswer {
   readonly erasure_id: string
   /** It is null while the erasure runs. The caller then repeats its call with `erasure_id`. */
   readonly erased: Erased | null
