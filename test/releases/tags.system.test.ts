@@ -1,9 +1,11 @@
 /** Release 0.6.0 has no tags. It must refuse them or keep them, and never ignore a filter. */
+import { Client } from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import * as current from '../../src/index.ts'
 import { fail, suspended } from '../jobs/workflows/flows.ts'
+import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged, WAIT } from '../observe/monitoring/job-browser.ts'
-import { STORAGES, startNode } from './nodes.ts'
+import { inPostgres, inSqlite, STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.6.0').module('index.js'))
@@ -49,6 +51,54 @@ it.each(STORAGES)('what release 0.6.0 rewrites in %s stays findable', async (_, 
     { payload: 'redriven' },
     { payload: 'forwarded' },
   ])
+})
+
+it.each(['an upgrade', 'a rollback'])(
+  'SQLite finds the jobs that 0.6.0 has stored, after %s',
+  async (kind) => {
+    const storage = await inSqlite()
+    if (kind === 'a rollback') await (await startNode(current, storage)).stop()
+    const old = await startNode(release, storage)
+    const headers = { 'x-mpreg-tags': JSON.stringify(tags) }
+    const submit = (messageId: string, more = {}) =>
+      old.submit('mails', 0, { messageId, headers, ...more })
+    await old.declareQueue('mails', { maxRetries: 0 })
+    const consumer = old.consume('mails', () => fail('no'), { onError() {} })
+    await (await submit('failed')).result().catch(String)
+    await consumer.stop()
+    await (await submit('cancelled')).cancel()
+    await submit('blocked', { after: [await submit('waiting')] })
+    await submit('damaged', { headers: { 'x-mpreg-tags': '{' } })
+    old.workflow('order', (run) => run.waitFor('go'))
+    await suspended(await old.workflows.start('order', 0, { headers }))
+    await old.stop()
+
+    const node = await startNode(current, storage)
+    if (kind === 'an upgrade') {
+      node.consume('mails', () => 0)
+      await node.job('mails', 'blocked').result()
+    }
+    const ids = (await node.jobs.list('mails', { tags })).jobs.map(({ job_id }) => job_id)
+    expect(ids.sort()).toEqual(['blocked', 'cancelled', 'failed', 'waiting'])
+    expect((await node.workflows.list({ tags })).runs).toMatchObject([{ state: 'suspended', tags }])
+  },
+)
+
+it.runIf(isPostgresNeeded)('a database role has the same rights on tags as on jobs', async () => {
+  const storage = await inPostgres()
+  await (await startNode(release, storage)).stop()
+  const db = new Client({ connectionString: storage.databaseUrl as string })
+  await db.connect()
+  await using _ = { [Symbol.asyncDispose]: () => db.end() }
+  await db.query(`CREATE ROLE "the app"; CREATE ROLE reader; GRANT USAGE ON SCHEMA mpreg TO PUBLIC;
+    GRANT SELECT ON mpreg.job TO PUBLIC;
+    GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA mpreg TO "the app"`)
+  const node = await startNode(current, storage)
+  await node.declareQueue('mails')
+  await node.submit('mails', 0, { tags })
+  await db.query('SET ROLE "the app"; UPDATE mpreg.job SET submitted = now(); SET ROLE reader')
+  expect((await db.query('SELECT FROM mpreg.job_tag')).rows).toHaveLength(1)
+  await expect(db.query('DELETE FROM mpreg.job_tag')).rejects.toThrow('permission denied')
 })
 
 it('a queue on release 0.6.0 refuses tags and filters', async () => {

@@ -50,8 +50,12 @@ export const object: OptionRule = {
   holds: (value) => typeof value === 'object' && value !== null,
   wanted: 'an object',
 }
+/** A `Map` or a promise would pass for an empty object. Such built-in classes have a string tag. */
 export const textsByName: OptionRule = {
-  holds: (value) => object.holds(value) && Object.values(value as object).every(isText),
+  holds: (value) =>
+    object.holds(value) &&
+    !(Symbol.toStringTag in (value as object)) &&
+    Object.values(value as object).every(isText),
   wanted: 'an object of non-empty strings',
 }
 export const anything: OptionRule = { holds: () => true, wanted: 'anything' }

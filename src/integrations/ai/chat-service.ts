@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { UIMessage } from 'ai'
 import { NonRetryableError, type OperationRefusedError, type Tags } from '../../client.ts'
-import type { User } from '../../core/base/index.ts'
+import { optionRules, type User } from '../../core/base/index.ts'
 import { InvalidOptionError, ownerOfJob, workflowOfQueue } from '../../core/wire/index.ts'
 import type { Node } from '../../node/app/index.ts'
 import {
@@ -64,7 +64,7 @@ export class ChatService {
     const fairKey = this.#options.fairKey?.(user) ?? user.id
     // Requests that follow the same run get the same id, so only one of them starts.
     const id = nextRunId(chatId, request.runId)
-    const ofChat = await this.#options.tags?.(user, chatId)
+    const ofChat = copyOfTags(await this.#options.tags?.(user, chatId))
     const tags = moreTags === undefined ? ofChat : { ...ofChat, ...moreTags }
     const start = { id, user: key.userId, replaceKey: chatId, fairKey, tags }
     // The run checks this again. But by then it has cancelled the answer that another tab reads.
@@ -103,7 +103,7 @@ export class ChatService {
       throw new InvalidOptionError(
         'ask needs a user and a text, as in { user: { id }, chatId, text }',
       )
-    const tags = question.tags && { ...question.tags }
+    const tags = copyOfTags(question.tags)
     const key = await this.#keyOf(user, checkChatId(chatId))
     // Browsers see the id of the message, and the key may say more than they should know.
     const id = createHash('sha256').update(idempotencyKey).digest('base64url')
@@ -206,4 +206,11 @@ function ignoreTakenId(error: unknown): undefined {
 async function ignoreConflict(error: unknown): Promise<undefined> {
   if (Object(error).rpcCode !== 409) throw error
   await sleep(CONFLICT_PAUSE_MS)
+}
+
+/** The check comes first, because the copy of a `Map` would be a valid object without tags. */
+function copyOfTags(tags: Tags | undefined): Tags | undefined {
+  const { holds, wanted } = optionRules.textsByName
+  if (tags && !holds(tags)) throw new InvalidOptionError(`the tags of a chat must be ${wanted}`)
+  return tags && { ...tags }
 }

@@ -22,6 +22,7 @@ import {
   JOB_RESULT_CHARACTERS_MAX,
   JOB_RETRY_HEADER,
   JOB_WAITER_HEADER,
+  STARTER_HEADER,
 } from '../wire/browser.ts'
 import type { JobDependency } from './job-api.ts'
 import { jobErrorOf } from './job-errors.ts'
@@ -119,6 +120,7 @@ export class JobMessage<T> extends HandledMessage<T> {
       [JOB_HEADER]: text,
       [JOB_RETRY_HEADER]: retryKey,
       [JOB_WAITER_HEADER]: _waiter,
+      [STARTER_HEADER]: _starter,
       ...headers
     } = message.headers
     super({ ...message, headers })

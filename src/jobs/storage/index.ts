@@ -67,6 +67,7 @@ export type {
   QueueChange,
   QueueStore,
   StoredQueue,
+  TaggedRow,
   Taken,
   TakenMessage,
 } from './queue-store.ts'

@@ -52,8 +52,14 @@ export interface QueueStore {
   /**
    * Returns up to `max` of the oldest messages that have all these tags, or fewer if they are
    * large. It does not matter whether the store or the node holds them.
+   * @param afterId The id of the last row of the previous page, or 0.
    */
-  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[]
+  tagged(
+    queue: string,
+    terms: readonly string[],
+    max: number,
+    afterId: number,
+  ): readonly TaggedRow[]
   /** Counts the messages that the store holds and whose delay is not over, up to `max`. */
   countDelayed(queue: string, nowMs: number, max: number): number
   /**

@@ -24,10 +24,14 @@ export class TagIndex {
   }
 
   /** Returns the ids that have all terms, oldest first. It reads only those of the rarest term. */
-  find(terms: readonly string[], max = Number.POSITIVE_INFINITY): string[] {
+  find(
+    terms: readonly string[],
+    max = Number.POSITIVE_INFINITY,
+    isWanted = (_id: string) => true,
+  ): string[] {
     const sets = terms.map((term) => this.#ids.get(term) ?? new Set<string>())
     const [rarest, ...others] = sets.sort((a, b) => a.size - b.size)
-    const ids = rarest?.values().filter((id) => others.every((set) => set.has(id)))
+    const ids = rarest?.values().filter((id) => others.every((set) => set.has(id)) && isWanted(id))
     return ids?.take(max).toArray() ?? []
   }
 }

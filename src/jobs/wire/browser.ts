@@ -94,4 +94,4 @@ export {
   type StepLimit,
 } from './step-limits.ts'
 export { storedOriginOf } from './stored-origin.ts'
-export { TAGS_HEADER, type Tags, tagsIn } from './tags.ts'
+export { STARTER_HEADER, TAGS_HEADER, type Tags, tagsIn } from './tags.ts'

@@ -7,6 +7,12 @@ export type Tags = Readonly<Record<string, string>>
  */
 export const TAGS_HEADER = 'x-mpreg-tags'
 
+/**
+ * Names the run that has started a tagged job, for the actions on tags. It holds a JSON list of the
+ * run's workflow, its id, and whether the job is detached.
+ */
+export const STARTER_HEADER = 'x-mpreg-starter'
+
 /** Returns the tags of a message. A sender can set the header, so it may contain anything. */
 export function tagsIn(headers: Readonly<Record<string, string>> | undefined): Tags | undefined {
   const text = headers?.[TAGS_HEADER]

@@ -30,6 +30,7 @@ import {
   type JobState,
   jobWaiterHeaders,
   RETRY_LATER,
+  STARTER_HEADER,
   type StepRecord,
   TAGS_HEADER,
 } from '../wire/browser.ts'
@@ -231,9 +232,18 @@ export class ChildJobStep extends OpenStep {
   async #submit(planned: PlannedRecord): Promise<StepChange> {
     const { client, workflow } = this.host.deps
     const { queue_name, job_id: messageId } = planned.job
-    const { options, payload } = this.#init
+    const { isDetached, options, payload } = this.#init
+    const starter = (this.#tags ?? options.tags) && {
+      [STARTER_HEADER]: JSON.stringify([workflow, this.host.store.message.messageId, isDetached]),
+    }
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
-    const headers = { ...options.headers, ...this.#tags, ...waiter, ...this.#lending?.headers() }
+    const headers = {
+      ...options.headers,
+      ...this.#tags,
+      ...starter,
+      ...waiter,
+      ...this.#lending?.headers(),
+    }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })
     return this.#relay(planned, { queue_name, job_id: id })
   }

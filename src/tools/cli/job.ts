@@ -155,25 +155,40 @@ async function change(verb: string, queue: string | undefined, ids: string[], fl
   const wanted = tags
     ? { subject: 'tags', action: verb }
     : { subject: 'queue', action: `job-${verb}` }
-  const filters = Object.entries({ state, key, error, since, until, queue: tags && queue })
+  const client = monitorClient(flags)
+  const [cluster, only] = tags && queue !== undefined ? await addressOf(client, queue) : []
+  const target = cluster === undefined ? name : `${cluster}/${name}`
+  const filters = Object.entries({ state, key, error, since, until, queue: only })
   const input = [
     ...ids.map((id) => `job_ids=${id}`),
     ...filters.flatMap(([filter, value]) => (value === undefined ? [] : `${filter}=${value}`)),
   ]
-  const client = monitorClient(flags)
-  const offered = await findOffered(client, { ...wanted, name })
+  const offered = await findOffered(client, { ...wanted, name: target })
   // An operator who names the jobs knows what will change, unlike one who gives a filter.
-  await perform(client, offered, name, { input, dryRun, json, reason, yes: yes || ids.length > 0 })
+  await perform(client, offered, target, {
+    input,
+    dryRun,
+    json,
+    reason,
+    yes: yes || ids.length > 0,
+  })
 }
 
 /**
  * A queue's name may contain slashes, so its first part is a cluster only if that cluster exists.
  */
-export async function jobsPath(client: MonitorClient, queue: string): Promise<string> {
+async function addressOf(
+  client: MonitorClient,
+  queue: string,
+): Promise<[cluster: string, name: string]> {
   const [first = '', ...rest] = queue.split('/')
   const topology = rest.length === 0 ? {} : await bodyOf(client, '/mgmt/v1/topology?limit=1000')
-  const parts = listAt(topology, 'clusters').some((one) => textAt(one, 'cluster_id') === first)
+  return listAt(topology, 'clusters').some((one) => textAt(one, 'cluster_id') === first)
     ? [first, rest.join('/')]
     : [textAt(await bodyOf(client, '/mgmt/v1/whoami'), 'node', 'cluster_id') ?? '', queue]
+}
+
+export async function jobsPath(client: MonitorClient, queue: string): Promise<string> {
+  const parts = await addressOf(client, queue)
   return `/mgmt/v1/queues/${parts.map(encodeURIComponent).join('/')}/jobs`
 }

@@ -469,6 +469,7 @@ describe('a question of the server', () => {
       tags: (user) => ({ customer: user.id }),
     })
     await page.sendMessage({ text: 'Hello' })
+    await expect(worker.ask({ ...question, tags: new Map() as never })).rejects.toThrow('tags')
     await worker.ask({ ...question, tags: { ticket: '7' } })
     const { runs } = await node.untyped.workflows.list({ tags: { customer: 'ada' } })
     expect(runs.map(({ tags }) => tags.ticket)).toEqual(['7', undefined])

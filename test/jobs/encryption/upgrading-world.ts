@@ -44,7 +44,9 @@ async function firstRun(connectionString: string, cluster: string): Promise<void
   await pool.end()
 }
 
-/** The workers pass the `RawJson` of this release, which another copy of the package does not know. */
+/**
+ * The workers pass the `RawJson` of this release, which another copy of the package does not know.
+ */
 function withPlainArguments(create: typeof createNode): typeof createNode {
   return (async (settings: SettingsInput) => {
     const node: Node = await create(settings)

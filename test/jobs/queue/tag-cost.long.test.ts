@@ -44,7 +44,11 @@ it.runIf(existsSync('/proc/thread-self/io'))(
     onTestFinished(() => rmSync(folder, { recursive: true }))
     using db = new DatabaseSync(join(folder, 'jobs.sqlite'))
     db.exec(`CREATE TABLE queue (number); CREATE TABLE message (id, queue, body); ${JOB_TABLES}`)
-    const table = new SqliteJobTables(db, () => 1)
+    const table = new SqliteJobTables(
+      db,
+      () => 1,
+      () => {},
+    )
     const reads = () =>
       Number(/syscr: (\d+)/.exec(readFileSync('/proc/thread-self/io', 'utf8'))?.[1])
     await compare(

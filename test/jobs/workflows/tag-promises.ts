@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { ListedRun, Node, RunQuery, Tags } from '../../../src/index.ts'
 import { LATEST } from '../../../src/jobs/server/jobs/job-inspection.ts'
+import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 import { define, fail, sender, suspended, uniqueName, worker } from './flows.ts'
 
 const newTags = () => ({ customer: uniqueName('c'), tenant: 'a "b"=\\,é😀' })
@@ -66,8 +67,8 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
   it('are those of the latest run of an id, and those of a schedule', async () => {
     const [first, second] = [newTags(), newTags()]
     const { name } = await define((run) => run.tags ?? null)
-    for (const tags of [undefined, first, second, undefined]) {
-      const options = { id: 'a', signal: 'go', value: null, tags }
+    for (const [given, tags] of [[], [first, first], [second, second], [undefined, second]]) {
+      const options = { id: 'a', signal: 'go', value: null, tags: given }
       const run = await sender.workflows.startOrSignal(name, null, options)
       expect(await run.result()).toEqual(tags ?? null)
       for (const one of [first, second])
@@ -77,6 +78,32 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
     await expect.poll(() => allRuns({ tags: first })).not.toEqual([])
     expect(await (await sender.workflows.triggerSchedule(name, 'often')).result()).toEqual(first)
     await sender.workflows.unschedule(name, 'often')
+  })
+
+  it.each([
+    ['stay with what a run inherits', { part: '1' }, true],
+    ['that contradict those of an ended run drop its data', { customer: 'other' }, false],
+    [
+      'that leave no room for those of an ended run drop its data',
+      Object.fromEntries([...'abcdefg'].map((one) => [one, one])),
+      false,
+    ],
+  ])('%s', async (_, given: Tags, inherits) => {
+    const tags = newTags()
+    const { name, queue } = await define(async (run, fails: boolean) =>
+      fails ? run.step('fail', () => fail('no'), { retries: 0 }) : run.waitFor('never'),
+    )
+    const start = (fails: boolean, options: { signal: string; tags: Tags }) =>
+      sender.workflows.startOrSignal(name, fails, { id: 'a', value: null, ...options })
+    await expect((await start(true, { signal: 'old', tags })).result()).rejects.toThrow()
+    const [store] = nodes().flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
+    const value = '{"outcome":"answered","result":1}'
+    await store?.addParts([{ id: 'a', name: `${JOB_PARTS.answer}ask/1 1`, value }])
+    await start(false, { signal: 'new', tags: given })
+    const run = await sender.jobs.details(queue, 'a')
+    expect(run?.tags).toEqual(inherits ? { ...tags, ...given } : given)
+    expect(run?.signals.map((one) => one.name)).toEqual(inherits ? ['old', 'new'] : ['new'])
+    expect(await store?.partSizes('a', JOB_PARTS.answer)).toHaveLength(Number(inherits))
   })
 
   it('select the same runs and messages as a plain filter, on pages of any size', async () => {
@@ -140,6 +167,18 @@ function messagePromises(): void {
     ])
   })
 
+  it('find a waiting message behind large ones that are in flight', async () => {
+    const [tags, queue] = [newTags(), uniqueName('large')]
+    await worker.declareQueue(queue)
+    for (let count = 0; count < 6; count++) {
+      await sender.send(queue, `${count}`.repeat(900_000), { tags })
+      await worker.call('queue_receive', queue)
+    }
+    await sender.send(queue, 0, { tags, messageId: 'waits' })
+    for (const limit of [1, 10])
+      expect(idsOf(await sender.queues.peek(queue, { tags, limit }))).toEqual(['waits'])
+  })
+
   it('are refused with the reason, also in the header and in a filter', async () => {
     const { name, queue } = await define(() => 0)
     const cases: [object, string][] = [
@@ -149,6 +188,10 @@ function messagePromises(): void {
       [{ 'a=b': 'x' }, 'the name of tag'],
       [{ a: '\0' }, 'control characters'],
     ]
+    for (const tags of [new Map([['a', 'b']]), Promise.resolve({ a: 'b' })] as never[]) {
+      await expect(sender.send(queue, 0, { tags })).rejects.toThrow('tags')
+      await expect(sender.workflows.start(name, 0, { tags })).rejects.toThrow('tags')
+    }
     for (const [tags, reason] of cases as [Tags, string][])
       for (const refused of [
         () => sender.send(queue, 0, { tags }),

@@ -29,6 +29,13 @@ it("a user's runs get the tags of the login, and a user can neither set tags nor
   expect((await node.workflows.list({ tags })).runs).toHaveLength(1)
 })
 
+it('a node refuses a Map as tags', async () => {
+  const { fabric, node } = await setUp()
+  await fabric.settle(node.declareQueue('mails'))
+  const options = { tags: new Map([['a', 'b']]) as never }
+  await expect(fabric.settle(node.send('mails', 0, options))).rejects.toThrow('tags')
+})
+
 it('a publication brings no tags into a queue', async () => {
   const node = await startQueueNode('Ada', {})
   onTestFinished(() => node.stop())

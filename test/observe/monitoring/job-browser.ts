@@ -11,7 +11,7 @@ import { type MonitoredNode, startMonitored } from '../../support/monitored-node
 import { mpreg, startMpreg } from '../../support/run-mpreg.ts'
 
 export const OPERATOR = 'may-operate'
-const READER = 'may-read'
+export const READER = 'may-read'
 export const WAIT = { timeout: 60_000, interval: 100 }
 export const SECRET = 'card-4111'
 /** An error that must stay text in a terminal and in a browser. */

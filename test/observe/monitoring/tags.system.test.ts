@@ -9,7 +9,7 @@ import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inPostgres } from '../../releases/nodes.ts'
 import { connectAgent } from '../../support/mcp-client.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
-import { OPERATOR, startManaged, WAIT } from './job-browser.ts'
+import { OPERATOR, READER, startManaged, WAIT } from './job-browser.ts'
 
 const tags = { customer: 'c/17,a', tenant: 'acme' }
 const TEXT = 'customer=c/17%2Ca,tenant=acme'
@@ -26,7 +26,8 @@ async function setUp(storage = {}) {
   onTestFinished(() => bob.stop())
   const env = { MPREG_MONITORING_URL: bob.url, MPREG_MONITORING_TOKEN: OPERATOR }
   const headers = { Authorization: `Bearer ${OPERATOR}` }
-  const get = (path: string) => bob.json(`/mgmt/v1${path}`, { headers })
+  const get = (path: string, token = OPERATOR) =>
+    bob.json(`/mgmt/v1${path}`, { headers: { Authorization: `Bearer ${token}` } })
   const post = (path: string, body: object) =>
     bob.json(`/mgmt/v1${path}`, { headers, method: 'POST', body: JSON.stringify(body) })
   const run = async (line: string) => {
@@ -68,6 +69,7 @@ it('lists and cancels what matches in all queues, after a preview, and nothing e
   expect(await run(`job retry mails --tags ${TEXT} --state cancelled --yes`)).toContain(
     '1 job of mails was retried',
   )
+  expect(await run(`job cancel shop/mails --tags ${TEXT} --yes`)).toContain('was cancelled')
 })
 
 it('retries the job of a run only through that run', async () => {
@@ -90,9 +92,83 @@ it('retries the job of a run only through that run', async () => {
   await Promise.allSettled(all.map((one) => one.result()))
   isBroken = false
   const { body } = await post(`/tags/${encodeURIComponent(TEXT)}/retry`, {})
-  expect(body).toMatchObject({ summary: '1 job of mails and 1 run of order were retried' })
+  expect(body.summary).toContain('1 job of mails and 1 run of order were retried; skipped: 2 ')
   await Promise.all(all.map((one) => one.result()))
   expect(sent.sort()).toEqual(['alone', 'failed'])
+})
+
+it('retries detached work, unless the retry of its run repeats it', async () => {
+  const { node, post } = await setUp()
+  const done: unknown[] = []
+  let isBroken = true
+  const work = (what: unknown) => (isBroken ? fail('down') : done.push(what))
+  const [quiet, detached] = [{ onError() {} }, { detached: true }]
+  node.consume('mails', ({ payload }) => work(payload), quiet)
+  await node.workflow('child', (run) => run.step('a', () => work('child'), { retries: 0 }), quiet)
+    .ready
+  node.workflow(
+    'order',
+    async (run) => {
+      if (run.id === 'awaits') return run.job('mail', 'mails', 'awaited', detached)
+      run.child('child', 'child', 0, detached).catch(String)
+      run.job('mail', 'mails', 'left', detached).catch(String)
+      return run.sleep('rest', 1)
+    },
+    { ...quiet, cancellation: 'unwind' },
+  )
+  for (const id of ['awaits', 'leaves']) await node.workflows.start('order', 0, { id, tags })
+  const open = async () => [
+    ...(await node.workflows.list({ open: true })).runs,
+    ...(await node.jobs.list('mails', { open: true })).jobs,
+  ]
+  for (const _ of ['first', 'repeated']) {
+    await expect.poll(open, WAIT).toEqual([])
+    isBroken = false
+    expect(
+      JSON.stringify((await post(`/tags/${encodeURIComponent(TEXT)}/retry`, {})).body),
+    ).toContain('skipped: 1 ')
+  }
+  expect(done.sort()).toEqual(['awaited', 'child', 'left'])
+})
+
+it('leaves cleanups alone when a cancellation is repeated, but not a retried run', async () => {
+  const { node, post } = await setUp()
+  const cancel = async (input = {}) =>
+    JSON.stringify((await post(`/tags/${encodeURIComponent(TEXT)}/cancel`, input)).body)
+  const unwind = { cancellation: 'unwind' } as const
+  await node.workflow('refund', (run) => run.job('mail', 'mails', 0), unwind).ready
+  node.workflow(
+    'order',
+    (run) => run.waitFor('go').finally(() => run.child('undo', 'refund', 0)),
+    unwind,
+  )
+  const order = await node.workflows.start('order', 0, { tags })
+  await suspended(order)
+  await cancel()
+  const mails = async () => (await node.jobs.list('mails', { open: true })).jobs
+  await expect.poll(mails, WAIT).toHaveLength(1)
+  const late = await node.workflows.start('refund', 0, { tags, delaySeconds: 999 })
+  await late.cancel()
+  await node.call('queue_pause', late.queue)
+  await late.retry()
+  expect(await cancel()).toContain('"1 run of refund was cancelled; skipped: 3 ')
+  expect(await cancel({ queue: 'mails' })).toContain('skipped: 1 ')
+  expect(await mails()).toHaveLength(1)
+})
+
+it('shows a reader only the forms of errors in a search of all queues', async () => {
+  const { get, node } = await setUp()
+  const error = 'no mailbox for ada@example.com'
+  node.consume('mails', () => fail(error), { onError() {} })
+  await (await node.submit('mails', 0, { tags })).result().catch(String)
+  for (const path of ['/jobs', `/jobs?${QUERY}`, '/jobs?error=ada'])
+    expect((await get(path)).body.jobs).toMatchObject([{ error: expect.stringContaining(error) }])
+  for (const path of ['/jobs', `/jobs?${QUERY}`]) {
+    const { body } = await get(path, READER)
+    expect(body.jobs).toMatchObject([{ error: expect.any(String) }])
+    expect(JSON.stringify(body)).not.toContain('ada@')
+  }
+  expect((await get('/jobs?error=ada', READER)).status).toBe(403)
 })
 
 it.each(isPostgresNeeded ? ['memory', 'PostgreSQL'] : ['memory'])(

@@ -11,18 +11,13 @@ import {
 } from '../../../cluster/contract/index.ts'
 import { counted } from '../../../core/base/index.ts'
 import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
-import {
-  type FoundJob,
-  JOB_RELAY_PREFIX,
-  type JobDetails,
-  type JobQuery,
-  type JobReference,
-} from '../../wire/index.ts'
+import type { FoundJob, JobQuery, JobReference } from '../../wire/index.ts'
 import { parseTagFilter } from '../front/tag-options.ts'
 import type { JobService } from '../service/job-service.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
 import { JOB_FILTERS, leftText } from './job-actions.ts'
 import { NothingToChangeError } from './queue-actions.ts'
+import { RunTies } from './run-ties.ts'
 
 const CHANGED_MAX = 10_000
 const PAGE_SIZE = 500
@@ -36,6 +31,10 @@ interface Chosen {
   readonly jobs: readonly FoundJob[]
   /** The number of further jobs that match. */
   readonly left: number
+  /** The number of jobs that match, and are left to their runs. */
+  readonly skipped: number
+  /** The end of a sentence, which reports both numbers. */
+  readonly rest: string
 }
 
 /** Any one node that has queues acts for its whole cluster. */
@@ -62,8 +61,8 @@ export const tagActions = [
     calls: ['queue_job_list', 'queue_job_cancel'],
     input: { queue },
     async preview({ service }, order) {
-      const { jobs, left } = await choose(service, order, { open: true })
-      return `${jobsText(jobs)} will be cancelled${leftText(left)}. A run that cleans up cannot be retried afterwards`
+      const { jobs, rest } = await choose(service, order, { open: true })
+      return `${jobsText(jobs)} will be cancelled${rest}. A run that cleans up cannot be retried afterwards`
     },
     async run({ service }, order) {
       const reason = order.reason ?? 'an operator cancelled it'
@@ -93,8 +92,8 @@ export const tagActions = [
       ...JOB_FILTERS,
     },
     async preview({ service }, order) {
-      const { jobs, left } = await choose(service, order, { state: 'failed' })
-      return `${jobsText(jobs)} will run again${leftText(left)}`
+      const { jobs, rest } = await choose(service, order, { state: 'failed' })
+      return `${jobsText(jobs)} will run again${rest}`
     },
     async run({ service }, order) {
       return changeAll(
@@ -114,48 +113,40 @@ async function choose(service: JobService, order: Order, defaults: JobQuery): Pr
   const { queue: only, ...filters } = order.input
   const tags = parseTagFilter('the action', order.name)
   const query = { ...defaults, ...filters, tags, limit: PAGE_SIZE }
-  const isMeant = async (job: FoundJob): Promise<boolean> => {
-    // A job that has begun or ended since the order was not meant, or has already been changed.
-    if (order.isResumed && (job.ended_at ?? job.submitted_at) > order.at) return false
-    return query.open || only !== undefined || !(await belongsToRun(service, job))
-  }
+  // A job that has begun or ended since the order was not meant, or has already been changed.
+  const isMeant = (job: FoundJob) =>
+    !order.isResumed || (job.ended_at ?? job.submitted_at) <= order.at
+  const isSkipped = async (ties: RunTies, job: FoundJob) =>
+    query.open ? ties.isCleanup(job) : only === undefined && ties.isLeftToRun(job)
   let jobs: FoundJob[] = []
   let count = 0
+  let skipped = 0
   for (let cursor: string | null | undefined; cursor !== null; ) {
     const page = await service.search({ ...query, cursor }, only)
-    const verdicts = await Promise.all(page.jobs.map(isMeant))
-    const meant = page.jobs.filter((_, at) => verdicts[at])
-    count += meant.length
-    jobs = [...jobs, ...meant].slice(-CHANGED_MAX)
+    const meant = page.jobs.filter(isMeant)
+    const ties = new RunTies(service)
+    const skips = await Promise.all(meant.map((job) => isSkipped(ties, job)))
+    const chosen = meant.filter((_, at) => !skips[at])
+    count += chosen.length
+    skipped += meant.length - chosen.length
+    jobs = [...jobs, ...chosen].slice(-CHANGED_MAX)
     cursor = page.cursor
   }
-  if (count > 0 || order.isResumed) return { jobs: jobs.reverse(), left: count - jobs.length }
+  const left = count - jobs.length
+  const why = query.open
+    ? 'in the cleanup after an earlier cancellation'
+    : 'started by a run (name a queue to retry such jobs directly)'
+  const rest = `${skipped > 0 ? `; skipped: ${skipped} ${why}` : ''}${leftText(left)}`
+  if (count > 0 || order.isResumed) return { jobs: jobs.reverse(), left, skipped, rest }
   const place = only === undefined ? '' : ` of queue ${only}`
-  const others =
-    query.open || only
-      ? ''
-      : '. The jobs and children of a run are retried only through that run, or if their queue is named'
   throw new NothingToChangeError(
-    `no ${query.state ?? 'open'} run or job${place} matches ${order.name}${others}`,
+    `no ${query.state ?? 'open'} run or job${place} matches ${order.name}${rest}`,
   )
-}
-
-/**
- * Returns whether a run has started the job. If that run has failed, its retry
- * repeats the job. Otherwise it has dealt with the failure, and does not expect the job to run.
- */
-async function belongsToRun(
-  service: JobService,
-  { job_id, queue_name }: JobReference,
-): Promise<boolean> {
-  const asked = { queue_name, job_id, with_data: false }
-  const job = (await service.call('queue_job_details', asked, CALL)) as JobDetails | null
-  return job?.parents.some((parent) => parent.job_id.startsWith(JOB_RELAY_PREFIX)) === true
 }
 
 /** A job that cannot be changed does not keep the others from it. */
 async function changeAll(
-  { jobs, left }: Chosen,
+  { jobs, left, rest, skipped }: Chosen,
   done: string,
   change: (job: JobReference) => Promise<boolean>,
 ): Promise<ActionOutcome> {
@@ -173,11 +164,11 @@ async function changeAll(
   const notes = [
     needless > 0 ? `; ${needless} no longer needed it` : '',
     errors.length > 0 ? `; ${errors.length} could not be: ${errorLine(errors[0])}` : '',
-    leftText(left),
+    rest,
   ]
   return {
     summary: `${jobsText(changed)} ${changed.length === 1 ? 'was' : 'were'} ${done}${notes.join('')}`,
-    details: { jobs: changed.length, refused: errors.length, left },
+    details: { jobs: changed.length, refused: errors.length, left, skipped },
   }
 }
 

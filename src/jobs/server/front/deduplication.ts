@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import type { Clock } from '../../../core/base/index.ts'
 import { canonicalJson, type RawJson } from '../../../core/wire/index.ts'
-import { JOB_WAITER_HEADER } from '../../wire/index.ts'
+import { JOB_WAITER_HEADER, STARTER_HEADER } from '../../wire/index.ts'
 
 /**
  * The maximum number of remembered fingerprints. Beyond it, the oldest are dropped before their
@@ -69,6 +69,7 @@ export function fingerprintOf(
     tracestate: _state,
     baggage: _baggage,
     [JOB_WAITER_HEADER]: _waiter,
+    [STARTER_HEADER]: _starter,
     ...content
   } = headers
   return createHash('blake2s256')

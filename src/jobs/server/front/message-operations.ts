@@ -23,10 +23,10 @@ export interface MessageOperations {
   /** Returns the ids of the oldest dead letters that have all these tags. */
   taggedLetters(tags: Tags, max: number): Promise<readonly string[]>
   /**
-   * Returns the oldest messages that have all these tags, whether they wait or are in flight. It
+   * Returns the oldest messages that have all these tags, by default also those in flight. It
    * returns fewer than `max` if they are large.
    */
-  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]>
+  taggedMessages(tags: Tags, max: number, only?: 'waiting'): Promise<readonly TaggedMessage[]>
   /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**

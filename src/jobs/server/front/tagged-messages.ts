@@ -9,17 +9,12 @@ export async function peekTagged(
   tags: Tags,
   limit: number,
 ): Promise<WaitingQueueMessage[]> {
-  // The oldest messages may be in flight.
-  for (let max = limit; ; max *= 4) {
-    const found = await operations.taggedMessages(tags, max)
-    const waiting = found.filter(({ isInFlight }) => !isInFlight).slice(0, limit)
-    if (waiting.length === limit || found.length < max)
-      return waiting.map(({ attempts, message, readyAt }) => ({
-        ...message,
-        attempts,
-        ready_at: readyAt,
-      }))
-  }
+  const waiting = await operations.taggedMessages(tags, limit, 'waiting')
+  return waiting.map(({ attempts, message, readyAt }) => ({
+    ...message,
+    attempts,
+    ready_at: readyAt,
+  }))
 }
 
 /** Rejects with `QueueMessageTooLargeError` if not even the first letter fits in `bytesMax`. */

@@ -29,6 +29,10 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
         merging?.asideJobs.note(request.name, request.source, request.node)
         return 'done'
       }
+      if (request.kind === 'replaced_copy') {
+        merging?.asideJobs.noteReplaced(request.name, request.source, request.node)
+        return 'done'
+      }
       return merging?.serve(request, payloads) ?? 'no_queue'
     },
     {

@@ -15,7 +15,7 @@ import {
 import { unreadIn } from '../front/encryption/encrypted-parts.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
-import type { JobStore } from '../front/jobs/job-store.ts'
+import type { JobStore, StoredJob } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 
 export interface RunRequest {
@@ -107,6 +107,17 @@ export async function pruneAnswers(jobs: JobStore, id: string, latest = 0): Prom
   const timeOf = ({ name }: { readonly name: string }) => Number(name.slice(-TIME_DIGITS))
   const oldest = answers.toSorted((a, b) => timeOf(b) - timeOf(a)).slice(ANSWERS_KEPT + latest)
   if (oldest.length > 0) await jobs.removeParts(oldest.map(({ name }) => ({ id, name })))
+}
+
+/** Deletes all outcomes of an ended run, unless another sender has replaced it meanwhile. */
+export async function dropAnswers(
+  jobs: JobStore,
+  { id, sinceMs, state }: StoredJob,
+): Promise<void> {
+  const answers = await jobs.partSizes(id, JOB_PARTS.answer)
+  const now = answers.length === 0 ? undefined : await jobs.stored(id)
+  if (now?.state === state && now.sinceMs === sinceMs)
+    await jobs.removeParts(answers.map(({ name }) => ({ id, name })))
 }
 
 async function storedOutcome(

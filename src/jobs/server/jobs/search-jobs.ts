@@ -1,24 +1,48 @@
 /** Lists the jobs of several queues together, wherever those are in the cluster. */
 import type { Call } from '../../../core/rpc/calls.ts'
 import { thrownClassOf } from '../../../core/wire/index.ts'
-import type { FoundJobs, JobQuery } from '../../wire/index.ts'
-import { type QueueLocation, QueueUnreachableError } from '../registry/queue-access.ts'
+import type { FoundJobs, JobPage, JobQuery } from '../../wire/index.ts'
+import type { Queue } from '../front/queue.ts'
+import {
+  BEING_MERGED,
+  type QueueAccess,
+  type QueueLocation,
+  QueueUnreachableError,
+} from '../registry/queue-access.ts'
 import { listJobs, mergedPages } from './job-inspection.ts'
 
 const ASKED_AT_ONCE = 16
+
+/**
+ * Answers `queue_job_list`. If jobs may be missing, a list by tags rejects. Any other list must
+ * still be answered, as in earlier releases, so it has the reason in `incomplete`.
+ */
+export async function listQueue(
+  access: QueueAccess,
+  queue: Queue,
+  query: JobQuery,
+): Promise<JobPage & { readonly incomplete?: string }> {
+  const incomplete = await access.whyIncomplete(queue)
+  if (incomplete !== undefined && query.tags !== undefined)
+    throw new QueueUnreachableError(queue.name, access.here().node_id, incomplete)
+  return { ...(await listJobs(queue.jobs, query)), ...(incomplete && { incomplete }) }
+}
 
 /**
  * Rejects if a queue cannot be searched, because the caller would take a partial list for all.
  * @param call A call of `queue_job_list`, which other nodes get.
  */
 export async function searchJobs(
+  access: QueueAccess,
   queues: readonly QueueLocation[],
   call: Call,
   query: JobQuery,
 ): Promise<FoundJobs> {
   const pages: FoundJobs[] = []
   for (let at = 0; at < queues.length; at += ASKED_AT_ONCE) {
-    const asked = queues.slice(at, at + ASKED_AT_ONCE).map((queue) => pageOf(queue, call, query))
+    const asked = queues
+      .slice(at, at + ASKED_AT_ONCE)
+      .map((queue) => pageOf(access, queue, call, query))
     pages.push(...(await Promise.all(asked)))
   }
   const page = mergedPages(pages, query) as FoundJobs
@@ -32,14 +56,18 @@ export async function searchJobs(
 }
 
 async function pageOf(
-  { ask, name, node }: QueueLocation,
+  access: QueueAccess,
+  { ask, isLeaving, name, node }: QueueLocation,
   call: Call,
   query: JobQuery,
 ): Promise<FoundJobs> {
-  const page = await ask(call, { query }, ({ jobs }) => listJobs(jobs, query)).catch((error) => {
+  const page = await ask(call, { query }, (own) => listQueue(access, own, query)).catch((error) => {
     // This node has checked the query, so only an earlier release refuses it.
     if (thrownClassOf(error) !== 'JobArgumentError') throw error
     throw new QueueUnreachableError(name, node, 'its release lacks this filter, so upgrade it')
   })
+  // A job that moves between the reads of two queues would be listed twice, or not at all.
+  const problem = isLeaving ? BEING_MERGED : page.incomplete
+  if (problem !== undefined) throw new QueueUnreachableError(name, node, problem)
   return { ...page, jobs: page.jobs.map((job) => ({ ...job, queue_name: name })) }
 }

@@ -5,6 +5,7 @@ import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   ERASED_REFUSAL,
+  hasTags,
   isOpenJob,
   JOB_FAILURE_LEASE_SECONDS,
   JOB_STEPS_MAX,
@@ -12,6 +13,9 @@ import {
   type QueueSendOptions,
   RUN_INSTANCE_HEADER,
   type StepRecord,
+  type Tags,
+  tagsIn,
+  tagsProblem,
 } from '../../wire/index.ts'
 import { refuseEncryptedHeader } from '../front/encryption/encrypted-content.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
@@ -20,7 +24,7 @@ import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-sto
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
-import { pruneAnswers } from './run-answers.ts'
+import { dropAnswers, pruneAnswers } from './run-answers.ts'
 import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
 export interface StartingSignal {
@@ -83,7 +87,11 @@ export async function startOrSignal(
   )
     return { ...answer, is_ending: true }
   const repeatKey = env.random.ulid()
-  const headers = { ...options.headers, [RUN_INSTANCE_HEADER]: repeatKey }
+  const tags = tagsOfHeir(ended, options)
+  const headers = {
+    ...withTagsHeader(name, { ...options, tags }).headers,
+    [RUN_INSTANCE_HEADER]: repeatKey,
+  }
   const all = jobOptions({ ...options, headers })
   const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined) {
@@ -93,8 +101,9 @@ export async function startOrSignal(
     if (again.outcome === 'ending') return { ...answer, is_ending: true }
     return { ...answer, error_message: refusal.text, error_code: refusal.code }
   }
-  const inheritance = await inheritanceFrom(jobs, ended)
-  if (ended !== undefined) await pruneAnswers(jobs, id)
+  const isHeir = tags !== undefined
+  const inheritance = await inheritanceFrom(jobs, ended, { isHeir })
+  if (ended !== undefined) await passOnAnswers(jobs, ended, { isHeir })
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
   const { isNew, problem } = await jobs.signals.start(
     id,
@@ -111,6 +120,19 @@ export async function startOrSignal(
   return isAccepted(await jobs.signals.add(id, signal, 'sender', caller))
     ? answer
     : { ...answer, is_ending: true }
+}
+
+/**
+ * A run that inherits signals and answers needs the tags by which they are found. This returns
+ * undefined if the new run's own tags contradict those, or leave no room. It then inherits nothing.
+ */
+function tagsOfHeir(ended: StoredJob | undefined, { headers }: QueueSendOptions): Tags | undefined {
+  const all = { ...ended?.tags, ...tagsIn(headers ?? undefined) }
+  return hasTags(all, ended?.tags ?? {}) && tagsProblem(all) === undefined ? all : undefined
+}
+
+function passOnAnswers(jobs: JobStore, ended: StoredJob, { isHeir }: { readonly isHeir: boolean }) {
+  return isHeir ? pruneAnswers(jobs, ended.id) : dropAnswers(jobs, ended)
 }
 
 function logReplaced(
@@ -137,7 +159,11 @@ function logReplaced(
  * the run was cancelled or removed, which discards its work on purpose. A signal that has made the
  * run fail was taken by a step, so it does not come back.
  */
-async function inheritanceFrom(jobs: JobStore, ended: StoredJob | undefined): Promise<Inheritance> {
+async function inheritanceFrom(
+  jobs: JobStore,
+  ended: StoredJob | undefined,
+  { isHeir }: { readonly isHeir: boolean },
+): Promise<Inheritance> {
   if (ended === undefined || ended.state === 'completed')
     return { signals: [], dropped: [], hasFailed: false }
   const unused = await unusedSignalsOf(jobs, ended.id)
@@ -145,7 +171,9 @@ async function inheritanceFrom(jobs: JobStore, ended: StoredJob | undefined): Pr
     (ended.state === 'failed' || ended.state === 'expired') && !(await wasCancelled(jobs, ended.id))
   const kept = new Set<number>()
   let characters = 0
-  for (const one of unused.filter(({ isStarting }) => hasFailed && isStarting).reverse()) {
+  for (const one of unused
+    .filter(({ isStarting }) => isHeir && hasFailed && isStarting)
+    .reverse()) {
     characters += one.characters
     if (kept.size === INHERITED_MAX.count || characters > INHERITED_MAX.characters) break
     kept.add(one.place)

@@ -60,12 +60,16 @@ export interface OutputRelay {
 export interface QueueLocation {
   readonly name: string
   readonly node: string
+  /** Whether the queue's node has announced its merge, and so forwards calls to the target. */
+  readonly isLeaving?: boolean | undefined
   /**
    * Calls `run` if the queue is on this node, and otherwise forwards the call with `kwargs`.
    * Rejects with `QueueUnreachableError`, or with the error of the other node.
    */
   ask<T>(call: Call, kwargs: Arguments, run: (queue: Queue) => Promise<T>): Promise<T>
 }
+
+export const BEING_MERGED = 'it is being merged, so try again when that has ended'
 
 export class QueueAccess {
   readonly flags: DefaultFlags
@@ -206,6 +210,11 @@ export class QueueAccess {
   /** Returns whether a job that this queue does not know may be on its way to or from it. */
   isMerging(_queue: Queue): boolean {
     return false
+  }
+
+  /** Returns why some jobs of this name may be in no queue that can be listed, if that is so. */
+  async whyIncomplete(_queue: Queue): Promise<string | undefined> {
+    return undefined
   }
 
   /** Returns whether another node has set aside a queue of this name, whose jobs still count. */

@@ -149,6 +149,7 @@ export class JobService {
     const call = ownCall(this.#deps.host.env, this.#caller, 'queue_job_list', SEARCH_MS)
     const all = await this.#access.allQueues(call)
     return searchJobs(
+      this.#access,
       all.filter(({ name }) => name === (queue ?? name)),
       call,
       query,

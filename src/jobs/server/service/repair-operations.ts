@@ -9,15 +9,11 @@ import { errorOfJob, type JobHold } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkTagFilter } from '../front/tag-options.ts'
 import { HOLDS_AT_ONCE } from '../jobs/job-holds.ts'
-import {
-  dependenciesOf,
-  describeJob,
-  errorDetailsOf,
-  isJobCursor,
-  listJobs,
-} from '../jobs/job-inspection.ts'
+import { dependenciesOf, describeJob, errorDetailsOf, isJobCursor } from '../jobs/job-inspection.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
+import { listQueue } from '../jobs/search-jobs.ts'
+import { withTaggedDetails } from '../jobs/tagged-details.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { Operation } from './operation.ts'
 import { operation, operationAtQueue } from './operation.ts'
@@ -50,12 +46,12 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
 export function repairOperations(access: QueueAccess, jobs: NodeJobs, env: Env): Operation[] {
   return [
     operationAtQueue(access, 'queue_job_list', (queue, { query }) =>
-      listJobs(queue.jobs, queryIn(queue.name, query)),
+      listQueue(access, queue, queryIn(queue.name, query)),
     ),
     operation('queue_job_details', (input, call) => {
       const { job_id: id, with_data: withData } = input
       return jobs.at(input, call, { with_data: withData }, (queue) =>
-        describeJob(queue.jobs, id, { withData }),
+        describeJob(queue.jobs, id, { withData }).then((job) => withTaggedDetails(queue.jobs, job)),
       )
     }),
     operation('queue_job_retry', async (input, call) => {

@@ -18,7 +18,7 @@ export function runListOperation(access: QueueAccess, env: Env): Operation {
       .filter(({ name }) => (workflow === null ? workflowOfQueue(name) : name === named))
       .filter(({ name }) => access.shows(name, each))
     if (workflow !== null && queues.length === 0) throw queueNotFound(named, undefined)
-    const { cursor, jobs } = await searchJobs(queues, each, query)
+    const { cursor, jobs } = await searchJobs(access, queues, each, query)
     return { runs: jobs.map(listedRun), cursor }
   })
 }

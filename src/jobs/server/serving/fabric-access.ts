@@ -5,7 +5,7 @@
 
 import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
-import { JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
+import { commands, JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
 import {
   answeredError,
   MISSING_FUNCTION_TEXT,
@@ -20,6 +20,7 @@ import { QueueSenderError } from '../front/errors.ts'
 import type { Queue } from '../front/queue.ts'
 import {
   type Arguments,
+  BEING_MERGED,
   QueueAccess,
   type QueueLocation,
   QueueNotFoundError,
@@ -101,8 +102,8 @@ export class FabricAccess extends QueueAccess {
     return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
   }
 
-  /** @param options.withLongAbsent Includes the stored queues of nodes that have long been down. */
-  override async allQueues(call: Call, { withLongAbsent = false } = {}): Promise<QueueLocation[]> {
+  /** A stored queue whose node is down counts until it is deleted or given up. */
+  override async allQueues(call: Call): Promise<QueueLocation[]> {
     const { anywhere, host, queues } = this.#deps
     await this.joined?.fabric.synced()
     const own = await super.allQueues(call)
@@ -111,9 +112,7 @@ export class FabricAccess extends QueueAccess {
     const entries = [...new Set(known.map(({ queue_name }) => queue_name))]
       .flatMap((name) => [
         ...this.announced(name).map((entry) => ({ entry, problem: this.problemOf(entry.node_id) })),
-        ...(absent?.lately(name) ?? []),
-        ...((withLongAbsent && absent?.of(name).filter(({ entry }) => !absent.isGivenUp(entry))) ||
-          []),
+        ...(absent?.of(name).filter(({ entry }) => !absent.isGivenUp(entry)) ?? []),
       ])
       .filter(({ entry }) => entry.cluster_id === this.clusterId && entry.node_id !== host.nodeId())
       .filter(({ entry }) => queueOf(entry) !== queues.get(entry.queue_name)?.shared?.id)
@@ -124,7 +123,8 @@ export class FabricAccess extends QueueAccess {
     return [...own, ...others.map(({ entry, problem }) => this.#locationOf(entry, problem))]
   }
 
-  #locationOf({ node_id: node, queue_name: name }: QueueEntry, problem?: string): QueueLocation {
+  #locationOf(entry: QueueEntry, problem?: string): QueueLocation {
+    const { node_id: node, queue_name: name } = entry
     const ask = async <T>(call: Call, kwargs: Arguments): Promise<T> => {
       if (problem !== undefined) throw new QueueUnreachableError(name, node, problem)
       const answer = await this.askNode(node, call, {
@@ -137,7 +137,7 @@ export class FabricAccess extends QueueAccess {
       if (failure) throw answeredError(failure)
       return value as T
     }
-    return { name, node, ask }
+    return { name, node, ask, isLeaving: targetOf(entry) !== undefined }
   }
 
   override shows(name: string, { caller, fun }: Call): boolean {
@@ -307,6 +307,13 @@ export class FabricAccess extends QueueAccess {
     if (moves.isLeaving || (this.joined?.merging?.partsOf(name).length ?? 0) > 0) return true
     // This node may have restarted since the other one began to move its queue here.
     return this.announced(name).some((entry) => targetOf(entry) !== undefined)
+  }
+
+  override async whyIncomplete(queue: Queue): Promise<string | undefined> {
+    const node = await this.joined?.merging?.asideJobs.findCopy(queue.name)
+    if (this.isMerging(queue)) return BEING_MERGED
+    if (node === undefined) return undefined
+    return `${node} has set aside a copy of it. Use ${commands.queueMerge(queue.name, node)} or ${commands.queueDiscard(queue.name, node)}`
   }
 
   override hasCopySetAside(name: string): boolean {

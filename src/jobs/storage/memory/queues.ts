@@ -162,9 +162,15 @@ export class MemoryQueues implements QueueStore {
     return { messages, next }
   }
 
-  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[] {
+  tagged(
+    queue: string,
+    terms: readonly string[],
+    max: number,
+    afterId: number,
+  ): readonly TaggedRow[] {
     return [...(this.#data.get(queue)?.messages.values() ?? [])]
-      .filter((message) => terms.every((term) => message.terms?.includes(term)))
+      .filter((one) => one.id > afterId && terms.every((term) => one.terms?.includes(term)))
+      .sort((a, b) => a.id - b.id)
       .slice(0, max)
       .map(({ attempt, body, dueMs, id }) => ({ id, body, attempt, dueMs }))
   }

@@ -461,8 +461,14 @@ export class PostgresQueueTables {
       .length
   }
 
-  taggedMessages(queue: number, tags: Tags, max: number): Promise<readonly PostgresTagged[]> {
-    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max })
+  taggedMessages(
+    queue: number,
+    tags: Tags,
+    max: number,
+    only?: 'waiting',
+  ): Promise<readonly PostgresTagged[]> {
+    const withInFlight = only === undefined
+    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max, withInFlight })
   }
 
   /** Lists the waiting messages in the order of delivery, with the delayed ones last. */

@@ -31,6 +31,7 @@ import {
   scanned,
   sparsest,
 } from '../job-table.ts'
+import { backfillJobTags } from './job-tag-backfill.ts'
 
 /**
  * Matches a job that pruning has set aside because of a hold. It is out of the count and of the
@@ -139,6 +140,7 @@ const STATEMENTS = {
       AND (${TAG_TIME} < ? OR id < ?)
     ORDER BY ${TAG_TIME} DESC, id DESC LIMIT ?`,
   anyTag: `SELECT id FROM job_part INDEXED BY job_tag WHERE queue = ? AND ${IS_TAG} LIMIT 1`,
+  hasTags: `SELECT id FROM job_part INDEXED BY job_tag WHERE ${IS_TAG} LIMIT 1`,
   writeTag: `INSERT OR IGNORE INTO job_part
     SELECT queue, id, ?, CAST(submitted AS TEXT) FROM job WHERE queue = ? AND id = ?`,
   cause: `SELECT ${SCANNED} FROM job INDEXED BY job_caused
@@ -189,12 +191,32 @@ type Columns = Record<string, unknown>
 export class SqliteJobTables implements JobTable {
   readonly #sql
   readonly #numberOf: (queue: string) => number | null
+  readonly #db: DatabaseSync
+  readonly #onRollback: (undo: () => void) => void
+  #isBackfilled = false
 
   /** @param numberOf Returns null for a queue that does not exist, which then has no jobs. */
-  constructor(db: DatabaseSync, numberOf: (queue: string) => number | null) {
+  constructor(
+    db: DatabaseSync,
+    numberOf: (queue: string) => number | null,
+    onRollback: (undo: () => void) => void,
+  ) {
+    const isUpgrade = !db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'job_tag'").get()
     db.exec(JOB_TABLES)
     this.#sql = prepared(db, STATEMENTS)
     this.#numberOf = numberOf
+    this.#db = db
+    this.#onRollback = onRollback
+    try {
+      if (isUpgrade || this.#sql.hasTags.get()) this.#backfill()
+    } catch {
+      // A node must start on a full disk. The first search tries again, and reports the error.
+    }
+  }
+
+  #backfill(): void {
+    backfillJobTags(this.#db)
+    this.#isBackfilled = true
   }
 
   readJobs(queue: string, ids: readonly string[]): JobRow[] {
@@ -231,6 +253,12 @@ export class SqliteJobTables implements JobTable {
     const { byId, byKey, byState } = this.#sql
     const number = this.#numberOf(queue)
     const bounds = [sinceMs, before.submittedMs, before.id, max]
+    if (scan.tags !== undefined && !this.#isBackfilled) {
+      this.#backfill()
+      this.#onRollback(() => {
+        this.#isBackfilled = false
+      })
+    }
     let rows: Columns[]
     if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
     else if (scan.tags !== undefined) rows = this.#scanTags(number, scan)

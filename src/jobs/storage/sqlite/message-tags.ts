@@ -13,7 +13,8 @@ const TABLE = `
   ) STRICT, WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS message_tag_term ON message_tag (queue, term, id)`
 
-const WITH_TERM = 'message_tag INDEXED BY message_tag_term WHERE queue = ? AND term = ? ORDER BY id'
+const WITH_TERM =
+  'message_tag INDEXED BY message_tag_term WHERE queue = ? AND term = ? AND id > ? ORDER BY id'
 
 const STATEMENTS = {
   any: 'SELECT id FROM message_tag LIMIT 1',
@@ -55,15 +56,20 @@ export class MessageTags {
   }
 
   /** Returns the oldest messages that have all terms, up to the one that reaches a limit. */
-  find(queue: number, terms: readonly string[], max: number, charactersMax: number): TaggedRow[] {
+  find(
+    queue: number,
+    terms: readonly string[],
+    { afterId, charactersMax, max }: { afterId: number; max: number; charactersMax: number },
+  ): TaggedRow[] {
     const { has, idAt, ids, read } = this.#sql
     if (!this.#isRepaired) this.#repair()
     // The term whose first messages reach furthest is the rarest.
-    const reach = (term: string) => Number(idAt.get(queue, term, max)?.id ?? Number.MAX_VALUE)
+    const reach = (term: string) =>
+      Number(idAt.get(queue, term, afterId, max)?.id ?? Number.MAX_VALUE)
     const [rarest = '', ...others] = terms.toSorted((a, b) => reach(b) - reach(a))
     const rows: TaggedRow[] = []
     let characters = 0
-    for (const { id } of ids.iterate(queue, rarest) as Iterable<{ id: number }>) {
+    for (const { id } of ids.iterate(queue, rarest, afterId) as Iterable<{ id: number }>) {
       if (rows.length >= max || characters >= charactersMax) break
       if (!others.every((term) => has.get(id, term))) continue
       const row = read.get(id) as unknown as TaggedRow

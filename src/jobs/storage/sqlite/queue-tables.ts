@@ -140,7 +140,11 @@ export class SqliteQueueTables implements QueueStore {
     this.#replaceKeys = new ReplaceKeys(db)
     this.#parked = new ParkedIndex(db)
     this.#tags = new MessageTags(db, onRollback)
-    this.jobs = new SqliteJobTables(db, (queue) => this.#served.get(queue)?.number ?? null)
+    this.jobs = new SqliteJobTables(
+      db,
+      (queue) => this.#served.get(queue)?.number ?? null,
+      onRollback,
+    )
     const tables = ['message', 'delivery', 'letter', 'replaceable', 'parked', 'message_tag']
     this.#leftovers = tables.map((table) =>
       db.prepare(
@@ -295,9 +299,16 @@ export class SqliteQueueTables implements QueueStore {
     return { messages, next }
   }
 
-  tagged(queue: string, terms: readonly string[], max: number): readonly TaggedRow[] {
+  tagged(
+    queue: string,
+    terms: readonly string[],
+    max: number,
+    afterId: number,
+  ): readonly TaggedRow[] {
     const of = this.#served.get(queue)
-    return of === undefined ? [] : this.#tags.find(of.number, terms, max, CHARACTERS_MAX)
+    return of === undefined
+      ? []
+      : this.#tags.find(of.number, terms, { afterId, max, charactersMax: CHARACTERS_MAX })
   }
 
   countDelayed(queue: string, nowMs: number, max: number): number {

@@ -115,9 +115,14 @@ export class LocalContents implements Contents {
     }
   }
 
-  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
-    if (this.#store !== undefined) return this.#store.tagged(tags, max)
-    return this.#state.messages.tagged(tags, max).map((stored) => ({
+  async tagged(tags: Tags, max: number, only?: 'waiting'): Promise<TaggedMessage[]> {
+    if (this.#store !== undefined) return this.#store.tagged(tags, max, only)
+    const found = this.#state.messages.tagged(
+      tags,
+      max,
+      (one) => only === undefined || this.isWaiting(one),
+    )
+    return found.map((stored) => ({
       message: stored.message,
       attempts: stored.attempt,
       readyAt: this.#shown(stored, stored.message).ready_at,

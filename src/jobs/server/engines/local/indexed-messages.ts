@@ -19,7 +19,8 @@ export class IndexedMessages extends TransientMap<StoredMessage> {
     return super.delete(id)
   }
 
-  tagged(tags: Tags, max: number): StoredMessage[] {
-    return this.#tags.find(termsOf(tags), max).flatMap((id) => this.get(id) ?? [])
+  tagged(tags: Tags, max: number, isWanted: (one: StoredMessage) => boolean): StoredMessage[] {
+    const ids = this.#tags.find(termsOf(tags), max, (id) => isWanted(this.get(id) as StoredMessage))
+    return ids.flatMap((id) => this.get(id) ?? [])
   }
 }

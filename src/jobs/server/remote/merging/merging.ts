@@ -160,7 +160,7 @@ export class QueueMerging {
     )
     // Nodes force the queue of limits by themselves, so no operator would expect to deal with it.
     if (successor !== undefined && name === LIMITS_QUEUE) return this.#moveTo(queue, successor)
-    if (successor !== undefined) return void this.aside.add(queue, successor.node_id)
+    if (successor !== undefined) return void this.#setAside(queue, successor.node_id)
     const owner = ownerAmong(others)
     if (owner === undefined || compareClaims(own, owner) < 0) {
       for (const entry of this.#reached(name)) {
@@ -188,9 +188,10 @@ export class QueueMerging {
   #remindOwner(name: string): void {
     const { ask, claims, fabric } = this.#deps
     const owner = this.#reachableOwner(name)
-    if (owner === undefined || isReplacedBy(this.#ownEntry(name), owner)) return
+    if (owner === undefined) return
+    const kind = isReplacedBy(this.#ownEntry(name), owner) ? 'replaced_copy' : 'set_aside'
     const source = claims.idOf(name)
-    void ask(owner.node_id, { kind: 'set_aside', name, source, node: fabric.nodeId })
+    void ask(owner.node_id, { kind, name, source, node: fabric.nodeId })
   }
 
   #reachableOwner(name: string): QueueEntry | undefined {

@@ -18,6 +18,7 @@ export type SetAsideRequest = {
   readonly source: string
 } & (
   | { readonly kind: 'set_aside'; readonly node: string }
+  | { readonly kind: 'replaced_copy'; readonly node: string }
   | { readonly kind: 'set_aside_jobs'; readonly ids: readonly string[] }
 )
 
@@ -28,6 +29,8 @@ export class SetAsideJobs {
   readonly #deps: QueueTransferDeps
   /** When each copy was last heard of, in monotonic milliseconds, by its claim. */
   readonly #heardMs = new Map<string, number>()
+  /** The copies that an operator has replaced, by their claims. Only lists take note of them. */
+  readonly #replaced = new Map<string, { readonly name: string; readonly node: string }>()
 
   constructor(deps: QueueTransferDeps) {
     this.#deps = deps
@@ -44,7 +47,23 @@ export class SetAsideJobs {
     this.#deps.claims.setCopy(name, source, node)
   }
 
+  noteReplaced(name: string, source: string, node: string): void {
+    this.#heardMs.set(source, this.#deps.env.clock.monotonic())
+    this.#replaced.set(source, { name, node })
+  }
+
+  /** Returns a node that still has a copy. A replaced copy counts only while it is reachable. */
+  async findCopy(name: string): Promise<string | undefined> {
+    const copies = this.#copiesOf(name)
+    for (const [source, copy] of this.#replaced)
+      if (copy.name === name && this.#deps.fabric.nodeProblem(copy.node) === undefined)
+        copies.push([source, copy.node])
+    for (const copy of copies) if ((await this.#ask(name, copy, [])) !== undefined) return copy[1]
+    return undefined
+  }
+
   forget(name: string, source: string): void {
+    this.#replaced.delete(source)
     this.#deps.claims.setCopy(name, source, undefined)
   }
 
@@ -52,6 +71,8 @@ export class SetAsideJobs {
     const nowMs = this.#deps.env.clock.monotonic()
     for (const [source, heardMs] of this.#heardMs)
       if (nowMs - heardMs > SILENCE_MS) this.#heardMs.delete(source)
+    for (const source of this.#replaced.keys())
+      if (!this.#heardMs.has(source)) this.#replaced.delete(source)
     for (const name of names)
       for (const [source] of this.#copiesOf(name))
         if (!this.#heardMs.has(source)) this.forget(name, source)
@@ -59,15 +80,22 @@ export class SetAsideJobs {
 
   /** Returns those of the jobs that a copy has. One that does not answer may have all of them. */
   async among(name: string, ids: readonly string[]): Promise<ReadonlySet<string>> {
+    const found = this.#copiesOf(name).map((copy) => this.#ask(name, copy, ids))
+    return new Set((await Promise.all(found)).flatMap((some) => some ?? []))
+  }
+
+  /** Resolves with undefined if the copy no longer exists. */
+  async #ask(
+    name: string,
+    [source, node]: [string, string],
+    ids: readonly string[],
+  ): Promise<readonly string[] | undefined> {
     const { ask, fabric } = this.#deps
-    const found = this.#copiesOf(name).map(async ([source, node]) => {
-      if (fabric.nodeProblem(node) !== undefined) return ids
-      const answer = await ask(node, { kind: 'set_aside_jobs', name, source, ids })
-      if (answer !== 'no_queue') return Array.isArray(answer) ? (answer as string[]) : ids
-      this.forget(name, source)
-      return []
-    })
-    return new Set((await Promise.all(found)).flat())
+    if (fabric.nodeProblem(node) !== undefined) return ids
+    const answer = await ask(node, { kind: 'set_aside_jobs', name, source, ids })
+    if (answer !== 'no_queue') return Array.isArray(answer) ? (answer as string[]) : ids
+    this.forget(name, source)
+    return undefined
   }
 
   #copiesOf(name: string): [source: string, node: string][] {

@@ -23,13 +23,20 @@ export const findTaggedLetters = statement<Search, { readonly name: string }>(`
   ORDER BY died, id
   LIMIT @max`)
 
-export const findTaggedMessages = statement<Search, PostgresTagged>(`
+export const findTaggedMessages = statement<
+  Search & { readonly withInFlight: boolean },
+  PostgresTagged
+>(`
   SELECT body, attempt AS attempts, ${IN_FLIGHT} AS "isInFlight",
     CASE WHEN ${DELAYED} THEN extract(epoch FROM due)::float8 END AS "readyAt"
   FROM (
     SELECT *, sum(octet_length(body)) OVER (ORDER BY id) - octet_length(body) AS before
-    FROM (SELECT id FROM ${TAGGED} WHERE NOT ${DEAD} ORDER BY id LIMIT @max) first,
-      LATERAL (SELECT body, attempt, due, consumers FROM mpreg.message WHERE id = first.id LIMIT 1) m
+    FROM (
+      SELECT * FROM (SELECT id FROM ${TAGGED} WHERE NOT ${DEAD} ORDER BY id) found,
+        LATERAL (SELECT body, attempt, due, consumers FROM mpreg.message WHERE id = found.id LIMIT 1) m
+      WHERE @withInFlight::boolean OR NOT (${IN_FLIGHT})
+      ORDER BY id LIMIT @max
+    ) first
   ) counted
   WHERE before < ${BYTES_MAX}
   ORDER BY id`)

@@ -25,6 +25,21 @@ CREATE TABLE IF NOT EXISTS mpreg.job_tag (
   PRIMARY KEY (queue, term, submitted, job)
 );
 
+-- Triggers write the table as the user that changes a job, who may be on an earlier release.
+DO $$
+DECLARE
+  one record;
+BEGIN
+  FOR one IN
+    SELECT acl.* FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner))) acl
+    WHERE oid = 'mpreg.job'::regclass
+  LOOP
+    EXECUTE format('GRANT %s ON mpreg.job_tag TO %s%s', one.privilege_type,
+      CASE WHEN one.grantee = 0 THEN 'PUBLIC' ELSE one.grantee::regrole::text END,
+      CASE WHEN one.is_grantable THEN ' WITH GRANT OPTION' END);
+  END LOOP;
+END $$;
+
 -- The table outlives its jobs if the dump of an earlier release is restored.
 DELETE FROM mpreg.job_tag t
 WHERE NOT EXISTS (SELECT FROM mpreg.job WHERE queue = t.queue AND name = t.job AND tags IS NOT NULL)`,

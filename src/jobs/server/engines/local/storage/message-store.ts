@@ -5,7 +5,13 @@
  */
 
 import { type Outcome, readIntact } from '../../../../../core/storage/index.ts'
-import type { Added, NewJob, NewMessage, TakenMessage } from '../../../../storage/index.ts'
+import type {
+  Added,
+  NewJob,
+  NewMessage,
+  TaggedRow,
+  TakenMessage,
+} from '../../../../storage/index.ts'
 import {
   type DeadLetter,
   type QueueConfig,
@@ -289,10 +295,28 @@ export class MessageStore {
   }
 
   /** Finds messages by their tags, in memory or not. Rejects with `StorageError`. */
-  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
-    const { env, journal, log, messages, name } = this.#state
+  async tagged(tags: Tags, max: number, only?: 'waiting'): Promise<TaggedMessage[]> {
+    const { journal, name } = this.#state
     await journal?.flushed()
-    const rows = await this.#storage.queues.tagged(name, termsOf(tags), max)
+    const found: TaggedMessage[] = []
+    // The store does not know which messages are in flight, and its pages end at a size limit.
+    for (let afterId = 0; found.length < max; ) {
+      const rows = await this.#storage.queues.tagged(
+        name,
+        termsOf(tags),
+        max - found.length,
+        afterId,
+      )
+      const wanted = this.#taggedIn(rows).filter((one) => only === undefined || !one.isInFlight)
+      for (const one of wanted) found.push(one)
+      if (wanted.length === rows.length) break
+      afterId = (rows.at(-1) as TaggedRow).id
+    }
+    return found
+  }
+
+  #taggedIn(rows: readonly TaggedRow[]): TaggedMessage[] {
+    const { env, log, messages, name } = this.#state
     return rows.flatMap(({ attempt, body, dueMs, id }) => {
       const message = readIntact(log, `message ${id} of queue ${name}`, () =>
         this.#messageIn(body, true),

@@ -1,0 +1,43 @@
+/**
+ * Adds the parts for the tags of jobs that release 0.6.0 has stored, which have only the header.
+ * The header is deleted when its job completes, so this runs as the file is opened, if the file has
+ * tags or comes from an earlier release. Otherwise it waits for the first search by tags.
+ */
+import type { DatabaseSync } from 'node:sqlite'
+import { TAGS_HEADER, tagsIn, tagsProblem, termsOf } from '../../wire/index.ts'
+import { JOB_PARTS, LAST_NAME } from '../job-table.ts'
+
+const OWN_PARTS = 'job_part WHERE queue = job.queue AND id = job.id'
+
+/** A message is either one JSON object, or a line with a JSON list that its payload follows. */
+const UNINDEXED = `
+  SELECT queue, id, submitted, coalesce(
+    head ->> '$[4].headers."${TAGS_HEADER}"', head ->> '$.options.headers."${TAGS_HEADER}"') AS text
+  FROM (
+    SELECT *, substr(body, 1, instr(body || char(10), char(10))) AS head
+    FROM (
+      SELECT job.queue, job.id, submitted, coalesce(
+        (SELECT value FROM ${OWN_PARTS} AND name = '${JOB_PARTS.message}'),
+        (SELECT body FROM message WHERE id = job.message AND job.state = 'queued')) AS body
+      FROM queue CROSS JOIN job INDEXED BY job_state ON job.queue = queue.number
+      WHERE job.state IN ('blocked', 'queued', 'suspended', 'arriving', 'failed', 'cancelled', 'expired')
+        AND NOT EXISTS (SELECT 1 FROM ${OWN_PARTS}
+          AND name >= '${JOB_PARTS.tag}' AND name < '${JOB_PARTS.tag}${LAST_NAME}'))
+    WHERE instr(body, '"${TAGS_HEADER}"'))
+  WHERE json_valid(head)`
+
+const ADD = `INSERT OR IGNORE INTO job_part
+  SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)`
+
+/** One statement writes all parts, so that no job is left with only some of its tags. */
+export function backfillJobTags(db: DatabaseSync): void {
+  const parts = db
+    .prepare(UNINDEXED)
+    .all()
+    .flatMap(({ id, queue, submitted, text }) => {
+      const tags = tagsIn({ [TAGS_HEADER]: String(text) })
+      if (tagsProblem(tags) !== undefined) return []
+      return termsOf(tags).map((term) => [queue, id, JOB_PARTS.tag + term, String(submitted)])
+    })
+  if (parts.length > 0) db.prepare(ADD).run(JSON.stringify(parts))
+}
