@@ -1,8 +1,8 @@
-import { encodeJson } from '../../../src/core/wire/index.ts'
-import { Pool } from 'pg'
-import { setTimeout as sleep } from 'node:timers/promises'
 import path from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { Pool } from 'pg'
+import { encodeJson } from '../../../src/core/wire/index.ts'
 import type { createNode, Node, SettingsInput } from '../../../src/index.ts'
 import { buildRelease } from '../../releases/releases.ts'
 import { inPostgres, type OpenWorld, pause } from '../workflows/generated/worlds.ts'
@@ -31,7 +31,9 @@ export function upgrading(url: string): OpenWorld {
       upgraded.add(index)
       await restart(index)
     }
-    const deploy = firstRun(url, String(world.node(0)?.settings.clusterId)).then(() => upgrade(1, 150 * (seed % 5))).then(() => upgrade(0, 6_000))
+    const deploy = firstRun(url, String(world.node(0)?.settings.clusterId))
+      .then(() => upgrade(1, 150 * (seed % 5)))
+      .then(() => upgrade(0, 6_000))
     return { ...world, restart, close: () => deploy.finally(() => world.close()) }
   })
 }
@@ -51,7 +53,8 @@ function withPlainArguments(create: typeof createNode): typeof createNode {
   return (async (settings: SettingsInput) => {
     const node: Node = await create(settings)
     const call = node.callWith.bind(node)
-    const callWith = (...given: unknown[]) => call(...(JSON.parse(encodeJson(given)) as Parameters<typeof call>))
+    const callWith = (...given: unknown[]) =>
+      call(...(JSON.parse(encodeJson(given)) as Parameters<typeof call>))
     return Object.assign(node, { callWith })
   }) as typeof createNode
 }

@@ -80,30 +80,13 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
     await sender.workflows.unschedule(name, 'often')
   })
 
-  it.each([
-    ['stay with what a run inherits', { part: '1' }, true],
-    ['that contradict those of an ended run drop its data', { customer: 'other' }, false],
-    [
-      'that leave no room for those of an ended run drop its data',
-      Object.fromEntries([...'abcdefg'].map((one) => [one, one])),
-      false,
-    ],
-  ])('%s', async (_, given: Tags, inherits) => {
-    const tags = newTags()
-    const { name, queue } = await define(async (run, fails: boolean) =>
-      fails ? run.step('fail', () => fail('no'), { retries: 0 }) : run.waitFor('never'),
-    )
-    const start = (fails: boolean, options: { signal: string; tags: Tags }) =>
-      sender.workflows.startOrSignal(name, fails, { id: 'a', value: null, ...options })
-    await expect((await start(true, { signal: 'old', tags })).result()).rejects.toThrow()
-    const [store] = nodes().flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
-    const value = '{"outcome":"answered","result":1}'
-    await store?.addParts([{ id: 'a', name: `${JOB_PARTS.answer}ask/1 1`, value }])
-    await start(false, { signal: 'new', tags: given })
-    const run = await sender.jobs.details(queue, 'a')
-    expect(run?.tags).toEqual(inherits ? { ...tags, ...given } : given)
-    expect(run?.signals.map((one) => one.name)).toEqual(inherits ? ['old', 'new'] : ['new'])
-    expect(await store?.partSizes('a', JOB_PARTS.answer)).toHaveLength(Number(inherits))
+  it('pass to the next run of an id with its data, unless they conflict or are too many', async () => {
+    const many = Object.fromEntries([...'abcdefg'].map((one) => [one, one]))
+    await Promise.all([
+      checkReplacement(nodes(), { part: '1' }, { inherits: true }),
+      checkReplacement(nodes(), { customer: 'other' }, { inherits: false }),
+      checkReplacement(nodes(), many, { inherits: false }),
+    ])
   })
 
   it('select the same runs and messages as a plain filter, on pages of any size', async () => {
@@ -208,4 +191,26 @@ function messagePromises(): void {
     }
     expect(await allRuns({ workflow: name })).toEqual([])
   })
+}
+
+async function checkReplacement(
+  nodes: readonly Node[],
+  given: Tags,
+  { inherits }: { inherits: boolean },
+) {
+  const tags = newTags()
+  const { name, queue } = await define(async (run, fails: boolean) =>
+    fails ? run.step('fail', () => fail('no'), { retries: 0 }) : run.waitFor('never'),
+  )
+  const start = (fails: boolean, options: { signal: string; tags: Tags }) =>
+    sender.workflows.startOrSignal(name, fails, { id: 'a', value: null, ...options })
+  await expect((await start(true, { signal: 'old', tags })).result()).rejects.toThrow()
+  const [store] = nodes.flatMap((node) => node.queues?.get(queue)?.jobs ?? [])
+  const value = '{"outcome":"answered","result":1}'
+  await store?.addParts([{ id: 'a', name: `${JOB_PARTS.answer}ask/1 1`, value }])
+  await start(false, { signal: 'new', tags: given })
+  const run = await sender.jobs.details(queue, 'a')
+  expect(run?.tags).toEqual(inherits ? { ...tags, ...given } : given)
+  expect(run?.signals.map((one) => one.name)).toEqual(inherits ? ['old', 'new'] : ['new'])
+  expect(await store?.partSizes('a', JOB_PARTS.answer)).toHaveLength(Number(inherits))
 }
