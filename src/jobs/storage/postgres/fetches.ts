@@ -15,8 +15,8 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import type { Statement } from '../../../core/storage/postgres/statement.ts'
 import type { AcknowledgementBatches } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
-import { KNOWS_ENCRYPTION } from './functions/encrypted-work.ts'
 import { type MessageOffer, Offers } from './offers.ts'
+import { KNOWS_ENCRYPTION } from './older-rows.ts'
 import type {
   PostgresAdded,
   PostgresMessage,

@@ -4,7 +4,7 @@
  * migration fills the columns, because it would lock the table for a time that grows with its size.
  */
 import { JOB_WAIT_PATTERN } from '../../../core/wire/index.ts'
-import type { DeadLetterReason } from '../../wire/index.ts'
+import { type DeadLetterReason, ENCRYPTED_HEADER } from '../../wire/index.ts'
 
 /** The values of the column `reason_code`, by the words in `reason`. */
 export const REASON_CODES: Readonly<Record<string, string>> = {
@@ -51,3 +51,13 @@ export const IS_WAIT_FOR_JOB = `coalesce((envelope->'wait'->'isForJob')::boolean
  */
 export const afterMember = (j: string, name: string): string =>
   `split_part(${j}.message, '"${name}":', 2)`
+
+/** The token of a fetch begins with this if its node recognises encrypted messages. */
+export const KNOWS_ENCRYPTION = '+'
+
+/** An older node that copies a message keeps its headers, but no column that it does not know. */
+export const isEncrypted = (body: string): string =>
+  `strpos(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"') > 0`
+
+export const REFUSE_OLDER_WRITER = `RAISE check_violation USING MESSAGE =
+      'this work is encrypted, and is left to a process of MPREG 0.7.0 or later that has its key'`

@@ -8,8 +8,7 @@ import {
   enqueueAdded,
   jobsIn,
 } from '../life-cycle.ts'
-import { isJob } from '../older-rows.ts'
-import { isEncrypted, KNOWS_ENCRYPTION } from './encrypted-work.ts'
+import { isEncrypted, isJob, KNOWS_ENCRYPTION } from '../older-rows.ts'
 import { BY_LOOKUP, deliveriesMax } from './fragments.ts'
 
 export const MESSAGE_FUNCTIONS = `

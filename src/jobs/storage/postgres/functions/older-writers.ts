@@ -5,6 +5,7 @@
  * the statements of this release.
  */
 
+import { CIPHERTEXT_START } from '../../../../core/wire/index.ts'
 import { TAGS_HEADER } from '../../../wire/index.ts'
 import {
   ENTERING_COLUMNS,
@@ -15,8 +16,14 @@ import {
   keepStart,
   REDRIVEN_COLUMNS,
 } from '../life-cycle.ts'
-import { codeOfReason, isJob, reasonCodeOf } from '../older-rows.ts'
-import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
+import {
+  codeOfReason,
+  isEncrypted,
+  isJob,
+  KNOWS_ENCRYPTION,
+  REFUSE_OLDER_WRITER,
+  reasonCodeOf,
+} from '../older-rows.ts'
 import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
 
 /** The delivery that an update has ended or extended. */
@@ -189,4 +196,53 @@ END $$;
 DROP TRIGGER IF EXISTS job_deleted ON mpreg.message;
 CREATE TRIGGER job_deleted AFTER DELETE ON mpreg.message REFERENCING OLD TABLE AS deleted
   FOR EACH STATEMENT WHEN (${IS_OLDER_WRITER}) EXECUTE FUNCTION mpreg.job_messages_deleted();
+`
+
+/**
+ * These releases would take a ciphertext for a value. The triggers keep them away from encrypted
+ * work, so that a node with the key does it.
+ */
+export const ENCRYPTED_WORK_FUNCTIONS = `
+-- It raises no error, because the fetch may also carry acknowledgements and new messages. A fetch of
+-- release 0.5.0 leaves the token as it was.
+CREATE OR REPLACE FUNCTION mpreg.older_fetch() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF ${isEncrypted('OLD.body')} THEN
+    RETURN NULL;
+  END IF;
+  RETURN NEW;
+END $$;
+
+DROP TRIGGER IF EXISTS older_fetch ON mpreg.message;
+CREATE TRIGGER older_fetch BEFORE UPDATE OF attempt ON mpreg.message FOR EACH ROW
+  WHEN (NEW.attempt > OLD.attempt
+    AND starts_with(nullif(NEW.token, OLD.token), '${KNOWS_ENCRYPTION}') IS NOT TRUE)
+  EXECUTE FUNCTION mpreg.older_fetch();
+
+CREATE OR REPLACE FUNCTION mpreg.older_failure_hook() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF ${IS_OLDER_WRITER} AND ${isEncrypted('NEW.message')} THEN
+    ${REFUSE_OLDER_WRITER};
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS older_failure_hook ON mpreg.job;
+CREATE TRIGGER older_failure_hook AFTER UPDATE OF failure_due ON mpreg.job FOR EACH ROW
+  WHEN (NEW.failure_due > now()) EXECUTE FUNCTION mpreg.older_failure_hook();
+
+-- The outcome of a dependency must be encrypted again for the job that has waited for it.
+CREATE OR REPLACE FUNCTION mpreg.older_outcome() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF ${IS_OLDER_WRITER} AND NEW.name ~ '^input/(dependency/|inherited-error)'
+    AND strpos(NEW.value, '${CIPHERTEXT_START}') > 0
+  THEN
+    ${REFUSE_OLDER_WRITER};
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS older_outcome ON mpreg.job_part;
+CREATE TRIGGER older_outcome AFTER INSERT ON mpreg.job_part FOR EACH ROW
+  WHEN (starts_with(NEW.name, 'input/')) EXECUTE FUNCTION mpreg.older_outcome();
 `

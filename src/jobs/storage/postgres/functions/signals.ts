@@ -3,7 +3,7 @@
 import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
-import { isEncrypted, REFUSE_OLDER_WRITER } from './encrypted-work.ts'
+import { isEncrypted, REFUSE_OLDER_WRITER } from '../older-rows.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
 const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '${AGES.round}')`

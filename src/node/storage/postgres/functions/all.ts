@@ -8,11 +8,13 @@
  * not drop the table.
  */
 
-import { ENCRYPTED_WORK_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/encrypted-work.ts'
 import { ERASURE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/erasure.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
-import { OLDER_WRITER_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
+import {
+  ENCRYPTED_WORK_FUNCTIONS,
+  OLDER_WRITER_FUNCTIONS,
+} from '../../../../jobs/storage/postgres/functions/older-writers.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
 import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'

@@ -44,7 +44,7 @@ const functions: Migration = {
   locks: {
     message: 'ACCESS EXCLUSIVE',
     job: 'ACCESS EXCLUSIVE',
-    job_part: 'ACCESS EXCLUSIVE',
+    job_part: 'SHARE ROW EXCLUSIVE',
     queue: 'ACCESS EXCLUSIVE',
     schedule: 'SHARE ROW EXCLUSIVE',
   },
