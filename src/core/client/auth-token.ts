@@ -2,7 +2,7 @@
  * The client's side of a login: it gets a token for each connection attempt, and renews the token
  * when the node asks for that.
  */
-import { describeThrown, type Env, withTimeLimit } from '../base/index.ts'
+import { describeThrown, type Env, loggedMessage, withTimeLimit } from '../base/index.ts'
 import {
   AccessDeniedError,
   CLOSE_POLICY_VIOLATION,
@@ -70,7 +70,9 @@ export class ClientLogin {
       const token = await this.#fetch(this.#source, true)
       if (token !== undefined) connection?.send(encodeTokenRenewal(token), true)
     } catch (error) {
-      this.#env.log.scope('client').warn(`token not renewed: ${describeThrown(error).message}`)
+      this.#env.log
+        .scope('client')
+        .warn(`token not renewed: ${loggedMessage(this.#env.log, error)}`)
     }
   }
 

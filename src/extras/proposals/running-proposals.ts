@@ -15,6 +15,7 @@ import {
   type Env,
   incrementClock,
   type LogScope,
+  loggedError,
 } from '../../core/base/index.ts'
 import { logOncePer } from '../../core/telemetry/index.ts'
 import {
@@ -264,7 +265,10 @@ export class RunningProposals implements System<NodeProposals> {
         this.#vote(id, isFor)
         return
       } catch (error) {
-        this.#log.error(`a judge of '${key}' failed, and did not vote: ${errorLine(error)}`, error)
+        this.#log.error(
+          `a judge of '${key}' failed, and did not vote: ${errorLine(loggedError(this.#log, error))}`,
+          error,
+        )
       }
     }
   }
@@ -410,7 +414,10 @@ export class RunningProposals implements System<NodeProposals> {
       try {
         does(copyValue(result?.value), key)
       } catch (error) {
-        this.#log.error(`a listener of '${key}' failed: ${errorLine(error)}`, error)
+        this.#log.error(
+          `a listener of '${key}' failed: ${errorLine(loggedError(this.#log, error))}`,
+          error,
+        )
       }
     }
     // Under `consensus_required`, the winning value's proposer proposes it again. The new

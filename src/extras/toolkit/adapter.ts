@@ -12,7 +12,7 @@
  * gets its own port from the allocator.
  */
 
-import type { Env, LogScope } from '../../core/base/index.ts'
+import { type Env, type LogScope, loggedError } from '../../core/base/index.ts'
 import type {
   Connection,
   ConnectionKind,
@@ -265,7 +265,10 @@ class ProtocolListeners {
 
   #handOver(protocol: SocketProtocolId, connection: Connection): void {
     const failed = (error: unknown): void => {
-      this.#log.error(`Handler of ${connection.id} failed: ${firstLine(error)}`, error)
+      this.#log.error(
+        `Handler of ${connection.id} failed: ${firstLine(loggedError(this.#log, error))}`,
+        error,
+      )
       connection.close(CLOSE_HANDLER_FAILED, 'handler failed')
     }
     try {
@@ -284,7 +287,7 @@ class ProtocolListeners {
       await callback?.(assignment)
     } catch (error) {
       this.#log.error(
-        `Port ${what} callback for ${assignment.endpoint} failed: ${firstLine(error)}`,
+        `Port ${what} callback for ${assignment.endpoint} failed: ${firstLine(loggedError(this.#log, error))}`,
         error,
       )
     }

@@ -37,12 +37,18 @@ export function shownRow(job: ListedJob): ListedJob {
   }
 }
 
-export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withheld'> {
+/** Words the line of the innermost cause. It also gets the chain of all causes. */
+type CauseForm = (line: string, causes: StoredError | undefined) => string
+
+export function shownJob(
+  job: JobDetails,
+  causeForm: CauseForm = (line) => line,
+): Omit<JobDetail, 'commands' | 'withheld'> {
   const awaited = new Set(job.waits_for.map(keyOf))
   return {
     ...shownRow(job),
     error: cut(job.error, LENGTH_MAX.error),
-    ...stackTraceOf(job.error_details),
+    ...stackTraceOf(job.error_details, causeForm),
     attempt_log: job.attempt_log.map((attempt) => ({
       ...attempt,
       worker: consumerProgram(attempt.worker) ?? attempt.worker,
@@ -54,7 +60,7 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
     ),
     parents: job.parents.filter(({ job_id }) => !job_id.startsWith(JOB_RELAY_PREFIX)),
     children: job.children.map((child) => ({ ...child, is_awaited: awaited.has(keyOf(child)) })),
-    steps: shownSteps(job.steps),
+    steps: shownSteps(job.steps, causeForm),
     step_count: job.step_count,
     signals: job.signals,
     ...(job.wait_reason !== undefined && { wait_reason: job.wait_reason }),
@@ -70,14 +76,14 @@ export function shownJob(job: JobDetails): Omit<JobDetail, 'commands' | 'withhel
 }
 
 /** Returns as many of the latest steps as fit. */
-function shownSteps(steps: readonly JobStep[]): RunStep[] {
+function shownSteps(steps: readonly JobStep[], causeForm: CauseForm): RunStep[] {
   const shown: RunStep[] = []
   let length = 0
   for (const { attempts, error, error_details, result, ...rest } of steps.toReversed()) {
     const step = {
       ...rest,
       error: cut(error, LENGTH_MAX.line),
-      ...stackTraceOf(error_details),
+      ...stackTraceOf(error_details, causeForm),
       attempts: attempts.map((one) => ({ ...one, error: cut(one.error, LENGTH_MAX.line) })),
       result:
         result === null ? null : shownValue({ text: encodeJson(result) }, LENGTH_MAX.stepResult),
@@ -89,12 +95,17 @@ function shownSteps(steps: readonly JobStep[]): RunStep[] {
   return shown.reverse()
 }
 
-function stackTraceOf(error: StoredError | undefined): Pick<JobDetail, 'cause' | 'stack_trace'> {
+function stackTraceOf(
+  error: StoredError | undefined,
+  causeForm: CauseForm,
+): Pick<JobDetail, 'cause' | 'stack_trace'> {
   if (error === undefined) return {}
   const cause = innermostCause(error)
   return {
     stack_trace: storedErrorText(error),
-    ...(cause !== error && { cause: cut(errorLine(cause), LENGTH_MAX.line) }),
+    ...(cause !== error && {
+      cause: cut(causeForm(errorLine(cause), error.cause), LENGTH_MAX.line),
+    }),
   }
 }
 

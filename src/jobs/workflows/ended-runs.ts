@@ -3,7 +3,6 @@
  * worker has finished with it, so this also happens if the run's own worker has crashed.
  */
 
-import { loggedError } from '../../core/base/index.ts'
 import { ownerOfJob, storedError, storedErrorText } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import type { FailedJob } from '../client/job-api.ts'
@@ -45,7 +44,7 @@ export async function handleEndedRun(
       hook({ id, input, user: ownerOfJob(id), error: error as EndedRun['error'] }),
     )
   } catch (cause) {
-    const why = storedErrorText(storedError(loggedError(deps.env.log, cause)))
+    const why = storedErrorText(storedError(cause))
     throw new Error(problemText('hook has failed', id, why), { cause })
   }
 }

@@ -1,6 +1,6 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
 
-import { backOff, describeThrown, isTransientError } from '../../core/base/index.ts'
+import { backOff, isTransientError, loggedMessage } from '../../core/base/index.ts'
 import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
@@ -145,7 +145,7 @@ export class Worker implements WorkflowWorker {
         log.error('onError failed', other),
       )
     else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
-    else log.error(`workflow ${workflow}: ${describeThrown(error).message}`)
+    else log.error(`workflow ${workflow}: ${loggedMessage(log, error)}`)
   }
 }
 

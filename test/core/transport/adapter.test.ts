@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { errorForms, withErrorForms } from '../../../src/core/telemetry/index.ts'
 import {
   type Connection,
   createEndpointRegistry,
@@ -167,6 +168,20 @@ describe('the multi-protocol adapter', () => {
     expect(adapter.isRunning).toBe(false)
     expect(lockedPorts()).toEqual([])
     expect(registry.snapshot()).toEqual({})
+  })
+
+  it('logs only the form of what a callback has thrown', async () => {
+    const fail = () => Promise.reject(new Error('Ada has no account'))
+    const log = withErrorForms(env.log, errorForms(true))
+    const adapter = createMultiProtocolAdapter(
+      { env: { ...env, log }, network, ports },
+      { host: '127.0.0.1', handler: fail, portAssignmentCallback: fail },
+    )
+    stop = () => adapter.stop()
+    await adapter.start(['ws'])
+    await new Recorder(await network.dial(adapter.endpoints().ws ?? '')).closed
+    expect(env.lines.filter((line) => line.includes('message withheld'))).toHaveLength(2)
+    expect(env.lines.join()).not.toContain('Ada has')
   })
 
   it('closes a connection whose handler fails, and logs it', async () => {

@@ -10,6 +10,8 @@ import { CLUSTER, type SiteOptions, startSite, TOKENS } from './site.ts'
 
 const STRICT = { withholdErrorMessages: true }
 
+/** These have only the strict form of a cause. */
+const READERS_JOB = ['reader /mgmt/v1/queues/{cluster}/{name}/jobs/{id}', 'reader MCP job']
 /** Each of these must tell the operator about the failed query. */
 const TELLING = [
   'alerts',
@@ -17,8 +19,7 @@ const TELLING = [
   'log of the node',
   'reader /mgmt/v1/problems',
   'reader /mgmt/v1/work',
-  'reader /mgmt/v1/queues/{cluster}/{name}/jobs/{id}',
-  'reader MCP job',
+  ...READERS_JOB,
 ]
 
 export async function expectValuesOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {
@@ -28,7 +29,8 @@ export async function expectValuesOnlyInRecords(storage: SiteOptions['storage'])
     .filter(([, names]) => names.some(isValue))
     .map(([place, names]) => `${place}: ${names.filter(isValue).join(' ')}`)
   expect(leaks).toEqual([])
-  expect(silentAbout(places, 'invalid input syntax for type uuid')).toEqual([])
+  expect(silentAbout(places, 'invalid input syntax for type uuid')).toEqual(READERS_JOB)
+  for (const place of READERS_JOB) expect(silentAbout(places, '22P02')).not.toContain(place)
 }
 
 export async function expectWordsOnlyInRecords(storage: SiteOptions['storage']): Promise<void> {

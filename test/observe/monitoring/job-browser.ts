@@ -285,9 +285,8 @@ function detailTests(): void {
       expect((await run(show)).stdout).not.toContain('\u001b')
       const { stdout } = await run([...show, '--json'], READER)
       expect(stdout).toContain('<img')
-      // A reader gets the form of the innermost cause, as in the measurements.
-      expect(stdout).toContain(`"cause": "RangeError: ${CAUSE}"`)
-      expect(stdout).not.toMatch(/stack_trace|chargeCard/)
+      expect(stdout).not.toMatch(new RegExp(`${CAUSE}|chargeCard`))
+      expect(stdout).toContain('"cause": "RangeError [ECONNREFUSED] (message withheld)"')
     }
   })
 

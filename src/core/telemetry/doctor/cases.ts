@@ -78,16 +78,33 @@ export function casesPerSecond(count: number, seconds = 0): number {
 const UNANSWERED_CODE =
   /\b(?:E(?:SOCKET)?TIMEDOUT|ECONN(?:RESET|ABORTED)|EPIPE|ABORT_ERR|UND_ERR_(?:SOCKET|ABORTED|CLOSED)|(?:PROTOCOL_)?CONNECTION_(?:LOST|CLOSED)|(?:Abort|Socket|SocketClosedUnexpectedly|ConnectionLost|NotConnected)Error|HTTP 50[24])\b|TimeoutError|_TIMEOUT\b/
 const UNANSWERED_PHRASE =
-  /\b(?:timed out|timeout|deadline.exceeded|(?:answer|answered|arrive|end) in time|no answer (?:to|from)|socket hang up|other side closed|closed the connection|(?:connection|socket) (?:is |was )?(?:closed|lost|reset|terminated)|(?:operation|request) was aborted|(?:caller|socket) disconnected|no connection)\b|Error: (?:aborted|terminated)$/i
+  /\b(?:timed out|timeout|deadline[ _-]exceeded|(?:answer|answered|arrive|end) in time|no answer (?:to|from)|socket hang up|other side closed|closed the connection|(?:connection|socket) (?:is |was )?(?:closed|lost|reset|terminated)|(?:operation|request) was aborted|(?:caller|socket) disconnected|no connection)\b|Error: (?:aborted|terminated)$/i
 const UNAVAILABLE_CODE =
   /\b(?:E(?:CONNREFUSED|HOSTUNREACH|NETUNREACH|ADDRNOTAVAIL|AI_AGAIN|NOTFOUND|BUSY|[MN]FILE|NOSPC|NOMEM|NOBUFS)|SQLITE_FULL|429|503|529)\b|(?:Rpc|Storage|NotStored|NodeLost|NodeStopped|NoMajority|NotLeader|NoQueueNode|CommandNotFound|QueueNotFound|Unknown|Full|TooManyPending|RateLimit)Error/
 const UNAVAILABLE_PHRASE =
-  /unavailable|unreachable|overloaded|\b(?:too many|connection slots|rate.limit|quota|is full|database system is|terminating connection|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
+  /unavailable|unreachable|overloaded|\b(?:too many|connection slots|rate[ _-]limit|quota|is full|database system is|terminating connection|out of memory|allocation failed|fetch failed|command not found|no (?:route|path|node|majority|leader|subscribers)|(?:cannot|could not) be (?:asked|reached|stored))|\bwss?:\/\//i
 
 export function endingOf(error: string): Ending {
   if (error.includes(CONSUMER_SILENT) || error.includes(CONSUMER_DISCONNECTED)) return 'timeout'
   if (UNANSWERED_CODE.test(error) || UNANSWERED_PHRASE.test(error)) return 'timeout'
   return UNAVAILABLE_CODE.test(error) || UNAVAILABLE_PHRASE.test(error) ? 'unavailable' : 'error'
+}
+
+/**
+ * Returns fixed words for which {@link endingOf} decides as it does for this error. They are kept
+ * when the message is withheld, so the patterns above must match no free text.
+ */
+export function signOfEnding(error: string): string | undefined {
+  const ending = endingOf(error)
+  if (ending === 'error') return undefined
+  const isUnanswered = ending === 'timeout'
+  const [sign = ''] =
+    (isUnanswered
+      ? (UNANSWERED_CODE.exec(error) ?? UNANSWERED_PHRASE.exec(error))
+      : (UNAVAILABLE_CODE.exec(error) ?? UNAVAILABLE_PHRASE.exec(error))) ?? []
+  // A bare number may be a value, and punctuation has no place in a list of codes.
+  if (/^[a-z][\w -]*$/i.test(sign)) return sign
+  return isUnanswered ? 'timed out' : 'unavailable'
 }
 
 /** Returns the step that the error of a run names, under the name by which it is measured. */

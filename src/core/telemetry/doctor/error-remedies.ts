@@ -3,13 +3,14 @@
  * dependency have only the code of an error, and other rows only its message, so both are matched.
  */
 
+/** A match is kept when its message is withheld, so only the group `name` may match free text. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /SQLSTATE 28|\b(?:28P01|ER_ACCESS_DENIED_ERROR|WRONGPASS|NOAUTH|EAUTH|HTTP 401)\b|password authentication failed/,
     'The server refuses the credentials. Check whether the password or key has been changed or has expired, and give the application the current one.',
   ],
   [
-    /\b(?:SQLSTATE 42501|ER_(?:DB|TABLE)ACCESS_DENIED_ERROR|NOPERM|HTTP 403)\b|permission denied for /,
+    /\b(?:SQLSTATE 42501|ER_(?:DB|TABLE)ACCESS_DENIED_ERROR|NOPERM|HTTP 403)\b|permission denied for\b/,
     "Give the application's account the permission that these requests need.",
   ],
   [
@@ -17,7 +18,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     'That service limits the rate. Send fewer requests, wait between retries, or raise the quota.',
   ],
   [
-    /\b(?:SQLSTATE (?:42703|42883)|42P01|ER_BAD_FIELD_ERROR|ER_NO_SUCH_TABLE)\b|(?:column|relation) \S{1,130} does not exist/,
+    /\b(?:SQLSTATE (?:42703|42883)|42P01|ER_BAD_FIELD_ERROR|ER_NO_SUCH_TABLE)\b|(?:column|relation)(?<name> \S{1,130})? does not exist/,
     'The code and the schema of the database do not match. Run the missing migration, or deploy the code that belongs to the latest one.',
   ],
   [
@@ -41,7 +42,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     'Make these transactions take their locks in the same order, and retry the one that fails.',
   ],
   [
-    /no partition of relation /,
+    /no partition of relation\b/,
     'Create the missing partition, and check the job that should have done so.',
   ],
   [
@@ -60,6 +61,12 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     "Check the expiry, the names and the issuer of that server's certificate.",
   ],
 ]
+
+/** Returns the fixed words by which {@link remedyForError} knows this error. */
+export function signOfRemedy(error: string): string | undefined {
+  const found = REMEDIES.find(([pattern]) => pattern.test(error))?.[0].exec(error)
+  return found?.[0].replace(found.groups?.name ?? '', '')
+}
 
 /** Returns undefined if the error has no known meaning. */
 export function remedyForError(error = ''): string | undefined {

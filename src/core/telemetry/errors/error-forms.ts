@@ -3,15 +3,19 @@
  * form from here, so that a customer's data is gone when the record is.
  */
 import { copiedText, type ErrorForms, type LogScope } from '../../base/index.ts'
-import { restoredError, type StoredError, storedError, withoutValues } from '../../wire/index.ts'
+import {
+  restoredError,
+  type StoredError,
+  storedError,
+  storedErrorText,
+  withoutValues,
+} from '../../wire/index.ts'
 import { measuredError } from '../work/measured-error.ts'
 import { errorKind, errorPattern } from '../work/names.ts'
-import { strictErrorText, WITHHELD_TEXT } from './strict-error.ts'
+import { isOwnLine, ownAdvice, ownLine } from './own-errors.ts'
+import { FAILED_HOOK, splitPlace, strictErrorText, WITHHELD_TEXT } from './strict-error.ts'
 
 const CHARACTERS_MAX = 2_000
-/** These errors of MPREG quote no text of the application, and operators need their advice. */
-const OWN_ERROR =
-  /^(?:RPC execution failed: )?(?:Storage\w{0,20}|Transport(?:Connection|Timeout)|Encryption|QueueNotFound|WorkflowNotFound|WorkflowCrash|NoMajority|NoQueueNode|NotStored)Error: /
 /** An application can append anything to a stack trace. */
 const FRAME = /^ {4}at /
 
@@ -25,8 +29,13 @@ class Forms implements ErrorForms {
   text(text: string, thrown?: unknown): string {
     // A ciphertext may follow a strict form, also on a node that has no key.
     const isWithheld = this.isStrict || text.includes(WITHHELD_TEXT)
-    if (!isWithheld || OWN_ERROR.test(text)) return measuredError(text, CHARACTERS_MAX)
-    return strictErrorText(text, thrown === undefined ? undefined : storedError(thrown))
+    if (!isWithheld) return measuredError(text, CHARACTERS_MAX)
+    const error = thrown === undefined ? undefined : storedError(thrown)
+    const [place, rest] = splitPlace(text)
+    // The error of a call has only the text of what the other node has thrown.
+    const isOnlyText = error === undefined || error.code === 'execution_failed'
+    const own = isOnlyText ? isOwnLine(rest) && rest : ownLine(error)
+    return own ? measuredError(place + own, CHARACTERS_MAX) : strictErrorText(text, error)
   }
 
   copy(thrown: unknown): Error {
@@ -34,25 +43,30 @@ class Forms implements ErrorForms {
   }
 
   #formOf(error: StoredError, outer?: StoredError): StoredError {
-    const { cause, code, details: _, message, name, stack, status, ...numbers } = error
-    const isOwn = OWN_ERROR.test(`${name}: `)
-    const form = (isOwn ? REDACTED : this).text(message, {
-      name,
-      message,
-      code,
-      status,
-      ...numbers,
-    })
-    // A cause comes from a library or is mere data, so it loses everything that it quotes.
-    const isForeign = !this.isStrict && !isOwn && outer?.message.includes(message) === false
+    const { cause: inner, details: _, message, name, stack, ...codes } = error
+    const cause = inner && this.#formOf(inner, error)
+    // The error about a hook quotes its whole cause, with the stack trace.
+    const [hook] = FAILED_HOOK.exec(message) ?? []
     const frames = stack?.split('\n').filter((line) => FRAME.test(line)) ?? []
     return {
       name,
-      message: isForeign ? withoutValues(form) : form,
-      ...(code !== undefined && !this.isStrict && { code }),
+      message: hook && cause ? hook + storedErrorText(cause) : this.#messageOf(error, outer),
+      ...(!this.isStrict && codes),
       ...(frames.length > 0 && { stack: frames.join('\n') }),
-      ...(cause && { cause: this.#formOf(cause, error) }),
+      ...(cause && { cause }),
     }
+  }
+
+  #messageOf(error: StoredError, outer: StoredError | undefined): string {
+    const { cause: _, ...alone } = error
+    const { message } = error
+    const advice = ownAdvice(error)
+    if (advice !== undefined && (this.isStrict || advice === message))
+      return measuredError(advice, CHARACTERS_MAX)
+    const form = this.text(message, alone)
+    // A cause comes from a library or is mere data, so it loses everything that it quotes.
+    const isForeign = !this.isStrict && outer?.message.includes(message) === false
+    return isForeign ? withoutValues(form) : form
   }
 }
 
@@ -101,6 +115,14 @@ export function withErrorForms(log: LogScope, errors: ErrorForms): LogScope {
 export function isErrorLike(text: string, sought: string): boolean {
   const kind = errorKind(sought)
   return inAnyForm(text, (form) => errorKind(form) === kind)
+}
+
+/** Whether the text or one of its forms contains `sought`, which is in lower case. */
+export function hasErrorText(text: string, sought: string): boolean {
+  const holds = (form: string) => form.toLowerCase().includes(sought)
+  // All strict forms have the word "message", and a search for that must not retry all jobs.
+  const isStrict = sought.includes(WITHHELD_TEXT) || /\w \[\w/.test(sought)
+  return holds(text) || holds(REDACTED.text(text)) || (isStrict && holds(WITHHELD.text(text)))
 }
 
 /** Like {@link isErrorLike}, for the result of `errorPattern`. */

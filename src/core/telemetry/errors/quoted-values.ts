@@ -89,11 +89,14 @@ function withIssuesInBrief(text: string): string {
 
 const JSON_START = /\{\s{0,20}\\?"/
 const JSON_TOKEN = /"((?:[^"\\]|\\.)*)"?(:?)|(?<=[:,[] ?)-?\d[\d.]*/gs
+/** Ordinary data has a `status` too, and may have an empty `error`. */
+const ERROR_BODY =
+  /"code":|"errors?":(?! ?(?:null|false|""|\[\]))|"status": ?(?:"?[45]\d\d\b|"error")/
 /** In the body of an error, these members say what has failed. */
 const TELLING_MEMBER = /^(?:code|command|error|error_type|fun|message|param|status|type|url)$/
 
 function withoutMembers(json: string): string {
-  const isError = /"(?:code|errors?|status)":/.test(json)
+  const isError = ERROR_BODY.test(json)
   let key = ''
   return json.replace(JSON_TOKEN, (token, text: string | undefined, colon: string | undefined) => {
     if (colon) key = text as string

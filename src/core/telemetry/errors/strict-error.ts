@@ -1,7 +1,7 @@
 /**
  * The strict form of an error has its place, its class and its codes, and nothing of its message:
  *
- *     step 'save' failed: DatabaseError [23514, violates check constraint] (message withheld)
+ *     step 'save' failed: DatabaseError [SQLSTATE 23514, violates check constraint] (message withheld)
  *
  * No rule can recognise every value in free text, so this file works the other way round. It keeps
  * only the words that it knows.
@@ -15,6 +15,8 @@ import {
   FAILED_STEP,
   type StoredError,
 } from '../../wire/index.ts'
+import { signOfEnding } from '../doctor/cases.ts'
+import { signOfRemedy } from '../doctor/error-remedies.ts'
 
 export const WITHHELD_TEXT = '(message withheld)'
 const READ_CHARACTERS_MAX = 2_000
@@ -48,51 +50,20 @@ const OWN_TEXTS: ReadonlySet<string> = new Set([
   'the run that was waiting for it no longer needs it',
 ])
 
+export const FAILED_HOOK = /^the hook for run \S{1,128} has failed, and is called again: /
 const OTHER_PLACE =
-  /^(?:HTTP \d{3}(?:: |, after it logged |$)|RPC execution failed: |the hook for run \S{1,128} has failed, and is called again: |(?:it waited for )?job \S{1,128} of queue \S{1,256} (?:which )?(?:failed|was cancelled|expired): )/
+  /^(?:HTTP \d{3}(?:: |, after it logged |$)|RPC execution failed: |(?:it waited for )?job \S{1,128} of queue \S{1,256} (?:which )?(?:failed|was cancelled|expired): )/
 /** Any other first word may be a value, as in "Ada: no such customer". */
 const CLASS = /^(?:(?:[A-Z]\w{0,60})?(?:Error|Exception)|error)(?=: |$| [A-Z\d_]{1,64}$)/
 const IDENTIFIER = /^[\w$.-]{1,64}$/
-const STRICT_FORM = /^[\w$.-]{1,64}(?: \[[\w$., -]{1,300}\])? \(message withheld\)/
+const STRICT_FORM = /^[\w$.-]{1,64}(?: \[[\w$., -]{1,400}\])? \(message withheld\)/
 
 const KNOWN_CODE =
   /\b(?:E(?:ACCES|ADDRINUSE|ADDRNOTAVAIL|AI_AGAIN|AUTH|BUSY|CONN(?:ABORTED|REFUSED|RESET)|EXIST|(?:HOST|NET)UNREACH|[MN]FILE|NO(?:BUFS|ENT|MEM|SPC|TFOUND)|PERM|PIPE|(?:SOCKET)?TIMEDOUT)|(?:UND_ERR|ERR|ER|SQLITE|CERT)_[A-Z_]{1,40}|SQLSTATE \d[\dA-Z]{4}|(?:HTTP|status(?: code)?) [1-5]\d\d|(?<=[eE]rror )[\dP][\dA-Z]{2}\d\d$)\b/g
 
-/** The doctor tells an outage from a bug by these phrases, and chooses its remedy by them. */
-const KNOWN_PHRASES = [
-  CALLER_DISCONNECTED,
-  NODE_STOPPED_TEXT,
-  'certificate has expired',
-  'command not found',
-  'connection closed',
-  'connection lost',
-  'connection refused',
-  'connection terminated',
-  'deadline exceeded',
-  'deadlock detected',
-  'fetch failed',
-  'in a read-only transaction',
-  'is full',
-  'no connection',
-  'no majority',
-  'no route',
-  'other side closed',
-  'out of memory',
-  'overloaded',
-  'password authentication failed',
-  'rate limit',
-  'socket hang up',
-  'timed out',
-  'timeout',
-  'too many clients already',
-  'too many requests',
-  'unavailable',
-  'unreachable',
-  'violates check constraint',
-  'violates foreign key constraint',
-  'violates not-null constraint',
-  'violates unique constraint',
-]
+const SQLSTATE = /^(?:\d[\dA-Z]|F0|HV|P0|XX)[\dA-Z]{3}$/
+/** MPREG's measurements and clients look for these inside a text. */
+const OWN_PHRASES = [CALLER_DISCONNECTED, NODE_STOPPED_TEXT]
 
 /**
  * Returns the strict form of an error's text. A text that begins with a strict form is cut after
@@ -108,21 +79,30 @@ export function strictErrorText(text: string, error?: StoredError): string {
   const telling = chain.findLast((one) => codesOf(one).length > 0) ?? chain[0]
   const name = telling && IDENTIFIER.test(telling.name) ? telling.name : CLASS.exec(rest)?.[0]
   const words = [...chain.map(({ message }) => message), rest].join('\n')
-  const lowerCase = words.toLowerCase()
   const codes = new Set([
     ...(telling === undefined ? [] : codesOf(telling)),
     ...(words.match(KNOWN_CODE) ?? []),
-    ...KNOWN_PHRASES.filter((phrase) => lowerCase.includes(phrase.toLowerCase())),
+    ...OWN_PHRASES.filter((phrase) => words.includes(phrase)),
   ])
-  const listed = codes.size === 0 ? '' : ` [${[...codes].slice(0, CODES_MAX).join(', ')}]`
+  const kept = [...codes].slice(0, CODES_MAX)
+  // The doctor must come to the same conclusions as with the whole text.
+  for (const sign of [signOfRemedy(words), signOfEnding(words)])
+    if (
+      sign !== undefined &&
+      !kept.some((code) => ` ${code} `.includes(` ${sign} `)) &&
+      sign !== name
+    )
+      kept.push(sign)
+  const listed = kept.length === 0 ? '' : ` [${kept.join(', ')}]`
   return `${place}${name ?? 'Error'}${listed} ${WITHHELD_TEXT}`
 }
 
-function splitPlace(text: string): [place: string, rest: string] {
+export function splitPlace(text: string): [place: string, rest: string] {
   let end = 0
   for (let left = PLACES_MAX; left > 0; left--) {
     const rest = text.slice(end)
-    end += (FAILED_STEP.exec(rest) ?? OTHER_PLACE.exec(rest))?.[0].length ?? 0
+    end +=
+      (FAILED_STEP.exec(rest) ?? FAILED_HOOK.exec(rest) ?? OTHER_PLACE.exec(rest))?.[0].length ?? 0
   }
   return [text.slice(0, end), text.slice(end)]
 }
@@ -136,6 +116,7 @@ function chainOf(error: StoredError | undefined): StoredError[] {
 
 function codesOf({ code, numericCode, status, statusCode = Number(status) }: StoredError) {
   const own = String(code ?? numericCode ?? '')
+  const named = SQLSTATE.test(code ?? '') ? `SQLSTATE ${own}` : own
   const isStatus = Number.isInteger(statusCode) && statusCode >= 100 && statusCode < 600
-  return [...(IDENTIFIER.test(own) ? [own] : []), ...(isStatus ? [`HTTP ${statusCode}`] : [])]
+  return [...(IDENTIFIER.test(own) ? [named] : []), ...(isStatus ? [`HTTP ${statusCode}`] : [])]
 }

@@ -126,23 +126,34 @@ export class DeadLetters {
     return known.number
   }
 
-  /**
-   * Lists as many dead letters as fit in `bytesMax` bytes, oldest first.
-   * @throws {QueueMessageTooLargeError} If not even the first one fits.
-   */
-  list(limit = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY): DeadLetter[] {
-    const out: DeadLetter[] = []
-    let bytes = 0
-    for (const { letter } of this.#letters.values()) {
-      if (out.length >= limit) break
-      if (bytesMax !== Number.POSITIVE_INFINITY) bytes += letterBytes(letter)
-      if (bytes > bytesMax && out.length === 0)
-        throw new QueueMessageTooLargeError(this.#queue, letter.message.message_id, bytes, bytesMax)
-      if (bytes > bytesMax) break
-      out.push(letter)
-    }
-    return out
+  /** Lists the oldest dead letters, as {@link fittingLetters} does. */
+  list(limit?: number, bytesMax?: number): DeadLetter[] {
+    const letters = this.#letters.values().map(({ letter }) => letter)
+    return fittingLetters(this.#queue, letters, limit, bytesMax)
   }
+}
+
+/**
+ * Returns as many of the first letters as fit in `bytesMax` bytes.
+ * @throws {QueueMessageTooLargeError} If not even the first one fits.
+ */
+export function fittingLetters(
+  queue: string,
+  letters: Iterable<DeadLetter>,
+  limit = Number.POSITIVE_INFINITY,
+  bytesMax = Number.POSITIVE_INFINITY,
+): DeadLetter[] {
+  const out: DeadLetter[] = []
+  let bytes = 0
+  for (const letter of letters) {
+    if (out.length >= limit) break
+    if (bytesMax !== Number.POSITIVE_INFINITY) bytes += letterBytes(letter)
+    if (bytes > bytesMax && out.length === 0)
+      throw new QueueMessageTooLargeError(queue, letter.message.message_id, bytes, bytesMax)
+    if (bytes > bytesMax) break
+    out.push(letter)
+  }
+  return out
 }
 
 /** The failure detail for a message that a consumer rejects without giving an error. */

@@ -1,7 +1,6 @@
 /** Lists the waiting messages and the dead letters that have some tags, on every storage. */
-import { REDACTED } from '../../../core/telemetry/index.ts'
 import type { DeadLetter, Tags, WaitingQueueMessage } from '../../wire/index.ts'
-import { DeadLetters } from './dead-letters.ts'
+import { fittingLetters } from './dead-letters.ts'
 import type { Queue } from './queue.ts'
 
 export async function peekTagged(
@@ -30,7 +29,5 @@ export async function taggedDeadLetters(
   bytesMax: number,
 ): Promise<DeadLetter[]> {
   const found = await operations.lettersOf(await operations.taggedLetters(tags, limit))
-  const letters = new DeadLetters(name, REDACTED)
-  for (const [at, letter] of found.entries()) letters.add(letter, at)
-  return letters.list(limit, bytesMax)
+  return fittingLetters(name, found, limit, bytesMax)
 }

@@ -1,7 +1,7 @@
 /** Lists jobs and describes them, in the same way for every {@link JobStore}. */
 
 import type { ErrorForms } from '../../../core/base/index.ts'
-import { hasErrorPattern } from '../../../core/telemetry/index.ts'
+import { hasErrorPattern, hasErrorText } from '../../../core/telemetry/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
 import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../storage/index.ts'
 import {
@@ -239,8 +239,7 @@ function matcherOf(
   const text = error?.toLowerCase()
   const formOf = (found: string | null) => found && (forms?.text(found) ?? found)
   const isSought = (found: string | null): boolean =>
-    found !== null &&
-    (found.toLowerCase().includes(text ?? '') || hasErrorPattern(found, error ?? ''))
+    found !== null && (hasErrorText(found, text ?? '') || hasErrorPattern(found, error ?? ''))
   return (job) =>
     !job.id.startsWith(JOB_RELAY_PREFIX) &&
     (state === undefined || job.state === state) &&

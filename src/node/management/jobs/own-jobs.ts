@@ -14,7 +14,7 @@ import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { countJobs } from './job-counts.ts'
-import { readersJob, withErrorForm, withErrorsAsForms } from './readers-job.ts'
+import { readersJob, shownWithForms, withErrorForm } from './readers-job.ts'
 
 /** The answer of a node that has the queue. A node without the queue answers undefined. */
 export type JobAnswer<T> =
@@ -126,7 +126,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
           const address = [`${settings.clusterId}/${queue}`, id] as const
           const isWritten = await hasOutput(jobs, id)
           const detail = {
-            ...shownJob(withData ? job : withErrorsAsForms(job, forms)),
+            ...(withData ? shownJob(job) : shownWithForms(job, forms)),
             withheld,
             ...(isWritten && { has_output: true }),
             commands: [

@@ -2,9 +2,9 @@
  * What a reader without the right to data sees of a job: the forms of its errors, and no values.
  */
 import type { ErrorForms } from '../../../core/base/index.ts'
-import { errorPattern } from '../../../core/telemetry/index.ts'
+import { errorPattern, strictErrorText } from '../../../core/telemetry/index.ts'
 import type { JobCounts, JobDetail, StoredError } from '../../../core/wire/index.ts'
-import type { JobDetails } from '../../../jobs/wire/index.ts'
+import { type JobDetails, shownJob } from '../../../jobs/wire/index.ts'
 
 interface Failed {
   readonly error: string | null
@@ -16,16 +16,17 @@ export function withErrorForm<Part extends Failed>(part: Part, forms: ErrorForms
 }
 
 /** The queue's node does this before it cuts the texts, and while it has the errors' classes. */
-export function withErrorsAsForms(job: JobDetails, forms: ErrorForms): JobDetails {
-  return { ...withErrorForm(job, forms), steps: job.steps.map((one) => withErrorForm(one, forms)) }
+export function shownWithForms(job: JobDetails, forms: ErrorForms): ReturnType<typeof shownJob> {
+  const steps = job.steps.map((one) => withErrorForm(one, forms))
+  return shownJob({ ...withErrorForm(job, forms), steps }, strictErrorText)
 }
 
 /** The asking node does this again, because the queue's node may run an older release. */
 export function readersJob(job: JobDetail, forms: ErrorForms): JobDetail {
   const shown = <Part extends Failed & Pick<JobDetail, 'cause' | 'stack_trace'>>(part: Part) => {
     const { cause, stack_trace: _, ...rest } = withErrorForm(part, forms)
-    // A strict form already has the class and the code of the cause.
-    return { ...rest, ...(cause && !forms.isStrict && { cause: forms.text(cause) }) }
+    // Readers get only the class and the code of a cause, which a strict error already has.
+    return { ...rest, ...(cause && !forms.isStrict && { cause: strictErrorText(cause) }) }
   }
   return {
     ...shown(job),

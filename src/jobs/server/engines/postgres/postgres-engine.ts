@@ -164,12 +164,12 @@ export class PostgresEngine implements QueueEngine {
     return redriven
   }
 
-  async deadLetters(limit?: number, bytesMax?: number): Promise<DeadLetter[]> {
-    return (await this.#letters.read(limit)).list(limit, bytesMax)
+  deadLetters(limit?: number, bytesMax?: number): Promise<DeadLetter[]> {
+    return this.#letters.read(limit, bytesMax)
   }
 
-  async countDeadByError(): Promise<readonly CountedError[]> {
-    return (await this.#letters.read(LETTERS_COUNTED_MAX)).byError()
+  countDeadByError(): Promise<readonly CountedError[]> {
+    return this.#letters.countStored(LETTERS_COUNTED_MAX)
   }
 
   async peek(limit: number, bytesMax?: number): Promise<WaitingQueueMessage[]> {

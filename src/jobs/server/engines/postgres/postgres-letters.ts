@@ -1,7 +1,8 @@
 /** Lists the dead letters of a queue in PostgreSQL, and enforces their limit. */
 
+import type { DeadLetter } from '../../../wire/index.ts'
 import { type CountedError, ErrorCounts } from '../../front/counts/error-counts.ts'
-import { DeadLetters } from '../../front/dead-letters.ts'
+import { errorOf, fittingLetters } from '../../front/dead-letters.ts'
 import { letterIn } from './postgres-operations.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 
@@ -34,13 +35,18 @@ export class PostgresLetters {
   }
 
   /** Reads the oldest letters. */
-  async read(limit = Number.POSITIVE_INFINITY): Promise<DeadLetters> {
+  async read(limit = Number.POSITIVE_INFINITY, bytesMax?: number): Promise<DeadLetter[]> {
     const { number, state, store } = this.#rows
     const rows = await store.letters(number, limit === Number.POSITIVE_INFINITY ? null : limit)
-    const letters = new DeadLetters(state.name, state.log.errors)
-    for (const [index, row] of rows.entries())
-      letters.add(letterIn(row, state.storedDefaults), index)
-    return letters
+    const letters = rows.map((row) => letterIn(row, state.storedDefaults))
+    return fittingLetters(state.name, letters, limit, bytesMax)
+  }
+
+  /** Counts the errors of the oldest letters, including those of other nodes. */
+  async countStored(limit: number): Promise<CountedError[]> {
+    const errors = new ErrorCounts(this.#rows.state.log.errors)
+    for (const letter of await this.read(limit)) errors.add(errorOf(letter), letter.died_at)
+    return errors.list()
   }
 
   /**
