@@ -153,7 +153,7 @@ const logging = {
     'Format of log lines: plain text, or one JSON object per line.',
   ),
   withholdErrorMessages: optional(
-    boolean(),
+    nullable(boolean()),
     'Keep only the class, code and place of an error outside the record of its job: in logs, measurements, alerts and traces, and for readers. It is on by default if the node has encryption keys.',
   ),
 } satisfies Fields

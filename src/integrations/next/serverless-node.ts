@@ -92,7 +92,7 @@ export async function createServerlessNode(
         jobOutcomeSeconds,
         jobOutcomesMax,
         name: given.name ?? undefined,
-        withholdErrorMessages: alone.settings.withholdErrorMessages,
+        withholdErrorMessages: alone.settings.withholdErrorMessages ?? undefined,
       },
       databaseConnectionsMax: databaseConnectionsMax ?? undefined,
       defaults: defaults ?? undefined,

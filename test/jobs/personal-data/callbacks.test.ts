@@ -58,13 +58,16 @@ it('logs only the form of what a judge or a listener has thrown', async () => {
   expect(log()).not.toContain('ada@')
 })
 
-it.each([undefined, false])('withholds messages with encryption, unless told: %s', async (given) => {
-  const { log, node } = await start(given, withKeys('k1'))
-  node.proposals?.judge('colour', fail)
-  node.proposals?.propose('colour', 'red')
-  await expect.poll(log, WAIT).toContain('a judge of')
-  expect(log().includes('no mailbox')).toBe(given === false)
-})
+it.each([undefined, false])(
+  'withholds messages with encryption, unless told: %s',
+  async (given) => {
+    const { log, node } = await start(given, withKeys('k1'))
+    node.proposals?.judge('colour', fail)
+    node.proposals?.propose('colour', 'red')
+    await expect.poll(log, WAIT).toContain('a judge of')
+    expect(log().includes('no mailbox')).toBe(given === false)
+  },
+)
 
 it('logs only the form of what authToken has thrown', async () => {
   const lines: string[] = []

@@ -75,7 +75,7 @@ export const REDACTED: ErrorForms = new Forms(false)
 const WITHHELD: ErrorForms = new Forms(true)
 
 /** @param isStrict The setting `withholdErrorMessages`. */
-export function errorForms(isStrict: boolean | undefined): ErrorForms {
+export function errorForms(isStrict: boolean | null | undefined): ErrorForms {
   return isStrict === true ? WITHHELD : REDACTED
 }
 
