@@ -5,6 +5,7 @@
 
 import { forNodes } from '../../../core/rpc/index.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
+import type { MovingQuestion } from '../remote/merging/merging.ts'
 import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
 import type { SetAsideRequest } from '../remote/merging/set-aside-jobs.ts'
@@ -19,10 +20,12 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
       const request = JSON.parse(text) as
         | MoveRequest
         | SetAsideRequest
+        | MovingQuestion
         | { readonly kind: 'absent' }
       if (request.kind === 'absent')
         return { ...access.joined?.absent.report(), storage_id: claims?.storageId }
       const merging = access.joined?.merging
+      if (request.kind === 'is_moving') return merging?.isMoving(request) ?? 'busy'
       if (request.kind === 'set_aside_jobs')
         return merging?.aside.jobsAmong(request.name, request.source, request.ids) ?? 'busy'
       if (request.kind === 'set_aside') {

@@ -47,6 +47,13 @@ type MergingDeps = QueueTransferDeps & {
   readonly fabric: Pick<FabricHost, 'announcer' | 'catalog' | 'siblings' | 'synced'>
 }
 
+/** It has `name` and not `queue`, so that release 0.6.0 answers `no_queue` and changes nothing. */
+export interface MovingQuestion {
+  readonly kind: 'is_moving'
+  readonly name: string
+  readonly source: string
+}
+
 /**
  * The interval between reviews of all queues. Most duplicates are found earlier, when they are
  * announced.
@@ -73,6 +80,8 @@ export class QueueMerging {
   readonly #parts = new Map<string, Map<string, string>>()
   /** Each ends the wait for a source that may never send again, by its claim. */
   readonly #partTimers = new Map<string, Cancel>()
+  /** The open question to each source, by its claim. A `begin` makes its answer stale. */
+  readonly #questions = new Map<string, Promise<unknown>>()
   /** The request that is being handled for each source queue, keyed by its claim. */
   readonly #turns = new Map<string, Promise<unknown>>()
   /**
@@ -129,6 +138,13 @@ export class QueueMerging {
   /** Returns the node to which a queue of this node is moving. */
   targetOf(queue: string): string | undefined {
     return this.#moves.get(queue)?.target
+  }
+
+  /** Answers the target of a merge. A transfer drops its claim just before it ends. */
+  isMoving({ name, source }: MovingQuestion): boolean {
+    // A transfer that a stop has interrupted goes on after the restart.
+    if (this.#stopping.signal.aborted) return true
+    return this.#moves.has(name) && (this.#deps.claims.idOf(name) ?? source) === source
   }
 
   /** Returns the node that has taken over a queue which this node had until a moment ago. */
@@ -292,6 +308,8 @@ export class QueueMerging {
     this.#noteSiblings()
     for (const name of this.aside.names()) this.#remindOwner(name)
     this.asideJobs.forgetSilent(names)
+    for (const [name, parts] of this.#parts)
+      for (const [source, node] of parts) void this.#checkPart(name, source, node)
     this.#stops.retain(new Set([...names].flatMap((name) => this.#reached(name).map(claimOf))))
     for (const name of names) {
       this.review(name)
@@ -441,6 +459,7 @@ export class QueueMerging {
     const { fabric, queues } = this.#deps
     const { queue: name, source } = request
     this.#stops.expect(queue, source)
+    this.#questions.delete(source)
     const parts = this.#parts.get(name) ?? new Map<string, string>()
     this.#parts.set(name, parts.set(source, request.node))
     this.#partTimers.get(source)?.()
@@ -505,6 +524,24 @@ export class QueueMerging {
           else this.#endPartAfter(AWAY_MS_MAX, name, source)
         }
     }
+  }
+
+  /**
+   * A source sends `end` only once, and not at all if its queue stays. The numbers of its messages
+   * are kept, because it may begin again.
+   */
+  async #checkPart(name: string, source: string, node: string): Promise<void> {
+    if (this.#questions.has(source)) return
+    const question = this.#deps.ask(node, {
+      kind: 'is_moving',
+      name,
+      source,
+    } satisfies MovingQuestion)
+    this.#questions.set(source, question)
+    const isMoving = await question
+    if (this.#questions.get(source) !== question) return
+    this.#questions.delete(source)
+    if (isMoving === false) this.#endPart(name, source)
   }
 
   #endPartAfter(delayMs: number, name: string, source: string): void {
