@@ -1,4 +1,5 @@
 /** Keeps a run that starts over forever from listing every child that it has ever had. */
+import type { Env } from '../../../core/base/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import type { JobReport } from '../../wire/index.ts'
 import { descendantIn } from '../front/jobs/descendant-parts.ts'
@@ -10,16 +11,24 @@ export const PRUNING_INTERVAL = 32
 const PLANNED_SECONDS = 3_600
 /** A page has about a hundred descendants. */
 const PAGE_CHARACTERS = 10_000
+/** A pruning always gets past this many pages on which all descendants are kept. */
+const KEPT_PAGES_MIN = 4
+const DRAWS = 2 ** 20
 
 /**
- * Forgets the descendants that are no longer kept. It begins with the oldest, and stops at the
- * first page on which all are kept.
+ * Forgets the descendants that are no longer kept. It begins with the oldest, and stops after a
+ * random number of pages on which all are kept. The chance to get past n such pages falls as 1/n,
+ * so every page is reached in time, and the average cost grows only with the logarithm of their
+ * number.
  */
 export async function pruneDescendants(
   { jobs, name }: Queue,
-  { id, now }: { readonly id: string; readonly now: number },
+  id: string,
+  { clock, random }: Pick<Env, 'clock' | 'random'>,
   reportsOf: (queue: string, ids: readonly string[]) => Promise<readonly JobReport[]>,
 ): Promise<void> {
+  const now = clock.wall()
+  let keptPagesLeft = (KEPT_PAGES_MIN * DRAWS) / (1 + random.int(DRAWS))
   for (let after: string | undefined = ''; after !== undefined; ) {
     const parts = await jobs.parts(id, JOB_PARTS.descendant, after, PAGE_CHARACTERS)
     const listed = parts
@@ -36,8 +45,8 @@ export async function pruneDescendants(
       )
       gone.push(...all.filter(({ job_id }) => unknown.has(job_id)))
     }
-    if (gone.length === 0) return
-    await jobs.removeParts(gone)
+    if (gone.length > 0) await jobs.removeParts(gone)
+    else if (--keptPagesLeft < 0) return
     after = parts.at(-1)?.name
   }
 }

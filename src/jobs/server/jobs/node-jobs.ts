@@ -406,7 +406,7 @@ export class NodeJobs {
 
   /** Drops the pruned jobs from a run's list of descendants, in the background. */
   pruneDescendants(queue: Queue, id: string): void {
-    pruneDescendants(queue, { id, now: this.#env.clock.wall() }, (name, ids) =>
+    pruneDescendants(queue, id, this.#env, (name, ids) =>
       this.#onceOpen(name, () => this.#awaitJobs(name, ids, 0)),
     ).catch(() => {})
   }
