@@ -74,9 +74,13 @@ export interface SystemHost {
   /** Writes to the audit log, for a change that can outlast the call that has asked for it. */
   readonly audit?:
     | ((
-        attempt: Pick<AuditRecord, 'actor' | 'address' | 'outcome' | 'text'>,
+        attempt: Pick<AuditRecord, 'actor' | 'address' | 'id' | 'outcome' | 'text'>,
       ) => Promise<unknown> | undefined)
     | undefined
+  /**
+   * Returns whether the audit log has stored a success under this id since then, in Unix seconds.
+   */
+  readonly isAudited?: ((id: string, since: number) => Promise<boolean> | undefined) | undefined
   /** Returns the node's URL. Its port is 0 until one has been assigned. */
   nodeId(): string
   /** The topic exchange of this node. */

@@ -177,6 +177,11 @@ export const JOB_PARTS = {
   parent: 'parent/',
   /** See jobs/server/front/jobs/descendant-parts.ts. */
   descendant: 'descendant/',
+  /**
+   * When `startOrSignal` replaced an ended run with this one, in Unix milliseconds. Only local
+   * queues need it, because their row keeps the time of its first submission.
+   */
+  replaced: 'replaced',
   /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */
   tag: 'tag/',
   /**

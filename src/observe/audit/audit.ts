@@ -141,6 +141,15 @@ export class Audit {
     return found
   }
 
+  /**
+   * Returns whether a success with this id is among the latest stored records. {@link record} also
+   * resolves if it could not store one.
+   */
+  async hasStored(id: string, since: number): Promise<boolean> {
+    const records = await (this.database ?? this).list(since, Number.POSITIVE_INFINITY, LISTED_MAX)
+    return records?.some((one) => one.id === id && one.outcome === 'done') === true
+  }
+
   observe(observer: (record: AuditRecord) => void): Cancel {
     this.#observers.add(observer)
     return () => this.#observers.delete(observer)

@@ -105,6 +105,28 @@ it('a destroyed key gives clear errors, and its runs can still be cancelled', as
   expect(await fabric.settle(open.cancel('gone', { force: true }))).toBe(true)
 })
 
+it.each(['tags', 'id'])(
+  'runs and their children are erased by %s after their key was destroyed',
+  async (by) => {
+    const { fabric, node, vault } = await setUp()
+    node.workflow('child', (run, waits: boolean) => (waits ? run.waitFor('answer') : 'a secret'))
+    node.workflow('parent', (run, waits: boolean) => run.child('child', 'child', waits))
+    const ended = await fabric.settle(node.workflows.start('parent', false, ACME))
+    const open = await fabric.settle(node.workflows.start('parent', true, ACME))
+    await fabric.advance(5_000)
+    vault.fault = FAULTS.lacks
+    await fabric.advance(61_000)
+    const targets =
+      by === 'tags' ? [ACME] : [ended, open].map(({ id }) => ({ workflow: 'parent', id }))
+    for (const target of targets)
+      expect(await fabric.settle(node.erase(target), 60_000)).toMatchObject({
+        runs: 4 / targets.length,
+      })
+    for (const queue of ['workflow.parent', 'workflow.child'])
+      expect((await fabric.settle(node.jobs.list(queue))).jobs).toEqual([])
+  },
+)
+
 it('a send that waits for its key is not overtaken', async () => {
   const { fabric, node } = await setUp()
   await fabric.settle(node.declareQueue('line'))

@@ -18,6 +18,8 @@ it('refuses a late job that an earlier generation had only planned', () =>
 
 it('refuses a late start while its queue is being merged', () => checkErasures(simulated, 319))
 
+it('ends although the last request of a merge was lost', () => checkErasures(simulated, 385))
+
 it('keeps refusing an erased id after its queue was merged', async () => {
   const world = await simulated(1, true)
   onTestFinished(() => world.close())
@@ -111,4 +113,62 @@ it('does not list the pruned children of a run that starts over forever', async 
   expect(
     await node.queues?.get(run.queue)?.jobs.partSizes(run.id, JOB_PARTS.descendant),
   ).toHaveLength(7)
+})
+
+it('does not list pruned children behind many that are kept', async () => {
+  const { fabric, node, start } = await setUp()
+  node.workflow('kept', () => 0)
+  node.workflow('child', () => 0, { queue: { keepJobsMax: 5 } })
+  node.workflow('loop', async (run, round) => {
+    if (round === 0)
+      await Promise.all(Array.from({ length: 150 }, (_, at) => run.child(`kept-${at}`, 'kept', 0)))
+    await run.child('child', 'child', null)
+    await run.sleep('rest', 1_000)
+    return Number(round) < 33 && run.continueAsNew(Number(round) + 1)
+  })
+  const run = await start('loop', 0)
+  await fabric.settle(run.result(), 200_000)
+  expect(
+    await node.queues?.get(run.queue)?.jobs.partSizes(run.id, JOB_PARTS.descendant),
+  ).toHaveLength(157)
+})
+
+it('erases the late ticks of a schedule, and spares the new work of a customer who returns', async () => {
+  const { fabric, node, pause } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
+  const wait = (ms: number) => fabric.settle(pause(ms), 2 * ms)
+  await fabric.settle(fabric.node(1).call('queue_create', 'workflow.report'))
+  await fabric.settle(
+    fabric.node(1).workflows.schedule('report', 'often', { cron: '*/2 * * * * *', input: 0, tags }),
+  )
+  await wait(3_000)
+  fabric.crash(1)
+  await expect(fabric.settle(node.erase({ tags }), 120_000)).rejects.toThrow('report')
+  await wait(1_000)
+  await fabric.start(1)
+  const back = fabric.node(1)
+  back.workflow('report', () => 0)
+  await fabric.settle(back.workflows.start('report', 0, { id: 'new', tags }))
+  const ids = async () =>
+    (await fabric.settle(back.jobs.list('workflow.report'))).jobs.map(({ job_id }) => job_id)
+  await wait(10_000)
+  expect((await ids()).length).toBeGreaterThan(4)
+  await wait(90_000)
+  expect(await ids()).toEqual(['new'])
+})
+
+it('continues repeated calls for one target as one erasure', async () => {
+  const { fabric, node, pause, warnings } = await setUp({ ...STORED, enableDefaultQueue: true }, 2)
+  await fabric.settle(fabric.node(1).call('queue_create', 'far'))
+  await fabric.settle(node.call('queue_create', 'near'))
+  await fabric.settle(node.submit('near', 0, { tags }))
+  await fabric.settle(pause(2_000))
+  fabric.crash(1)
+  await fabric.settle(pause(60_000), 100_000)
+  for (let call = 0; call < 3; call++)
+    await expect(fabric.settle(node.erase({ tags }), 120_000)).rejects.toThrow('far')
+  await fabric.settle(pause(45_000), 100_000)
+  expect(warnings().filter((line) => line.includes('will be tried again'))).toHaveLength(1)
+  await fabric.start(1)
+  await fabric.settle(pause(5_000))
+  expect(await fabric.settle(node.erase({ tags }))).toEqual({ ...NOTHING, jobs: 1 })
 })

@@ -141,6 +141,57 @@ export function erasurePromises(site: () => Site): void {
     expect(await stateOf(shared)).toBe('completed')
   })
 
+  it('spares the children of an earlier customer of a reused id', async () => {
+    const { define, eraser, name, node, tags } = setUp()
+    define(`${name}-child`, () => 0)
+    define(name, (run) => run.child('child', `${name}-child`, 0))
+    const earlier = { customer: `earlier-${name}` }
+    for (const one of [earlier, tags]) {
+      const options = { id: 'desk', signal: 'go', value: 0, tags: one }
+      await (await node.workflows.startOrSignal(name, 0, options)).result()
+    }
+    expect(await eraser.erase({ tags })).toEqual({ ...NOTHING, runs: 2 })
+    expect(await eraser.erase({ tags: earlier })).toEqual({ ...NOTHING, runs: 1 })
+  })
+
+  it.each(['tags', 'id'])('spares the ids that are reused while it erases by %s', async (by) => {
+    const { define, eraser, name, node, tags } = setUp()
+    const [cleaning, cleaned] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    define(
+      name,
+      async (run, role) => {
+        if (role === 'waits') return run.waitFor('end')
+        if (role === 'child') return 0
+        await run.child('child', name, 'child', { id: 'child' })
+        await run.step('last', () => 0)
+        return run.id === 'desk' || run.waitFor('never')
+      },
+      {
+        onCancelled() {
+          cleaning.resolve()
+          return cleaned.promise
+        },
+      },
+    )
+    const desk = await node.workflows.start(name, 'parent', { id: 'desk', tags })
+    await desk.result()
+    await suspended(await node.workflows.fork(name, 'desk', { from: 'last' }))
+    const erasing = eraser.erase(by === 'id' ? { workflow: name, id: 'desk' } : { tags }, {
+      cleanupMs: 60_000,
+    })
+    await cleaning.promise
+    const next = { signal: 'go', value: 0, tags: { customer: `next-${name}` } }
+    const restart = (id: string) => node.workflows.startOrSignal(name, 'waits', { ...next, id })
+    const runs = [await restart('desk'), await restart('child')]
+    cleaned.resolve()
+    expect(await erasing).toEqual({ ...NOTHING, runs: 1 })
+    for (const run of runs) {
+      await run.signal('end', 'kept')
+      expect(await run.result()).toBe('kept')
+      await restart(run.id)
+    }
+  })
+
   it('refuses what a slow worker or sender writes later, and takes a new run', async () => {
     const { define, eraser, expectStored, name, node, secret, tags } = setUp()
     const [begun, slow] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]

@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { Pool } from 'pg'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
@@ -31,6 +32,12 @@ async function start(settings: SettingsInput): Promise<Node> {
   return node
 }
 
+async function startForTest(settings: SettingsInput): Promise<Node> {
+  const node = await start(settings)
+  onTestFinished(() => node.stop())
+  return node
+}
+
 let site: Site
 
 describe('an erasure in memory', () => {
@@ -43,8 +50,9 @@ describe('an erasure in memory', () => {
 })
 
 describe('an erasure in SQLite, by a client of another node', () => {
+  let dataDir: string
   beforeAll(async () => {
-    const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-erasure-'))
+    dataDir = mkdtempSync(join(tmpdir(), 'mpreg-erasure-'))
     const persistenceConfig = { mode: 'sqlite', dataDir } as const
     const node = await start({ name: 'ada', persistenceConfig })
     const other = await start({ name: 'bob', peers: [node.url] })
@@ -56,6 +64,26 @@ describe('an erasure in SQLite, by a client of another node', () => {
     }
   })
   erasurePromises(() => site)
+
+  it('does not rewrite the file again while a backup reads it', async () => {
+    const { node, stored } = site
+    const tags = { tenant: 'backup' }
+    await node.declareQueue('backup')
+    await node.send('backup', 'x'.repeat(900_000))
+    await node.send('backup', 'a text in the backup', { tags })
+    const files = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
+    const wal = join(dataDir, files.find((name) => name.endsWith('-wal')) as string)
+    {
+      using reader = new DatabaseSync(wal.slice(0, -'-wal'.length), { readOnly: true })
+      reader.exec('BEGIN; SELECT count(*) FROM job')
+      await expect(node.erase({ tags })).rejects.toThrow('wait for the backup')
+      const { size } = statSync(wal)
+      await expect(node.erase({ tags })).rejects.toThrow('wait for the backup')
+      expect(statSync(wal).size - size).toBeLessThan(900_000)
+    }
+    await node.erase({ tags })
+    expect((await stored?.())?.includes('a text in the backup')).toBe(false)
+  })
 
   it('deletes more than a page of jobs, and the rows that were freed earlier', async () => {
     const { eraser, node, stored } = site
@@ -96,6 +124,22 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     onTestFinished(() => pool.end())
     return pool
   }
+
+  it('tells the late ticks of a schedule from other messages', async () => {
+    const { node } = site
+    const tags = { customer: 'returns' }
+    await node.declareQueue('ticks')
+    await node.send('ticks', 'new', { tags })
+    await node.queues?.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick', tags })
+    const peek = () => node.queues?.peek('ticks')
+    await expect.poll(async () => (await peek())?.length, WAIT).toBeGreaterThan(1)
+    const request = { target: { tags }, cleanupMs: 0, isDryRun: false, actor: 'Ada', address: '' }
+    await openPool().query("INSERT INTO mpreg.pair VALUES ('shop/@/queue.erasures', 'a', $1)", [
+      { request, savedMs: 0, untilMs: 0, stage: { is: 'waiting' } },
+    ])
+    await startForTest({ databaseUrl: server.url })
+    await expect.poll(peek, WAIT).toMatchObject([{ payload: 'new' }])
+  })
 
   it('refuses the late release of a blocked job', async () => {
     const { node } = site
@@ -150,10 +194,70 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     }
     await openPool().query(
       "INSERT INTO mpreg.pair VALUES ('serverless/@/queue.erasures', 'a', $1)",
-      [{ request, savedMs: 0 }],
+      [{ request, savedMs: 0, stage: { is: 'running' } }],
     )
     await worker.work({ forMs: 60_000 })
     expect(await stateOf(run)).toBe('unknown')
+  })
+
+  /** This stands for the time after which an order counts as abandoned. */
+  const ageOrders = (pool: Pool, cluster: string) =>
+    pool.query(
+      `UPDATE mpreg.pair SET value = value::jsonb || '{"savedMs":0}' WHERE namespace = $1 RETURNING 1`,
+      [`${cluster}/@/queue.erasures`],
+    )
+
+  it.each(['node', 'client'])(
+    'leaves a queue outside the database to nodes, if a %s has begun',
+    async (first) => {
+      const options = { databaseUrl: server.url, clusterId: `mixed-${first}` }
+      const pool = openPool()
+      const token = 'the-token-of-both-nodes-of-this-test'
+      const tokens = { peerAuthToken: token, peerAuthTokens: { nodes: token } }
+      const node = await startForTest({ ...options, ...tokens })
+      const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-erasure-'))
+      onTestFinished(() => rmSync(dataDir, { recursive: true }))
+      const far = await startForTest({
+        name: 'far',
+        ...tokens,
+        clusterId: options.clusterId,
+        peers: [node.url],
+        persistenceConfig: { mode: 'sqlite', dataDir },
+      })
+      await using worker = await connectToDatabase(options)
+      await far.declareQueue('far')
+      node.workflow('parent', (run) => run.job('job', 'far', 0))
+      const run = await node.workflows.start('parent', null)
+      await expect.poll(() => far.call('queue_peek', 'far'), WAIT).toHaveLength(1)
+      await far.stop()
+      const eraser = first === 'node' ? node : worker
+      await expect(eraser.erase({ workflow: 'parent', id: run.id })).rejects.toThrow('queue far')
+      await node.stop()
+      await ageOrders(pool, options.clusterId)
+      worker.workflow('other', () => 0)
+      await worker.work({ forMs: 60_000 })
+      expect(await stateOf(worker.workflows.get('parent', run.id))).toBe('cancelled')
+      expect((await ageOrders(pool, options.clusterId)).rows.length).toBe(1)
+    },
+  )
+
+  it('writes the audit record that a node could not store before it stopped', async () => {
+    const options = { databaseUrl: server.url, clusterId: 'audited' }
+    const pool = openPool()
+    const isRecord = "(namespace = 'audited/@/audit.records' AND value LIKE '%erased%')"
+    const node = await startForTest(options)
+    await node.declareQueue('mails')
+    const { id } = await node.submit('mails', 0)
+    await pool.query(`ALTER TABLE mpreg.pair ADD CONSTRAINT fails CHECK (NOT ${isRecord})`)
+    await node.erase({ queue: 'mails', id })
+    await node.stop()
+    await pool.query('ALTER TABLE mpreg.pair DROP CONSTRAINT fails')
+    await ageOrders(pool, 'audited')
+    await startForTest(options)
+    await expect.poll(async () => (await ageOrders(pool, 'audited')).rows.length, WAIT).toBe(0)
+    expect((await pool.query(`SELECT value FROM mpreg.pair WHERE ${isRecord}`)).rows).toEqual([
+      { value: expect.stringContaining('was erased: 1 job') },
+    ])
   })
 
   it('is continued by a later replica, which also has the records of processes that have ended', async () => {
@@ -167,10 +271,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     earlier.erase({ tags: { left: 'a' } }, { cleanupMs: 60_000 }).catch(() => {})
     await expect.poll(() => stateOf(run), WAIT).toBe('waiting')
     await earlier.stop()
-    // This stands for the time after which an order counts as abandoned.
-    await openPool().query(
-      `UPDATE mpreg.pair SET value = value::jsonb || '{"savedMs":0}' WHERE namespace LIKE '%erasures'`,
-    )
+    await ageOrders(openPool(), 'shop')
 
     const later = await startManaged('', { databaseUrl: server.url, name: undefined })
     onTestFinished(() => later.stop())

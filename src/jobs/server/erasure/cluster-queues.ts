@@ -8,6 +8,7 @@ import type { QueueAccess, QueueLocation } from '../registry/queue-access.ts'
 import type { ErasureSteps, StepInput, StepName, StepOutput } from './erasure-steps.ts'
 
 const STEP_MS = 30_000
+export const NEEDS_NODE = 'it is not in this database, so only a node can erase from it'
 
 export class ClusterQueues {
   /** Why data may be left, by the name of the queue. */
@@ -37,6 +38,19 @@ export class ClusterQueues {
   async named(name: string): Promise<QueueLocation[]> {
     if (!this.all.some((one) => one.name === name)) await this.refresh()
     return this.all.filter((one) => one.name === name)
+  }
+
+  /** Returns the names of the queues, as far as they are known, that this node does not serve. */
+  ofOtherNodes(): string[] {
+    const { node_id: here } = this.#access.here()
+    const own = new Set(this.all.flatMap(({ name, node }) => (node === here ? name : [])))
+    const foreign = [...this.problems.keys()].filter((name) => !own.has(name))
+    return [
+      ...new Set([
+        ...this.all.flatMap(({ name, node }) => (node === here ? [] : name)),
+        ...foreign,
+      ]),
+    ]
   }
 
   hasFailed({ name, node }: QueueLocation): boolean {

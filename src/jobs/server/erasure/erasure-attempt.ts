@@ -4,7 +4,7 @@ import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { type Erased, JOB_RELAY_PREFIX, type Tags } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueLocation } from '../registry/queue-access.ts'
-import type { ClusterQueues } from './cluster-queues.ts'
+import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
 import type { ErasureHost } from './erasure-host.ts'
 import type { ErasureOrder } from './erasure-order.ts'
 import type { StepInput } from './erasure-steps.ts'
@@ -29,8 +29,6 @@ export class ErasureAttempt {
   readonly #order: ErasureOrder
   /** The jobs that a dry run has counted. A descendant may also be on a later page. */
   readonly #counted = new Set<string>()
-  /** The queues whose schedules have sent messages until now, and so after the order. */
-  readonly #scheduled = new Set<string>()
 
   constructor(deps: AttemptDeps, order: ErasureOrder) {
     this.#deps = deps
@@ -43,13 +41,28 @@ export class ErasureAttempt {
     const order = this.#order
     const { isDryRun, target } = order.request
     await this.#queues.refresh()
+    await this.#checkOutside()
     if ('tags' in target) await this.#eraseTagged(target.tags)
     else await this.#eraseFamily([{ ...target, untilMs: order.untilMs }])
     if (isDryRun) return
+    await this.#checkOutside()
+    const attempt = this.#deps.env.clock.monotonic()
     // Even if nothing was found, the files may still have the rows of pruned jobs.
     for (const queue of this.#queues.all)
       if ('tags' in target || order.touches(queue.name))
-        await this.#queues.ask(queue, 'rewrite', { key: `${order.id} ${order.total}` })
+        await this.#queues.ask(queue, 'rewrite', { attempt, key: `${order.id} ${order.total}` })
+  }
+
+  /**
+   * A process that has only the database cannot finish in the other queues that a node has seen.
+   */
+  async #checkOutside(): Promise<void> {
+    const order = this.#order
+    if (!this.#deps.host.isShared) return
+    if (this.#deps.host.isNode) return order.noteOutside(this.#queues.ofOtherNodes())
+    for (const name of order.outside)
+      if ('tags' in order.request.target || order.touches(name))
+        this.#queues.problems.set(name, NEEDS_NODE)
   }
 
   async #eraseTagged(tags: Tags): Promise<void> {
@@ -72,7 +85,7 @@ export class ErasureAttempt {
         isDryRun: order.request.isDryRun,
       })
       if (!schedules) continue
-      this.#scheduled.add(queue.name)
+      order.noteTicking(queue.name)
       await order.count({ schedules })
     }
     order.noteUnscheduled([...this.#queues.problems.keys()])
@@ -89,16 +102,17 @@ export class ErasureAttempt {
         const { ids = [], next } =
           (await this.#queues.ask(queue, 'find', { tags, ...(before && { before }) })) ?? {}
         for (const id of ids)
-          roots.push({ queue_name: queue.name, job_id: id, untilMs: this.#untilMsOf(queue) })
+          roots.push({
+            queue_name: queue.name,
+            job_id: id,
+            tags,
+            ...this.#order.limitsIn(queue.name),
+          })
         if (next) positions.set(queue, next)
         else positions.delete(queue)
       }
       if (roots.length > 0) yield roots
     }
-  }
-
-  #untilMsOf({ name }: QueueLocation): number {
-    return this.#scheduled.has(name) ? Number.MAX_SAFE_INTEGER : this.#order.untilMs
   }
 
   async #eraseMessages(queue: QueueLocation, tags: Tags): Promise<void> {
@@ -107,7 +121,7 @@ export class ErasureAttempt {
       const erased = await this.#queues.ask(queue, 'deleteMessages', {
         tags,
         isDryRun,
-        untilMs: this.#untilMsOf(queue),
+        ...this.#order.limitsIn(queue.name),
       })
       if (erased === undefined || erased.messages + erased.deadLetters === 0) return
       await this.#order.count(erased)
@@ -115,14 +129,16 @@ export class ErasureAttempt {
   }
 
   async #eraseFamily(roots: readonly Candidate[]): Promise<void> {
-    const family = new JobFamily(this.#queues, this.#deps.jobs)
+    const family = new JobFamily(this.#queues, this.#deps.jobs, this.#deps.host)
     await family.explore(roots)
     if (this.#order.request.isDryRun) return this.#preview(family)
+    await this.#order.noteFound(family.members.map(({ beganMs }) => beganMs))
     await this.#awaitCleanups(family)
     const unfinished = await this.#stop(family)
     await this.#order.touch(
       family.members.flatMap(({ candidate, descendants }) => [candidate, ...descendants]),
     )
+    await this.#checkOutside()
     // A ticket that stays is dropped when its turn comes, because its run is then unknown.
     await Promise.allSettled(
       family.members.flatMap(({ tickets }) =>
@@ -130,8 +146,8 @@ export class ErasureAttempt {
       ),
     )
     for (const layer of family.leavesFirst())
-      for (const { ids, members, queue } of byQueue(layer)) {
-        const erased = await this.#queues.ask(queue, 'delete', { ids })
+      for (const { instances, members, queue } of byQueue(layer)) {
+        const erased = await this.#queues.ask(queue, 'delete', { instances })
         if (erased === undefined) continue
         const unfinishedCleanups = members.filter(
           ({ key, stage }) => stage === 'hook' || unfinished.has(key),
@@ -156,15 +172,15 @@ export class ErasureAttempt {
   async #awaitCleanups(family: JobFamily): Promise<void> {
     const { env, signal } = this.#deps
     const deadlineMs = env.clock.monotonic() + this.#order.request.cleanupMs
-    const asked = new Set<string>()
+    const asked = new Map<string, number>()
     for (let waitMs = POLL_MS.first; ; waitMs = Math.min(POLL_MS.last, 1.5 * waitMs)) {
       const busy = family.members.filter(({ stage }) => stage !== 'ended')
       const leftMs = deadlineMs - env.clock.monotonic()
       if (busy.length === 0 || leftMs <= 0) return
-      const due = family.topmostOpen().filter(({ key }) => !asked.has(key))
-      for (const { key } of due) asked.add(key)
-      for (const { ids, queue } of byQueue(due))
-        await this.#queues.ask(queue, 'cancel', { ids, force: false })
+      const due = family.topmostOpen().filter(({ beganMs, key }) => asked.get(key) !== beganMs)
+      for (const { beganMs, key } of due) asked.set(key, beganMs)
+      for (const { instances, queue } of byQueue(due))
+        await this.#queues.ask(queue, 'cancel', { instances, force: false })
       if (due.length === 0) await pause(env.timers, Math.min(waitMs, leftMs), signal)
       await family.explore(busy.map(({ candidate }) => candidate))
     }
@@ -179,8 +195,8 @@ export class ErasureAttempt {
     const unfinished = new Set<string>()
     const open = () => family.members.filter(({ stage }) => stage === 'open')
     for (let pass = 0; pass < PASSES_MAX; pass++) {
-      for (const { ids, members, queue } of byQueue(open())) {
-        const cut = await this.#queues.ask(queue, 'cancel', { ids, force: true })
+      for (const { instances, members, queue } of byQueue(open())) {
+        const cut = await this.#queues.ask(queue, 'cancel', { instances, force: true })
         for (const { candidate, key } of members)
           if (cut?.includes(candidate.job_id)) unfinished.add(key)
       }
@@ -203,7 +219,7 @@ function byQueue(all: readonly FamilyMember[]) {
     batchesOf(same).map((members) => ({
       queue,
       members,
-      ids: members.map(({ candidate }) => candidate.job_id),
+      instances: members.map(({ beganMs, candidate }) => ({ id: candidate.job_id, beganMs })),
     })),
   )
 }

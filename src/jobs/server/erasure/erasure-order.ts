@@ -2,7 +2,14 @@
 import { type Clock, counted } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
-import { type Erased, type JobReference, type Tags, tagsText } from '../../wire/index.ts'
+import {
+  type Erased,
+  hasTags,
+  type JobReference,
+  referenceText,
+  type Tags,
+  tagsText,
+} from '../../wire/index.ts'
 
 export const ORDERS = 'queue.erasures'
 export const CLEANUP_MS = { default: 10_000, max: 3_600_000 }
@@ -15,18 +22,32 @@ export interface ErasureRequest {
   readonly address: string
 }
 
+/** `leftToNode` means that a process with only the database has failed, so a node need not wait. */
+export type OrderStage =
+  | { readonly is: 'running' | 'waiting' | 'leftToNode' }
+  /** All is erased. The order stays until the audit log has this record. */
+  | { readonly is: 'erased'; readonly recordId: string }
+
 /** Times are Unix milliseconds. */
 export interface StoredOrder {
   readonly request: ErasureRequest
   readonly erased: Erased
+  readonly stage: OrderStage
   /** When a process last worked on the order. */
   readonly savedMs: number
-  /** When its first attempt ended. Later attempts spare the new runs of a customer who returns. */
+  /**
+   * When its first attempt ended, or found its one job. Later attempts spare the new runs of a
+   * customer who returns.
+   */
   readonly untilMs: number
   /** The queues whose schedules have yet to be searched, or null for all. */
   readonly scheduled: readonly string[] | null
   /** The queues in which it has looked for the members of a family. */
   readonly touched: readonly string[]
+  /** For each queue from which it has removed a schedule, until when that may have sent ticks. */
+  readonly ticking: readonly (readonly [queue: string, untilMs: number])[]
+  /** The queues outside the shared database that a node has seen. */
+  readonly outside: readonly string[]
 }
 
 const NOTHING: Erased = {
@@ -41,8 +62,10 @@ const NOTHING: Erased = {
 export class ErasureOrder {
   readonly id: string
   readonly request: ErasureRequest
-  /** What was submitted after this time is erased only if it descends from something older. */
-  readonly untilMs: number
+  #untilMs: number
+  #stage: OrderStage = { is: 'running' }
+  #outside: readonly string[]
+  readonly #ticking: Map<string, number>
   readonly #clock: Clock
   readonly #keys: Promised<KeyValueStore>
   readonly #erased: Record<keyof Erased, number>
@@ -60,12 +83,23 @@ export class ErasureOrder {
     const { target } = stored.request
     this.id = id
     this.request = stored.request
-    this.untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
+    this.#outside = stored.outside ?? []
+    this.#ticking = new Map(stored.ticking)
+    this.#untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
     this.#clock = clock
     this.#keys = keys
     this.#erased = { ...NOTHING, ...stored.erased }
     this.#touched = new Set(stored.touched ?? ('tags' in target ? [] : [target.queue_name]))
     this.#scheduled = stored.scheduled ?? null
+  }
+
+  /** What was submitted after this time is erased only if it descends from something older. */
+  get untilMs(): number {
+    return this.#untilMs
+  }
+
+  get outside(): readonly string[] {
+    return this.#outside
   }
 
   get erased(): Erased {
@@ -98,13 +132,64 @@ export class ErasureOrder {
     this.#scheduled = except
   }
 
+  /** A schedule of this queue has sent ticks until now, which may be long after the order. */
+  noteTicking(queue: string): void {
+    this.#ticking.set(queue, Number.MAX_SAFE_INTEGER)
+  }
+
+  limitsIn(queue: string): { untilMs: number; ticksUntilMs: number } {
+    const { untilMs } = this
+    return { untilMs, ticksUntilMs: Math.max(untilMs, this.#ticking.get(queue) ?? 0) }
+  }
+
+  /**
+   * Keeps later attempts at one job from taking a job that gets its id from now on.
+   * @param beganMs When the members of its family began, by the clocks of their queues.
+   */
+  async noteFound(beganMs: readonly number[]): Promise<void> {
+    if ('tags' in this.request.target || beganMs.length === 0) return
+    const foundMs = beganMs.reduce((a, b) => Math.max(a, b), this.#clock.wall() * 1000)
+    this.#untilMs = Math.min(this.#untilMs, foundMs)
+    await this.save()
+  }
+
+  async noteOutside(queues: readonly string[]): Promise<void> {
+    if (queues.every((name) => this.#outside.includes(name))) return
+    this.#outside = [...new Set([...this.#outside, ...queues])]
+    await this.save()
+  }
+
+  hasTarget(other: ErasureRequest['target']): boolean {
+    const { target } = this.request
+    if ('tags' in target)
+      return 'tags' in other && hasTags(target.tags, other.tags) && hasTags(other.tags, target.tags)
+    return !('tags' in other) && referenceText(target) === referenceText(other)
+  }
+
+  /** Takes the place of an unfinished order with the same target. */
+  async absorb(id: string, { erased, outside, touched }: StoredOrder): Promise<void> {
+    for (const name of touched) this.#touched.add(name)
+    await this.noteOutside(outside)
+    await this.count(erased)
+    await this.#write(() => this.#keys.remove(ORDERS, id))
+  }
+
+  enter(stage: OrderStage): Promise<void> {
+    this.#stage = stage
+    return this.save()
+  }
+
   save(): Promise<void> {
     const savedMs = Math.ceil(this.#clock.wall() * 1000)
+    const limited = (ms: number) => (ms === Number.MAX_SAFE_INTEGER ? savedMs : ms)
     const stored: StoredOrder = {
       request: this.request,
       erased: this.erased,
       savedMs,
-      untilMs: Math.min(this.untilMs, savedMs),
+      untilMs: limited(this.#untilMs),
+      stage: this.#stage,
+      ticking: [...this.#ticking].map(([queue, ms]) => [queue, limited(ms)]),
+      outside: this.#outside,
       scheduled: this.#scheduled,
       touched: [...this.#touched],
     }

@@ -1,7 +1,14 @@
 /** The steps of an erasure in one queue. They run on the queue's node, and each can be repeated. */
 import type { JobScan } from '../../storage/index.ts'
-import { hasTags, isOpenJob, JOB_RELAY_PREFIX, type Tags, tagsIn } from '../../wire/index.ts'
-import type { TagSelection } from '../front/erasure-store.ts'
+import {
+  hasTags,
+  isOpenJob,
+  JOB_RELAY_PREFIX,
+  type JobState,
+  type Tags,
+  tagsIn,
+} from '../../wire/index.ts'
+import type { JobInstance, TagSelection } from '../front/erasure-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from '../jobs/cancel-job.ts'
 import { LATEST, STORED_STATES } from '../jobs/job-inspection.ts'
@@ -19,8 +26,14 @@ export type StepName = Exclude<keyof ErasureSteps, 'run'>
 export type StepInput<Name extends StepName> = Parameters<ErasureSteps[Name]>[1]
 export type StepOutput<Name extends StepName> = Awaited<ReturnType<ErasureSteps[Name]>>
 
-interface Ids {
-  readonly ids: readonly string[]
+interface Rewrite {
+  readonly done: Promise<void>
+  /** The attempt in which it has failed. */
+  failedIn?: number
+}
+
+interface Instances {
+  readonly instances: readonly JobInstance[]
 }
 
 export class ErasureSteps {
@@ -28,7 +41,7 @@ export class ErasureSteps {
   readonly #queues: QueueRegistry
   readonly #outputs: NodeOutputs
   readonly #host: ErasureHost
-  readonly #rewrites = new Map<string, Promise<void>>()
+  readonly #rewrites = new Map<string, Rewrite>()
 
   constructor(access: QueueAccess, queues: QueueRegistry, outputs: NodeOutputs, host: ErasureHost) {
     this.#access = access
@@ -53,7 +66,7 @@ export class ErasureSteps {
   }
 
   /** Removes the schedules with these tags, and returns their number. */
-  async unschedule(queue: Queue, { isDryRun, tags }: Omit<TagSelection, 'untilMs'>) {
+  async unschedule(queue: Queue, { isDryRun, tags }: Pick<TagSelection, 'isDryRun' | 'tags'>) {
     const names = await (queue.erasure.taggedSchedules?.(tags) ?? this.#ownSchedules(queue, tags))
     if (!isDryRun) for (const name of names) await this.#queues.unschedule(queue.name, name)
     return names.length
@@ -89,31 +102,42 @@ export class ErasureSteps {
   }
 
   /** Returns the ids of the runs whose cleanup `force` has cut short. */
-  async cancel({ config, erasure: { jobs } }: Queue, { force, ids }: Ids & { force: boolean }) {
+  async cancel({ config, erasure }: Queue, { force, instances }: Instances & { force: boolean }) {
     const ended = await Promise.all(
-      ids.map((id) => cancelJob({ config, jobs }, id, REASON, { force })),
+      instances.map(async ({ beganMs, id }) => {
+        const job = await erasure.current(id)
+        if (job === undefined || job.beganMs > beganMs || !isOpenJob(job.state as JobState))
+          return []
+        return (await cancelJob({ config, jobs: erasure.jobs }, id, REASON, { force })) ? [id] : []
+      }),
     )
-    return force && config.unwind_cancelled_jobs ? ids.filter((_, at) => ended[at]) : []
+    return force && config.unwind_cancelled_jobs ? ended.flat() : []
   }
 
   /** Returns how many jobs it has deleted, without relays. */
-  async delete(queue: Queue, { ids }: Ids) {
+  async delete(queue: Queue, { instances }: Instances) {
     const { erasure } = queue
     const isRelay = (id: string) => id.startsWith(JOB_RELAY_PREFIX)
+    const ids = instances.map(({ id }) => id)
     const [reports, letters] = await Promise.all([
       erasure.jobs.reports(ids),
       erasure.operations.lettersOf(ids),
     ])
     const states = new Map(reports.map(({ job_id, state }) => [job_id, state]))
     // An operator may have retried a job since it was cancelled.
-    const open = reports.filter(({ state }) => isOpenJob(state))
+    const open = instances.filter(({ id }) => isOpenJob(states.get(id) ?? 'unknown'))
     await Promise.all(
-      open.map(({ job_id: id }) =>
-        isRelay(id) ? erasure.jobs.steps.dropRelay(id) : erasure.jobs.cancel(id, REASON),
+      open.map((one) =>
+        isRelay(one.id)
+          ? erasure.jobs.steps.dropRelay(one.id)
+          : this.cancel(queue, { instances: [one], force: true }),
       ),
     )
-    const erased = await erasure.eraseJobs(ids)
-    this.#outputs.forgetJobs(queue, ids)
+    const erased = await erasure.eraseJobs(instances)
+    this.#outputs.forgetJobs(queue, [
+      ...erased,
+      ...ids.filter((id) => states.get(id) === 'unknown'),
+    ])
     return {
       jobs: erased.filter((id) => !isRelay(id)).length,
       deadLetters: letters.filter(({ message }) => states.get(message.message_id) === 'unknown')
@@ -127,14 +151,21 @@ export class ErasureSteps {
 
   /**
    * Rids the node's files of deleted rows. It does so once for each key, however many queues the
-   * node has, and however often an erasure is continued without deleting anything.
+   * node has, and however often an erasure is continued without deleting anything. After a failure,
+   * only the next attempt tries again.
    */
-  async rewrite({ name }: Queue, { key }: { key: string }) {
-    const rewrite = this.#rewrites.get(key) ?? this.#host.rewriteFiles()
+  async rewrite({ name }: Queue, { attempt, key }: { attempt: number; key: string }) {
+    const known = this.#rewrites.get(key)
+    const rewrite: Rewrite =
+      known && (known.failedIn ?? attempt) === attempt ? known : { done: this.#host.rewriteFiles() }
     if (this.#rewrites.size >= REWRITES_KEPT) this.#rewrites.clear()
     this.#rewrites.set(key, rewrite)
-    rewrite.catch(() => this.#rewrites.delete(key))
-    await rewrite
+    try {
+      await rewrite.done
+    } catch (error) {
+      rewrite.failedIn = attempt
+      throw error
+    }
     if (this.#access.hasCopySetAside(name))
       throw new Error('another node has set aside a copy of it; merge or discard that copy')
     return true

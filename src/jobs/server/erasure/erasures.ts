@@ -1,7 +1,7 @@
 /** Runs the erasures of a process, records them, and continues those that were left unfinished. */
 import { type Cancel, describeThrown, type Env } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
-import { errorLine } from '../../../core/wire/index.ts'
+import { type AuditRecord, errorLine } from '../../../core/wire/index.ts'
 import { type Erased, ErasureIncompleteError } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
@@ -22,6 +22,9 @@ import { ErasureSteps } from './erasure-steps.ts'
 /** A running order is saved this often. After three times as long, any process may continue it. */
 const RENEWAL_MS = 5_000
 const SWEEP_MS = 30_000
+/** An audit record may be this much older than it should be, if the clock was set back. */
+const CLOCK_SLACK_SECONDS = 60
+const ORDERS_AT_ONCE = 1_000
 const PROBLEMS_NAMED = 3
 
 export interface ErasuresDeps {
@@ -67,10 +70,11 @@ export class Erasures {
 
   /**
    * Rejects with `ErasureIncompleteError`, or with `StorageError` if the order cannot be stored.
-   * @param options.isRecorded Set if the caller writes the outcome to the audit log.
+   * @param options.isRecorded Set if the caller writes the outcome to the audit log, under this id.
    */
   async erase(id: string, request: ErasureRequest, { isRecorded = false } = {}): Promise<Erased> {
     const order = new ErasureOrder(this.#deps.env.clock, this.host.keys(), id, { request })
+    if (!request.isDryRun) await this.#absorbEarlier(order)
     const problem = await this.#attempt(order)
     if (request.isDryRun && problem !== undefined)
       throw new ErasureIncompleteError(
@@ -78,14 +82,28 @@ export class Erasures {
       )
     if (request.isDryRun) return order.erased
     if (problem === undefined) {
-      if (!isRecorded) await this.#record(order, 'done', doneText(order))
-      await order.remove()
+      this.#sweepLater()
+      await (isRecorded ? order.enter({ is: 'erased', recordId: id }) : this.#conclude(order, id))
       return order.erased
     }
     const text = `${targetText(request.target)} is not completely erased: ${problem}. Erased so far: ${erasedText(order.erased)}. The erasure continues in the background; repeat it to check that it is complete`
     this.#sweepLater()
-    if (!isRecorded) await this.#record(order, 'refused', text).catch(() => {})
+    if (!isRecorded) await this.#record(order, { id, outcome: 'refused', text }).catch(() => {})
     throw new ErasureIncompleteError(text)
+  }
+
+  /** Otherwise each repetition of a failing call would leave one more order to be continued. */
+  async #absorbEarlier(order: ErasureOrder): Promise<void> {
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const page = await this.host.keys().page(ORDERS, after, ORDERS_AT_ONCE, 0)
+      for (const { key, value } of page) {
+        const stored = JSON.parse(value) as StoredOrder
+        const isWaiting = stored.stage.is === 'waiting' || stored.stage.is === 'leftToNode'
+        if (isWaiting && key !== order.id && order.hasTarget(stored.request.target))
+          await order.absorb(key, stored)
+      }
+      after = page[ORDERS_AT_ONCE - 1]?.key
+    }
   }
 
   /** Resolves with the reason why data may be left, if there is one. */
@@ -103,25 +121,35 @@ export class Erasures {
     }
     stopRenewal = env.timers.after(RENEWAL_MS, renew)
     this.#running.set(order, controller)
+    let problem: string
     try {
       await new ErasureAttempt({ ...this.#deps, queues, signal }, order).run()
       if (queues.problems.size === 0) return undefined
-      await order.save()
-      return problemsText(queues.problems)
+      problem = problemsText(queues.problems)
     } catch (error) {
-      return describeThrown(error).message
+      problem = describeThrown(error).message
     } finally {
       stopRenewal()
       this.#running.delete(order)
     }
+    // If this write fails, the order is continued as after a crash.
+    await order.enter({ is: this.host.isNode ? 'waiting' : 'leftToNode' }).catch(() => {})
+    return problem
+  }
+
+  /** Records a complete erasure. If the record is not stored, a later sweep writes it again. */
+  async #conclude(order: ErasureOrder, id = this.#deps.env.random.ulid()): Promise<void> {
+    const since = this.#deps.env.clock.wall() - CLOCK_SLACK_SECONDS
+    await order.enter({ is: 'erased', recordId: id })
+    await this.#record(order, { id, outcome: 'done', text: doneText(order) })
+    if (await this.host.isAudited(id, since)) await order.remove()
   }
 
   #record(
     { request: { actor, address } }: ErasureOrder,
-    outcome: 'done' | 'refused',
-    text: string,
+    record: Pick<AuditRecord, 'id' | 'outcome' | 'text'>,
   ) {
-    return this.host.audit({ actor, address, outcome, text })
+    return this.host.audit({ actor, address, ...record })
   }
 
   #sweepLater(): void {
@@ -150,15 +178,23 @@ export class Erasures {
 
   async #resume(keys: Promised<KeyValueStore>, id: string, stored: StoredOrder): Promise<void> {
     const { clock } = this.#deps.env
-    if (Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
+    const isHandedOver = this.host.isNode && stored.stage.is === 'leftToNode'
+    if (!isHandedOver && Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
     if (this.#resumed.has(id)) return
     this.#resumed.add(id)
-    await this.#finish(new ErasureOrder(clock, keys, id, stored)).finally(() =>
+    await this.#finish(new ErasureOrder(clock, keys, id, stored), stored).finally(() =>
       this.#resumed.delete(id),
     )
   }
 
-  async #finish(order: ErasureOrder): Promise<void> {
+  async #finish(order: ErasureOrder, { savedMs, stage }: StoredOrder): Promise<void> {
+    if (stage.is === 'erased') {
+      const isAudited = await this.host.isAudited(
+        stage.recordId,
+        savedMs / 1000 - CLOCK_SLACK_SECONDS,
+      )
+      return isAudited ? order.remove() : this.#conclude(order)
+    }
     const { log } = this.#deps.env
     const problem = await this.#attempt(order)
     if (problem !== undefined)
@@ -167,8 +203,7 @@ export class Erasures {
         .warn(
           `the erasure of ${targetText(order.request.target)} is not complete, and will be tried again: ${problem}`,
         )
-    await this.#record(order, 'done', doneText(order))
-    await order.remove()
+    await this.#conclude(order)
   }
 }
 

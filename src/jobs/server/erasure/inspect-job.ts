@@ -2,17 +2,21 @@
 import { ownerOfJob, userJobId } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
+  hasTags,
   isOpenJob,
   JOB_RELAY_PREFIX,
   JOB_WAITER_HEADER,
   type JobReference,
   type JobState,
   type StepRecord,
+  type Tags,
+  tagsIn,
 } from '../../wire/index.ts'
 import { descendantIn, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { isTick } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'
 
 /**
@@ -26,9 +30,15 @@ export interface Candidate extends JobReference {
   readonly original?: string | undefined
   /** The job must have been submitted by this time, in Unix milliseconds. */
   readonly untilMs?: number | undefined
+  /** This time applies instead if a schedule has sent the job. */
+  readonly ticksUntilMs?: number | undefined
+  /** The job must have these tags. */
+  readonly tags?: Tags | undefined
 }
 
 export interface InspectedJob {
+  /** Tells the job from a later one with its id. See `JobInstance`. */
+  readonly beganMs: number
   /** `hook` means that the job has ended, and its `onCancelled` or `onFailed` has not. */
   readonly stage: 'open' | 'hook' | 'ended'
   readonly descendants: readonly Candidate[]
@@ -36,22 +46,17 @@ export interface InspectedJob {
   readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
 }
 
-const LEAF: InspectedJob = { stage: 'ended', descendants: [], tickets: [] }
+const LEAF = { stage: 'ended', descendants: [], tickets: [] } as const
 
 /** Returns null if there is nothing to erase. */
 export async function inspectJob(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
-  const { jobs, operations } = queue.erasure
-  const { job_id: id, original, relay, untilMs = Number.POSITIVE_INFINITY } = candidate
-  const job = await jobs.stored(id)
-  if (job === undefined) {
-    // A dead letter can outlive the record of its job.
-    const message = id === relay ? undefined : (await operations.lettersOf([id]))[0]?.message
-    if (message === undefined || message.created_at * 1000 > untilMs) return null
-    const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = message.options.headers
-    return (relay && relayIn(waiter) !== relay) || (original && fork !== id) ? null : LEAF
-  }
-  if (job.submittedMs > untilMs) return null
-  if (id.startsWith(JOB_RELAY_PREFIX)) return LEAF
+  const { jobs } = queue.erasure
+  const { job_id: id, original, relay, tags = {} } = candidate
+  const job = await queue.erasure.current(id)
+  if (job === undefined) return inspectLetter(queue, candidate)
+  const { beganMs } = job
+  if (beganMs > untilMsOf(candidate, job.message) || !hasTags(job.tags, tags)) return null
+  if (id.startsWith(JOB_RELAY_PREFIX)) return { ...LEAF, beganMs }
   if (relay !== undefined) {
     const waiter =
       job.message?.options.headers?.[JOB_WAITER_HEADER] ??
@@ -61,14 +66,38 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
   const history = await readSteps(queue, job)
   if (original !== undefined && history.original !== original) return null
   const listed = [...history.children, ...(await listedDescendants(queue, id))]
+  // If the run has been replaced meanwhile, these may be the children of the new one.
+  if (listed.length > 0 && ((await queue.erasure.current(id))?.beganMs ?? 0) > beganMs)
+    return inspectJob(queue, candidate)
   const relays = listed.flatMap(({ relay: one }) =>
     one ? { queue_name: queue.name, job_id: one, relay: one } : [],
   )
   return {
+    beganMs,
     stage: stageOf(queue, job),
     descendants: distinct([...listed, ...relays]),
     tickets: history.tickets,
   }
+}
+
+/** A dead letter can outlive the record of its job. */
+async function inspectLetter(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
+  const { job_id: id, original, relay, tags = {} } = candidate
+  const [letter] = id === relay ? [] : await queue.erasure.operations.lettersOf([id])
+  if (letter === undefined) return null
+  const { headers } = letter.message.options
+  const beganMs = letter.message.created_at * 1000
+  if (beganMs > untilMsOf(candidate, letter.message) || !hasTags(tagsIn(headers), tags)) return null
+  const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = headers
+  if ((relay && relayIn(waiter) !== relay) || (original && fork !== id)) return null
+  return { ...LEAF, beganMs }
+}
+
+function untilMsOf(
+  { job_id: id, untilMs = Number.POSITIVE_INFINITY, ticksUntilMs = untilMs }: Candidate,
+  message: Parameters<typeof isTick>[1],
+): number {
+  return isTick(id, message) ? ticksUntilMs : untilMs
 }
 
 export function distinct(candidates: readonly Candidate[]): Candidate[] {

@@ -2,7 +2,8 @@
 import { type JobReference, referenceText } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueLocation } from '../registry/queue-access.ts'
-import type { ClusterQueues } from './cluster-queues.ts'
+import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
+import type { ErasureHost } from './erasure-host.ts'
 import { type Candidate, distinct, type InspectedJob, keyOfCandidate } from './inspect-job.ts'
 
 export interface FamilyMember extends InspectedJob {
@@ -20,11 +21,13 @@ export function batchesOf<T>(all: readonly T[]): T[][] {
 export class JobFamily {
   readonly #queues: ClusterQueues
   readonly #jobs: Pick<NodeJobs, 'isInOtherCluster'>
+  readonly #host: ErasureHost
   readonly #members = new Map<string, FamilyMember>()
   /** The candidates that have met their conditions. Only these tie a job to its ancestor. */
   readonly #proven = new Set<string>()
 
-  constructor(queues: ClusterQueues, jobs: Pick<NodeJobs, 'isInOtherCluster'>) {
+  constructor(queues: ClusterQueues, jobs: Pick<NodeJobs, 'isInOtherCluster'>, host: ErasureHost) {
+    this.#host = host
     this.#queues = queues
     this.#jobs = jobs
   }
@@ -107,6 +110,8 @@ export class JobFamily {
         name,
         `it belongs to another cluster; erase its jobs there, such as ${ids[0]}`,
       )
+    if (queues.length === 0 && (await this.#host.mayMissQueues()))
+      this.#queues.problems.set(name, NEEDS_NODE)
     const found: FamilyMember[] = []
     for (const queue of queues) {
       const answers = (await this.#queues.ask(queue, 'inspect', input)) ?? []
@@ -116,12 +121,20 @@ export class JobFamily {
     return found
   }
 
-  /** A member that has been pruned meanwhile stays, because only it names its descendants. */
+  /**
+   * A member that has been pruned or replaced meanwhile stays, because only it names its
+   * descendants. It keeps its `beganMs`, so the later steps leave its successor alone.
+   */
   #note(queue: QueueLocation, candidate: Candidate, job: InspectedJob | null): FamilyMember[] {
     const key = `${queue.node} ${referenceText(candidate)}`
     const known = this.#members.get(key)
+    // A later job with the id belongs to the family only if more than its id says so.
+    const isByIdAlone = !(candidate.tags || candidate.relay || candidate.original)
+    const isReplaced = isByIdAlone && job && known && job.beganMs > known.beganMs
     const isGone =
-      job === null && known && keyOfCandidate(known.candidate) === keyOfCandidate(candidate)
+      (job === null || isReplaced) &&
+      known &&
+      keyOfCandidate(known.candidate) === keyOfCandidate(candidate)
     const now = isGone ? { ...known, stage: 'ended' as const } : job
     if (now === null) return []
     const descendants = distinct([...(known?.descendants ?? []), ...now.descendants])

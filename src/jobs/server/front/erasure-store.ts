@@ -1,6 +1,6 @@
 /** What an erasure needs from the engine of a queue. No method reads a value of the application. */
 import type { Erased, Tags } from '../../wire/index.ts'
-import type { JobStore } from './jobs/job-store.ts'
+import type { JobStore, StoredJob } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { Tombstones } from './tombstones.ts'
 
@@ -11,25 +11,36 @@ export interface ErasureStore {
   readonly operations: MessageOperations
   /** Set only by the engine that keeps them in memory. */
   readonly tombstones?: Tombstones
+  /** Returns the job that has this id now. */
+  current(id: string): Promise<(StoredJob & JobInstance) | undefined>
   /**
    * From now on, the queue refuses these relays, and the jobs that announce one as their waiter.
    */
   fenceRelays(relays: readonly string[]): Promise<void>
   /**
    * Deletes ended jobs with their parts, messages and dead letters, and refuses their ids for a
-   * while. Returns the ids of those that had a record.
+   * while. Returns the ids of those that had a record. It leaves an id alone if a later job has it.
    */
-  eraseJobs(ids: readonly string[]): Promise<readonly string[]>
+  eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]>
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
   eraseMessages(selection: TagSelection): Promise<ErasedMessages>
   /** Returns the schedules with these tags. Only a queue that other nodes change too has it. */
   taggedSchedules?(tags: Tags): Promise<readonly string[]>
 }
 
+/** One of the jobs that have had an id. A retry or a new generation is the same instance. */
+export interface JobInstance {
+  readonly id: string
+  /** When it was submitted or replaced an ended run, in Unix milliseconds. */
+  readonly beganMs: number
+}
+
 export interface TagSelection {
   readonly tags: Tags
   /** What was sent after this time, in Unix milliseconds, is left alone. */
   readonly untilMs: number
+  /** The same limit for what a schedule has sent. It is never the earlier one. */
+  readonly ticksUntilMs: number
   readonly isDryRun: boolean
 }
 

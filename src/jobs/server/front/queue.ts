@@ -298,6 +298,7 @@ export interface Queue {
   readonly blocking: BlockingCalls | undefined
   /** The operations that operators run on individual messages. */
   readonly operations: MessageOperations
+  /** @internal */
   readonly erasure: ErasureStore
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore

@@ -26,9 +26,12 @@ export function createErasures(
     jobs: service.jobs,
     host: {
       isShared: host.settings.persistenceConfig?.mode === 'postgres',
+      isNode: true,
+      mayMissQueues: async () => false,
       keys: () => storage().clusterKeys ?? storage().keys,
       ownName: async () => 'this node',
       audit: async (attempt) => host.audit?.(attempt),
+      isAudited: async (id, since) => host.isAudited?.(id, since) ?? true,
       rewriteFiles: async () => storage().rewriteFiles?.(),
       leaveLimit: (name, ticket) =>
         service.call('queue_limit', { limit: { name }, request: { to: 'leave', ticket } }, CALL),

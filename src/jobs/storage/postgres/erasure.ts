@@ -6,6 +6,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { ERASED_ID_SECONDS, ERASED_RELAY_SECONDS, type Tags } from '../../wire/index.ts'
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
+import { timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
 import { afterMember } from './older-rows.ts'
 
@@ -14,11 +15,17 @@ interface Jobs {
   readonly ids: readonly string[]
 }
 
+interface Instances extends Jobs {
+  /** For each id, when the job that is meant was submitted. */
+  readonly beganMs: readonly number[]
+}
+
 interface Selection {
   readonly queue: number
   /** JSON text. */
   readonly tags: string
   readonly untilMs: number
+  readonly ticksUntilMs: number
 }
 
 interface Counts {
@@ -28,23 +35,36 @@ interface Counts {
 
 const ERASED_AT_ONCE = 10_000
 
-const fence = (tombstones: string) =>
-  statement<Jobs>(`
+/** When the job that is meant by this id was submitted. */
+const began = (id: string) =>
+  timeAt(`((@beganMs::numeric[])[array_position(@ids::text[], ${id} COLLATE "C")])`)
+
+/** The ids that no later job has taken. */
+const MEANT = `ARRAY(
+  SELECT given FROM unnest(@ids::text[]) given
+  WHERE NOT EXISTS (
+    SELECT FROM mpreg.job WHERE queue = @queue AND name = given AND submitted > ${began('given')} OFFSET 0))`
+
+const fence = <Input extends Jobs>(ids: string, tombstones: string) =>
+  statement<Input>(`
   INSERT INTO mpreg.fingerprint AS f (queue, text, message, ends)
   SELECT DISTINCT ON (text) @queue::integer, text, message, now() + seconds * interval '1 s'
-  FROM unnest(@ids::text[]) id, LATERAL (VALUES ${tombstones}) tombstone (text, message, seconds)
+  FROM unnest(${ids}) id, LATERAL (VALUES ${tombstones}) tombstone (text, message, seconds)
   WHERE text IS NOT NULL
   ORDER BY text
   ON CONFLICT (queue, text) DO UPDATE SET message = excluded.message, ends = greatest(f.ends, excluded.ends)`)
 
-const fenceRelays = fence(`('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
+const fenceRelays = fence<Jobs>('@ids::text[]', `('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
 
 /** The third row stops a node that has read a blocked job, and is about to release it. */
-const fenceJobs = fence(`
+const fenceJobs = fence<Instances>(
+  MEANT,
+  `
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
     ('id ' || id, id, ${ERASED_ID_SECONDS}),
     ((SELECT 'id ' || substring(${afterMember('job', 'repeatKey')} FROM '^"([0-9A-Z]{26})"')
-      FROM mpreg.job WHERE queue = @queue AND name = id AND children IS NOT NULL), '', ${ERASED_RELAY_SECONDS})`)
+      FROM mpreg.job WHERE queue = @queue AND name = id AND children IS NOT NULL), '', ${ERASED_RELAY_SECONDS})`,
+)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
@@ -65,16 +85,17 @@ const FORGET = `
 
 /** Each row is found by its own lookup, so that no plan scans the queue. */
 const rowsOf = (table: string): string =>
-  `unnest(@ids::text[]) wanted, LATERAL (SELECT * FROM mpreg.${table} WHERE queue = @queue AND name = wanted OFFSET 0) found`
+  `unnest(${MEANT}) wanted, LATERAL (SELECT * FROM mpreg.${table} WHERE queue = @queue AND name = wanted OFFSET 0) found`
 
 /** The count makes the statement lock the messages before their jobs, as all statements do. */
-const deleteJobs = statement<Jobs, { readonly name: string }>(`
+const deleteJobs = statement<Instances, { readonly name: string }>(`
   WITH messages AS (
     DELETE FROM mpreg.message WHERE id = ANY (ARRAY(SELECT id FROM ${rowsOf('message')})) AND ${APPLIES_EVENTS}
     RETURNING id),
   gone AS (
     DELETE FROM mpreg.job
     WHERE (SELECT count(*) FROM messages) >= 0 AND queue = @queue AND name = ANY (@ids)
+      AND submitted <= ${began('name')}
     RETURNING name, key),
   ${FORGET}
   SELECT name FROM gone`)
@@ -82,12 +103,15 @@ const deleteJobs = statement<Jobs, { readonly name: string }>(`
 /**
  * It is a statement of its own, because `deleteJobs` may have waited for a signal's transaction.
  */
-const deleteLeftovers = statement<Jobs>(`
-  WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (@ids::text[]))
-  DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (@ids)`)
+const deleteLeftovers = statement<Instances>(`
+  WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (${MEANT}))
+  DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (${MEANT})`)
 
 const TAGGED = `mpreg.tagged_messages(@queue, @tags) m
-  WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= @untilMs::float8
+  WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= CASE
+      WHEN @ticksUntilMs::float8 > @untilMs::float8
+        AND (SELECT body ~ '"schedule":"[^"]*","due_at":"' FROM mpreg.message WHERE id = m.id)
+      THEN @ticksUntilMs ELSE @untilMs END
     AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
 const COUNTS =
   '(count(*) - count(died))::integer AS messages, count(died)::integer AS "deadLetters"'
@@ -122,19 +146,31 @@ export class PostgresErasureTables {
     await awaitInserts(this.#query, { queue })
   }
 
-  async eraseJobs(queue: number, ids: readonly string[]): Promise<string[]> {
-    await fenceJobs(this.#query, { queue, ids })
-    const rows = await deleteJobs(this.#query, { queue, ids })
-    await deleteLeftovers(this.#query, { queue, ids })
+  async eraseJobs(
+    queue: number,
+    instances: readonly { readonly id: string; readonly beganMs: number }[],
+  ): Promise<string[]> {
+    const jobs = {
+      queue,
+      ids: instances.map(({ id }) => id),
+      beganMs: instances.map(({ beganMs }) => beganMs),
+    }
+    await fenceJobs(this.#query, jobs)
+    const rows = await deleteJobs(this.#query, jobs)
+    await deleteLeftovers(this.#query, jobs)
     return rows.map(({ name }) => name)
   }
 
   async eraseMessages(
     queue: number,
-    { isDryRun, tags, untilMs }: { tags: Tags; untilMs: number; isDryRun: boolean },
+    {
+      isDryRun,
+      tags,
+      ...limits
+    }: { tags: Tags; untilMs: number; ticksUntilMs: number; isDryRun: boolean },
   ): Promise<Counts> {
     const run = isDryRun ? countMessages : deleteMessages
-    return (await run(this.#query, { queue, tags: JSON.stringify(tags), untilMs }))[0] as Counts
+    return (await run(this.#query, { queue, tags: JSON.stringify(tags), ...limits }))[0] as Counts
   }
 
   schedules(queue: number) {

@@ -49,13 +49,28 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
-const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(`
+const BEGIN_JOB = `
   SELECT CASE
     WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
       @key, @name, @value, @start, @inherited::text[]) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
-  END AS "isBegun"`)
+  END AS "isBegun"`
+
+const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(BEGIN_JOB)
+
+/**
+ * A run with other tags may serve another customer, whose erasure must spare the earlier children.
+ * The statement's snapshot still shows the tags of the ended run.
+ */
+const replaceWithTags = statement<Signalling & NewRun, { isBegun: boolean }>(`
+  WITH begun AS (${BEGIN_JOB}),
+  unlinked AS (
+    DELETE FROM mpreg.job_part
+    WHERE (SELECT "isBegun" FROM begun)
+      AND (SELECT tags FROM mpreg.job WHERE queue = @queue AND name = @id) IS DISTINCT FROM @tags::jsonb
+      AND queue = @queue AND job = @id AND starts_with(name, '${JOB_PARTS.descendant}'))
+  SELECT * FROM begun`)
 
 export class PostgresJobSignals {
   readonly #query: Query
@@ -72,7 +87,8 @@ export class PostgresJobSignals {
   /** Returns false unless the id is free, or still belongs to the job that the run replaces. */
   async begin(signal: Signalling, run: NewRun): Promise<boolean> {
     const jobKey = storableText(run.jobKey)
-    const [row] = await beginJob(this.#query, { ...stored(signal), ...run, jobKey })
+    const begin = run.tags && run.endedMs !== undefined ? replaceWithTags : beginJob
+    const [row] = await begin(this.#query, { ...stored(signal), ...run, jobKey })
     return row?.isBegun === true
   }
 

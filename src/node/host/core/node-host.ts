@@ -367,6 +367,7 @@ export class NodeHost {
       replacedNode: machine && (() => machine.report.replacedNode),
       claimOnMachine: machine && ((key, dueMs) => machine.claim(key, dueMs)),
       audit: (attempt) => this.systems.of(auditSystem).api?.record(attempt),
+      isAudited: (id, since) => this.systems.of(auditSystem).api?.hasStored(id, since),
       ledger: () => this.systems.of(namedSystems.ledger).api,
       nodeId: this.nodeId,
       exchange,

@@ -1,7 +1,7 @@
 /** Erases jobs and messages from a local queue. */
 
 import { RawJson } from '../../../../core/wire/index.ts'
-import { hasEnded } from '../../../storage/index.ts'
+import { hasEnded, JOB_PARTS } from '../../../storage/index.ts'
 import {
   ERASED_ID_SECONDS,
   ERASED_RELAY_SECONDS,
@@ -9,9 +9,15 @@ import {
   type QueueSendOptions,
 } from '../../../wire/index.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
-import type { ErasedMessages, ErasureStore, TagSelection } from '../../front/erasure-store.ts'
+import type {
+  ErasedMessages,
+  ErasureStore,
+  JobInstance,
+  TagSelection,
+} from '../../front/erasure-store.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
+import { isTick } from '../../front/ticks.ts'
 import type { LocalContents } from './contents.ts'
 import type { LocalJobs } from './jobs/local-jobs.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -52,23 +58,39 @@ export class LocalErasure implements ErasureStore {
     await this.#state.journal?.written()
   }
 
-  async eraseJobs(ids: readonly string[]): Promise<string[]> {
+  async current(id: string) {
+    const [job, [replaced]] = await Promise.all([
+      this.jobs.stored(id),
+      this.jobs.parts(id, JOB_PARTS.replaced, ''),
+    ])
+    return job && { ...job, beganMs: Number(replaced?.value ?? job.submittedMs) }
+  }
+
+  async eraseJobs(instances: readonly JobInstance[]): Promise<string[]> {
     const { jobs: records, journal } = this.#state
+    const read = await Promise.all(
+      instances.map(async (one) => ({ ...one, job: await this.current(one.id) })),
+    )
+    const meant = read.filter(({ beganMs, job }) => job === undefined || job.beganMs <= beganMs)
+    // Nothing is awaited between this check and the deletion.
+    for (const { id } of meant) {
+      const latest = records.peek(id)
+      if (latest && !hasEnded(latest)) throw new Error(`job ${id} has just been started again`)
+    }
+    const ids = meant.map(({ id }) => id)
     for (const id of ids) this.#state.addTombstone(id, ERASED_ID_SECONDS * 1000)
-    const stored = await Promise.all(ids.map((id) => this.jobs.stored(id)))
-    const contents = stored.flatMap((job) => job?.message ?? [])
+    const contents = meant.flatMap(({ job }) => job?.message ?? [])
     this.#forgetFingerprints(
       ids,
       contents.map((one) => ({ ...one, payload: new RawJson(one.payload) })),
     )
     const erased: string[] = []
-    for (const [at, id] of ids.entries()) {
+    for (const { id, job } of meant) {
       const latest = records.peek(id)
-      if (latest && !hasEnded(latest)) throw new Error(`job ${id} has just been started again`)
       // A cancelled job keeps its message while its handler holds a key.
       this.#removeMessage(id, undefined)
       this.jobs.dropDeadLetter(id)
-      if (stored[at] === undefined || latest === null) continue
+      if (job === undefined || latest === null) continue
       records.remove(id)
       records.archive.kept = Math.max(0, records.archive.kept - 1)
       erased.push(id)
@@ -77,9 +99,11 @@ export class LocalErasure implements ErasureStore {
     return erased
   }
 
-  async eraseMessages({ isDryRun, tags, untilMs }: TagSelection): Promise<ErasedMessages> {
+  async eraseMessages(selection: TagSelection): Promise<ErasedMessages> {
+    const { isDryRun, tags, ticksUntilMs, untilMs } = selection
     const { deadLetters, journal, messages, reserved } = this.#state
-    const isMeant = ({ message }: { message: QueueMessage }) => message.created_at * 1000 <= untilMs
+    const isMeant = ({ message }: { message: QueueMessage }) =>
+      message.created_at * 1000 <= (isTick(message.message_id, message) ? ticksUntilMs : untilMs)
     const found = (await this.operations.taggedMessages(tags, ERASED_AT_ONCE)).filter(
       (one) => isMeant(one) && !isJob(one.message),
     )
@@ -98,7 +122,7 @@ export class LocalErasure implements ErasureStore {
       throw new Error('an operator is moving its messages')
     if (ids.some((id) => messages.get(id)?.place === 'recording')) {
       await journal?.written()
-      return this.eraseMessages({ isDryRun, tags, untilMs })
+      return this.eraseMessages(selection)
     }
     const gone = this.#goneAmong(found.flatMap(({ row }) => row ?? []))
     for (const { message, row } of found)

@@ -6,7 +6,12 @@ import {
   type Tags,
   tagsIn,
 } from '../../../wire/index.ts'
-import type { ErasedMessages, ErasureStore, TagSelection } from '../../front/erasure-store.ts'
+import type {
+  ErasedMessages,
+  ErasureStore,
+  JobInstance,
+  TagSelection,
+} from '../../front/erasure-store.ts'
 import type { BlockAnswer, JobStore } from '../../front/jobs/job-store.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
 import type { PostgresRows } from './postgres-rows.ts'
@@ -26,9 +31,14 @@ export class PostgresErasure implements ErasureStore {
     return this.#rows.store.erasure.fenceRelays(this.#rows.number, relays)
   }
 
-  async eraseJobs(ids: readonly string[]): Promise<readonly string[]> {
+  async current(id: string) {
+    const job = await this.jobs.stored(id)
+    return job && { ...job, beganMs: job.submittedMs }
+  }
+
+  async eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]> {
     const { number, recentJobs, store, wakeUps } = this.#rows
-    const erased = await store.erasure.eraseJobs(number, ids)
+    const erased = await store.erasure.eraseJobs(number, instances)
     recentJobs.clear()
     wakeUps.wakeAllNodes()
     return erased

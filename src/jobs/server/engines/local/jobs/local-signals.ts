@@ -9,7 +9,14 @@ import {
   SIGNAL_KEY_AGES,
   waitOf,
 } from '../../../../storage/index.ts'
-import { type Closing, GENERATED_SIGNAL_ID, type JobState } from '../../../../wire/index.ts'
+import {
+  type Closing,
+  GENERATED_SIGNAL_ID,
+  hasTags,
+  type JobState,
+  type Tags,
+  tagsIn,
+} from '../../../../wire/index.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import {
@@ -27,12 +34,7 @@ import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 
 /** The parts that a new run takes over from the ended run with the same id. */
-const KEPT_BY_NEW_RUN = [
-  JOB_PARTS.signalKey,
-  JOB_PARTS.answer,
-  JOB_PARTS.merged,
-  JOB_PARTS.descendant,
-]
+const KEPT_BY_NEW_RUN = [JOB_PARTS.signalKey, JOB_PARTS.answer, JOB_PARTS.merged]
 
 export class LocalSignals implements SignalStore {
   readonly #state: LocalQueueState
@@ -106,8 +108,11 @@ export class LocalSignals implements SignalStore {
         return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
+      const kept = changesTags(ended?.job.tags, job)
+        ? KEPT_BY_NEW_RUN
+        : [...KEPT_BY_NEW_RUN, JOB_PARTS.descendant]
       for (const part of parts)
-        if (!KEPT_BY_NEW_RUN.some((prefix) => part.name.startsWith(prefix)))
+        if (!kept.some((prefix) => part.name.startsWith(prefix)))
           records.archive.write(['jobPart', id, part.name, null])
       ageSignalKeys(records.archive, id, keys)
       const { options } = job
@@ -121,6 +126,7 @@ export class LocalSignals implements SignalStore {
         parts: [
           ...blockedParts(job),
           ...tagParts(options),
+          ...(known ? [{ name: JOB_PARTS.replaced, value: String(fresh.submittedMs) }] : []),
           ...inherited,
           ...this.#partsOf(signal, inherited.length),
         ],
@@ -163,6 +169,14 @@ export function ageSignalKeys(archive: JobArchive, id: string, keys: readonly Jo
     if (value === fresh) write(name, old)
     else if (value === lasting) write(name, ending)
     else if (value === old || value < oldestKept) write(name, null)
+}
+
+/**
+ * A run with other tags may serve another customer, whose erasure must spare the earlier children.
+ */
+function changesTags(before: Tags | undefined, { options }: BlockedJob): boolean {
+  const tags = tagsIn(options.headers ?? undefined)
+  return tags !== undefined && !(hasTags(before, tags) && hasTags(tags, before ?? {}))
 }
 
 /** The space keeps one key from being the prefix of another. */
