@@ -531,7 +531,9 @@ export class QueueMerging {
    * are kept, because it may begin again.
    */
   async #checkPart(name: string, source: string, node: string): Promise<void> {
-    if (this.#questions.has(source)) return
+    if (this.#questions.has(source) || this.#deps.fabric.nodeProblem(node) !== undefined) return
+    // A source that still announces its move need not be asked.
+    if (this.#reached(name).some((one) => claimOf(one) === source && targetOf(one))) return
     const question = this.#deps.ask(node, {
       kind: 'is_moving',
       name,
