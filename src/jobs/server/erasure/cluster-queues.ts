@@ -29,7 +29,7 @@ export class ClusterQueues {
 
   /** Finds the queues anew, because a cleanup may have created one. */
   async refresh(): Promise<void> {
-    this.all = await this.#access.allQueues(this.#call(), { withLongAbsent: true })
+    this.all = await this.#access.allQueues(this.#call())
     // A node that is stopping lists no queues, which must not pass for success.
     this.#signal.throwIfAborted()
   }

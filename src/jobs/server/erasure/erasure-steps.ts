@@ -154,7 +154,7 @@ export class ErasureSteps {
    * node has, and however often an erasure is continued without deleting anything. After a failure,
    * only the next attempt tries again.
    */
-  async rewrite({ name }: Queue, { attempt, key }: { attempt: number; key: string }) {
+  async rewrite(queue: Queue, { attempt, key }: { attempt: number; key: string }) {
     const known = this.#rewrites.get(key)
     const rewrite: Rewrite =
       known && (known.failedIn ?? attempt) === attempt ? known : { done: this.#host.rewriteFiles() }
@@ -166,8 +166,8 @@ export class ErasureSteps {
       rewrite.failedIn = attempt
       throw error
     }
-    if (this.#access.hasCopySetAside(name))
-      throw new Error('another node has set aside a copy of it; merge or discard that copy')
+    const problem = await this.#access.whyIncomplete(queue)
+    if (problem !== undefined) throw new Error(problem)
     return true
   }
 

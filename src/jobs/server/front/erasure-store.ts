@@ -10,7 +10,7 @@ export interface ErasureStore {
   readonly jobs: JobStore
   readonly operations: MessageOperations
   /** Set only by the engine that keeps them in memory. */
-  readonly tombstones?: Tombstones
+  readonly tombstones?: Tombstones | undefined
   /** Returns the job that has this id now. */
   current(id: string): Promise<(StoredJob & JobInstance) | undefined>
   /**
@@ -25,7 +25,7 @@ export interface ErasureStore {
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
   eraseMessages(selection: TagSelection): Promise<ErasedMessages>
   /** Returns the schedules with these tags. Only a queue that other nodes change too has it. */
-  taggedSchedules?(tags: Tags): Promise<readonly string[]>
+  readonly taggedSchedules?: ((tags: Tags) => Promise<readonly string[]>) | undefined
 }
 
 /** One of the jobs that have had an id. A retry or a new generation is the same instance. */

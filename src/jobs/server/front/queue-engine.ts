@@ -31,14 +31,14 @@ export interface QueueEngine {
   readonly intake: Intake
   readonly settlements: Settlements
   /** Absent if the engine cannot block the process until its storage answers. */
-  readonly blocking?: BlockingEngine
+  readonly blocking?: BlockingEngine | undefined
   readonly operations: MessageOperations
   readonly erasure: ErasureStore
   readonly jobs: JobStore
   /** Set only by the engine whose messages other nodes see too. */
-  readonly shared?: SharedView
+  readonly shared?: SharedView | undefined
   /** Set only by the engine whose messages can move to another node. */
-  readonly moves?: MessageTransfer
+  readonly moves?: MessageTransfer | undefined
   /** Whether the messages outlive the process. */
   readonly isDurable: boolean
   /** Whether the queue had messages before this process opened it. */

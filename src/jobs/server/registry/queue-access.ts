@@ -165,10 +165,7 @@ export class QueueAccess {
   }
 
   /** Returns every queue of this cluster, reachable or not. It checks no rights. */
-  async allQueues(
-    _call: Call,
-    _options?: { readonly withLongAbsent?: boolean },
-  ): Promise<QueueLocation[]> {
+  async allQueues(_call: Call): Promise<QueueLocation[]> {
     const queues = await this.#queues.listCurrent()
     return queues.map((queue) => ({
       name: queue.name,

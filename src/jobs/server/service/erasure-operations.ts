@@ -69,7 +69,7 @@ async function checkReach(
   call: Call,
 ): Promise<void> {
   const { caller } = call
-  const names = (await access.allQueues(call, { withLongAbsent: true })).map(({ name }) => name)
+  const names = (await access.allQueues(call)).map(({ name }) => name)
   if (
     caller.viewerCluster !== access.clusterId ||
     caller.user !== undefined ||
