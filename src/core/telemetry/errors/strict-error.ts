@@ -1,7 +1,7 @@
 /**
  * The strict form of an error has its place, its class and its codes, and nothing of its message:
  *
- *     step 'save' failed: DatabaseError [SQLSTATE 23514, violates check constraint] (message withheld)
+ *     step 'save' failed: DatabaseError [SQLSTATE 23514] (message withheld)
  *
  * No rule can recognise every value in free text, so this file works the other way round. It keeps
  * only the words that it knows.

@@ -53,7 +53,7 @@ export const afterMember = (j: string, name: string): string =>
   `split_part(${j}.message, '"${name}":', 2)`
 
 /** The token of a fetch begins with this if its node recognises encrypted messages. */
-export const KNOWS_ENCRYPTION = '+'
+export const KNOWS_ENCRYPTION = '='
 
 /** An older node that copies a message keeps its headers, but no column that it does not know. */
 export const isEncrypted = (body: string): string =>
