@@ -23,7 +23,7 @@ import type { Admitted, Intake, MaybePromise } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { MessageTransfer } from './message-transfer.ts'
-import type { BlockingCalls, DurableCalls, Queue, SharedView, UnfinishedMessages } from './queue.ts'
+import type { BlockingCalls, DurableCalls, SharedView, UnfinishedMessages } from './queue-parts.ts'
 import type { ReceiveRequest } from './receivers.ts'
 import type { Extension, HeldMessages } from './stored-message.ts'
 
@@ -93,7 +93,13 @@ export interface MessageCounts {
 export interface Settlements
   extends Pick<DurableCalls, 'acknowledge' | 'acknowledgeMany' | 'reject'> {
   extend(messageId: string, subscriberId: string, more: Extension): MaybePromise<boolean>
-  readonly noteProgress: Queue['noteProgress']
+  noteProgress(
+    messageId: string,
+    subscriberId: string,
+    progress: string,
+    attempt?: number,
+    token?: string,
+  ): MaybePromise<boolean>
 }
 
 /** Calls that block the process until their change is stored. They throw StorageError. */
