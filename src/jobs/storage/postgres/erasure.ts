@@ -107,10 +107,10 @@ const deleteLeftovers = statement<Instances>(`
   WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (${MEANT}))
   DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (${MEANT})`)
 
+/** The tick of a schedule has a hash as its id. */
 const TAGGED = `mpreg.tagged_messages(@queue, @tags) m
   WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= CASE
-      WHEN @ticksUntilMs::float8 > @untilMs::float8
-        AND (SELECT body ~ '"schedule":"[^"]*","due_at":"' FROM mpreg.message WHERE id = m.id)
+      WHEN @ticksUntilMs::float8 > @untilMs::float8 AND name ~ '^[0-9a-f]{64}$'
       THEN @ticksUntilMs ELSE @untilMs END
     AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
 const COUNTS =
