@@ -48,7 +48,7 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
       ),
     extend: (id, consumer, more) => inner.extend(id, consumer, withStoredToken(more)),
     async reject(id, consumer, given) {
-      const rejection = await keys.encryptOrReturn({ ...given, id, consumer }, given, (job) =>
+      const rejection = await keys.encryptOrGiveBack({ ...given, id, consumer }, given, (job) =>
         encryptRejection(job, given),
       )
       return rejection === undefined || inner.reject(id, consumer, rejection)
@@ -56,7 +56,7 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
     noteProgress: (id, consumer, text, attempt, token) =>
       order.pass(
         id,
-        keys.encryptOrReturn({ id, consumer, attempt, token }, text, (job) =>
+        keys.encryptOrGiveBack({ id, consumer, attempt, token }, text, (job) =>
           job.text('progress', text),
         ),
         (stored) =>

@@ -69,7 +69,7 @@ function reads(jobs: JobStore, cipher: QueueCipher): Partial<JobStore> {
 
 function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<JobStore> {
   const completion = (given: JobCompletion) =>
-    keys.encryptOrReturn(given, given, (job) => ({
+    keys.encryptOrGiveBack(given, given, (job) => ({
       ...withStoredToken(given),
       result: job.json('result', given.result),
     }))
@@ -111,7 +111,7 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
       const groups = [...Map.groupBy(parts, ({ id }) => id)].map(async ([id, own]) => {
         const encrypt = (job: JobEncrypter) => own.map((part) => job.part(part))
         if (claim === undefined) return keys.encrypt({ id }, own, encrypt)
-        return (await keys.encryptOrReturn(claim, own, encrypt)) ?? []
+        return (await keys.encryptOrGiveBack(claim, own, encrypt)) ?? []
       })
       return jobs.addParts((await Promise.all(groups)).flat(), withStoredToken(claim))
     },
@@ -139,7 +139,7 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
     async append(given, place, records, parts) {
       const claim = withStoredToken(given)
       const name = numberedPart(JOB_PARTS.step, place)
-      const write = await keys.encryptOrReturn(given, { records, parts }, (job) => ({
+      const write = await keys.encryptOrGiveBack(given, { records, parts }, (job) => ({
         records: job.list(name, records),
         parts: parts?.map((part) => job.part(part)),
       }))
@@ -152,7 +152,7 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
     },
     async restart(claim, records, dropped) {
       const name = numberedPart(JOB_PARTS.step, 0)
-      const text = await keys.encryptOrReturn(claim, records, (job) => job.list(name, records))
+      const text = await keys.encryptOrGiveBack(claim, records, (job) => job.list(name, records))
       if (text === undefined) return false
       const earlier = claim.token ? undefined : await storedAs(claim.id, name, records)
       return steps.restart(withStoredToken(claim), earlier ?? text, dropped)

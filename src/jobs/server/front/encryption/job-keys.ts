@@ -72,7 +72,7 @@ export class JobKeys {
   }
 
   /** Like {@link encrypt}. Without the key, it ends the delivery and resolves with undefined. */
-  encryptOrReturn<T>(
+  encryptOrGiveBack<T>(
     delivered: Delivered,
     plain: T,
     encrypt: (job: JobEncrypter) => T,
