@@ -2,6 +2,7 @@
  * The client for Node.js. It is the same as the browser client, and adds TCP, TLS options and
  * headers on the WebSocket upgrade request.
  */
+import type { ServerMethods } from './jobs/api/server-methods.ts'
 import './core/platform/node-version.ts'
 import {
   type Api,
@@ -34,6 +35,7 @@ import { type Erasing, erase } from './jobs/client/erase.ts'
 
 export * from './client.ts'
 export { setAttribute } from './core/base/index.ts'
+export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
 export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 
@@ -46,19 +48,23 @@ let network: SocketNetwork | undefined
  */
 export function connect<C extends Contract, D extends DefaultsName = undefined>(
   options: ClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClient<WithDefaults<C, D>> & Erasing>
+): Promise<TypedClient<WithDefaults<C, D>> & ServerMethods<C>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
-): Promise<TypedClient<NoInfer<A>> & Erasing>
+): Promise<TypedClient<NoInfer<A>> & ServerMethods<NoInfer<A>>>
 /**
  * Connects to the node at a `ws:`, `wss:`, `tcp:` or `tcps:` URL.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F> & Erasing>
+export function connect<F = Functions>(
+  target: string | ClientOptions,
+): Promise<Client<F> & ServerMethods>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
+export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   refuseDatabase(target)
   const options = connectOptions(target, second)
@@ -75,7 +81,7 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  */
 export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
   options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClusterClient<WithDefaults<C, D>> & Erasing>
+): Promise<TypedClusterClient<WithDefaults<C, D>> & ServerMethods<C>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.
@@ -83,14 +89,18 @@ export function connectCluster<C extends Contract, D extends DefaultsName = unde
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
-): Promise<TypedClusterClient<NoInfer<A>> & Erasing>
+): Promise<TypedClusterClient<NoInfer<A>> & ServerMethods<NoInfer<A>>>
 /**
  * Connects to a cluster, given the URLs of some of its nodes.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
-): Promise<ClusterClient<F> & Erasing>
+): Promise<ClusterClient<F> & ServerMethods>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
+export function connectCluster<F = Functions>(
+  options: ClusterClientOptions,
+): Promise<ClusterClient<F>>
 export async function connectCluster(options: ClusterClientOptions): Promise<unknown> {
   return (
     substituteOf(options) ??

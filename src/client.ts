@@ -14,6 +14,7 @@ import type {
 import type { Contract } from './core/client/contract/contract.ts'
 import type { ClientOptions } from './core/client/options.ts'
 import { dialNativeWebSocket } from './core/transport/browser.ts'
+import type { RunListing } from './jobs/workflows/start-api.ts'
 import type { Client, Functions } from './node/client/api.ts'
 import { connectWith } from './node/client/client.ts'
 import { connectClusterWith } from './node/client/cluster/cluster.ts'
@@ -172,8 +173,8 @@ export type {
 } from './jobs/wire/browser.ts'
 export type {
   ForkOptions,
-  ListingWorkflowClient,
   RunHandle,
+  RunListing,
   StartOptions,
   StartOrSignalOptions,
   WorkflowClient,
@@ -233,18 +234,22 @@ export type { TypedClient, TypedClusterClient } from './node/client/typed-client
  */
 export function connect<C extends Contract, D extends DefaultsName = undefined>(
   options: ClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClient<WithDefaults<C, D>>>
+): Promise<TypedClient<WithDefaults<C, D>> & RunListing<C>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
  */
 export function connect<A extends Api = never>(
   target: WhereNamed<NoInfer<A>, string | ClientOptions>,
-): Promise<TypedClient<NoInfer<A>>>
+): Promise<TypedClient<NoInfer<A>> & RunListing<NoInfer<A>>>
 /**
  * Connects to the node at a `ws:` or `wss:` URL.
  * @throws {TransportError} If the connection cannot be established.
  */
+export function connect<F = Functions>(
+  target: string | ClientOptions,
+): Promise<Client<F> & RunListing>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
 export function connect<F = Functions>(target: string | ClientOptions): Promise<Client<F>>
 export async function connect(target: string | ClientOptions, second?: unknown): Promise<unknown> {
   return connectWith(dialNativeWebSocket, connectOptions(target, second))
@@ -257,7 +262,7 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  */
 export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
   options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClusterClient<WithDefaults<C, D>>>
+): Promise<TypedClusterClient<WithDefaults<C, D>> & RunListing<C>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.
@@ -265,11 +270,15 @@ export function connectCluster<C extends Contract, D extends DefaultsName = unde
  */
 export function connectCluster<A extends Api = never>(
   options: WhereNamed<NoInfer<A>, ClusterClientOptions>,
-): Promise<TypedClusterClient<NoInfer<A>>>
+): Promise<TypedClusterClient<NoInfer<A>> & RunListing<NoInfer<A>>>
 /**
  * Connects to a cluster, given the `ws:` or `wss:` URLs of some of its nodes.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
+export function connectCluster<F = Functions>(
+  options: ClusterClientOptions,
+): Promise<ClusterClient<F> & RunListing>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
 export function connectCluster<F = Functions>(
   options: ClusterClientOptions,
 ): Promise<ClusterClient<F>>

@@ -6,6 +6,7 @@ import './core/platform/node-version.ts'
 import type { Api, Contract } from './client.ts'
 import { substituteFor } from './core/base/index.ts'
 import type { WhereNamed } from './core/client/contract/api-types.ts'
+import type { DatabaseClient, DatabaseClientOptions } from './jobs/database-client/index.ts'
 import {
   connectWorker,
   type DatabaseWorker,
@@ -23,6 +24,7 @@ export {
   RequestTimeoutError,
 } from './core/client/errors.ts'
 export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
+export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
 export {
   JobCancelledError,
@@ -38,6 +40,7 @@ export {
   type DatabaseClientOptions,
   DatabaseSetupError,
 } from './jobs/database-client/index.ts'
+export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'
 export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 export {
   CancelledError,
@@ -69,8 +72,9 @@ export function connect<A extends Api = never>(
 ): Promise<DatabaseWorker<NoInfer<A>>>
 /** Creates a client that accepts any names and values. */
 export function connect(target: string | DatabaseWorkerOptions): Promise<UntypedDatabaseWorker>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
+export function connect(target: string | DatabaseClientOptions): Promise<DatabaseClient>
 export async function connect(target: string | DatabaseWorkerOptions): Promise<unknown> {
   const { contract, defaults = '0.6', encryption }: DatabaseWorkerOptions = Object(target)
   return substituteFor({ contract, defaults, encryption }) ?? connectWorker(target)
 }
-export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'

@@ -8,7 +8,8 @@ import {
 import { contractRule } from '../../core/client/check-options.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import type { TypedNode } from '../../node/app/index.ts'
+import type { ServerMethods } from '../../jobs/api/server-methods.ts'
+import type { Node, TypedNode } from '../../node/app/index.ts'
 import type { NextNode, NextNodeOptions } from './next-node-api.ts'
 import type { KeptOptions } from './node-keeper.ts'
 import { isStartRequest, keeperWith } from './process-keeper.ts'
@@ -32,13 +33,17 @@ const OPTIONS: OptionRules<KeptOptions> = {
 
 /** The node takes its types from the contract, and validates against it. */
 export function createNextNode<A extends Contract>(
-  options: NextNodeOptions<TypedNode<A & Defaults>> & { readonly contract: A },
-): NextNode<TypedNode<A & Defaults>>
+  options: NextNodeOptions<TypedNode<A & Defaults> & ServerMethods<A>> & { readonly contract: A },
+): NextNode<TypedNode<A & Defaults> & ServerMethods<A>>
 /**
  * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
  * nothing, so `next build` can load that module.
  * @throws {InvalidOptionError} If an option is invalid.
  */
+export function createNextNode(
+  options?: NextNodeOptions<Node & ServerMethods>,
+): NextNode<Node & ServerMethods>
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
 export function createNextNode(options?: NextNodeOptions): NextNode
 export function createNextNode(given: object = {}): unknown {
   const options = given as KeptOptions

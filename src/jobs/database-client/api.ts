@@ -5,7 +5,7 @@ import type { JobListing } from '../client/job-api.ts'
 import type { TypedQueueMethods } from '../client/typed-queues.ts'
 import type { EncryptionOptions } from '../encryption/index.ts'
 import type { PostgresPool } from '../storage/index.ts'
-import type { ListingWorkflowClient } from '../workflows/start-api.ts'
+import type { WorkflowClient } from '../workflows/start-api.ts'
 
 /** Give either `databaseUrl` or `pool`. */
 export interface DatabaseClientOptions
@@ -27,7 +27,7 @@ export interface DatabaseClient<A = unknown>
   extends Pick<TypedQueueMethods<A>, 'job' | 'send' | 'submit'>,
     AsyncDisposable {
   /** Starts, finds and schedules runs. */
-  readonly workflows: ListingWorkflowClient<A>
+  readonly workflows: WorkflowClient<A>
   /** Lists and describes jobs. */
   readonly jobs: JobListing
   /**

@@ -103,13 +103,15 @@ export interface StartOrSignalOptions<Name = string, Value = unknown>
   readonly signalId?: string | undefined
 }
 
-/** What nodes and clients have as `workflows`. */
-export interface ListingWorkflowClient<A = unknown> extends WorkflowClient<A> {
-  /**
-   * Lists the runs of all workflows of the cluster, such as those with `tags: { customer: 'c-17'
-   * }`. It rejects if the queue of a workflow cannot be searched.
-   */
-  list(query?: RunQuery<WorkflowName<A>>): Promise<RunPage<WorkflowName<A>>>
+/** Every node and client can list runs. A test double of `Client` need not. */
+export interface RunListing<A = unknown> {
+  readonly workflows: {
+    /**
+     * Lists the runs of all workflows of the cluster, such as those with one customer's tag. It
+     * rejects if the queue of a workflow cannot be searched.
+     */
+    list(query?: RunQuery<WorkflowName<A>>): Promise<RunPage<WorkflowName<A>>>
+  }
 }
 
 /** Starts, signals, forks and schedules runs. */

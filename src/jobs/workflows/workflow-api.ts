@@ -37,7 +37,7 @@ import type { JobError } from '../client/job-errors.ts'
 import type { QueueOptions } from '../client/management-api.ts'
 import type { OutputWriter } from '../client/output/output-api.ts'
 import type { StepLimit, Tags } from '../wire/browser.ts'
-import type { ListingWorkflowClient, StartOptions } from './start-api.ts'
+import type { StartOptions, WorkflowClient } from './start-api.ts'
 
 export type { Workflows } from './start-api.ts'
 
@@ -370,7 +370,7 @@ export interface WorkflowMethods<A = unknown> {
     options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact>,
   ): WorkflowWorker
   /** Starts, finds and schedules runs. */
-  readonly workflows: ListingWorkflowClient<A>
+  readonly workflows: WorkflowClient<A>
 }
 
 /** The same without an API, where the function declares the type of its input. */

@@ -19,10 +19,10 @@ import { checkWorkflowOptions } from './check-workflow-options.ts'
 import { controlOf } from './control.ts'
 import { sendSignal } from './send-signal.ts'
 import type {
-  ListingWorkflowClient,
   RunHandle,
   StartOptions,
   StartOrSignalOptions,
+  WorkflowClient,
   WorkflowControl,
   WorkflowHandle,
   WorkflowScheduleOptions,
@@ -36,7 +36,7 @@ export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks
   job(queue: string, id: string, owner?: JobOwner): Job
 }
 
-export class ClientWorkflows implements ListingWorkflowClient {
+export class ClientWorkflows implements WorkflowClient {
   readonly #env: Env
   readonly #client: WorkflowsClient
   /** The declarations that are under way, so that `start` can follow `workflow` at once. */

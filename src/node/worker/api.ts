@@ -1,9 +1,9 @@
 /** The types of the worker that needs only PostgreSQL. */
 
 import type { Defaults, SentPayloads } from '../../core/client/contract/api-types.ts'
+import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { BatchHandler, ConsumeBatchOptions } from '../../jobs/client/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../../jobs/client/consumer-api.ts'
-import type { Erasing } from '../../jobs/client/erase.ts'
 import type { QueueManagement } from '../../jobs/client/management-api.ts'
 import type { QueuedMessage } from '../../jobs/client/queued-message.ts'
 import type { TypedQueueMethods } from '../../jobs/client/typed-queues.ts'
@@ -70,10 +70,12 @@ export interface WorkMethods {
 /** A client that can also do the work. Its definitions run only during a call of `work`. */
 export interface DatabaseWorker<A = unknown>
   extends DatabaseClient<A>,
-    Erasing,
+    ServerMethods<A>,
     WorkMethods,
     Pick<WorkflowMethods<A & Defaults>, 'workflow'>,
     Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {
+  /** Starts, finds and schedules runs. */
+  readonly workflows: DatabaseClient<A>['workflows'] & ServerMethods<A>['workflows']
   /** Manages the schedules of queues. */
   readonly queues: Pick<QueueManagement<SentPayloads<A>>, 'schedule' | 'unschedule'>
 }
@@ -81,10 +83,12 @@ export interface DatabaseWorker<A = unknown>
 /** The same without a contract, where each function declares the type of its input. */
 export interface UntypedDatabaseWorker
   extends DatabaseClient,
-    Erasing,
+    ServerMethods,
     WorkMethods,
     Pick<UntypedWorkflowMethods<true>, 'workflow'>,
     Pick<TypedQueueMethods<unknown>, 'declareQueue'> {
+  /** Starts, finds and schedules runs. */
+  readonly workflows: DatabaseWorker['workflows']
   /** Manages the schedules of queues. */
   readonly queues: Pick<QueueManagement, 'schedule' | 'unschedule'>
   /** Defines the handler of a queue's messages and jobs. */

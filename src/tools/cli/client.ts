@@ -1,5 +1,7 @@
 /** `mpreg client` calls functions, publishes and subscribes through a node. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import type { ServerMethods } from '../../client-node.ts'
 import {
   type CallOptions,
   type Client,
@@ -239,7 +241,7 @@ export async function withClient(
     url: given,
     verbose = false,
   }: ConnectionFlags,
-  use: (client: Client) => Promise<void>,
+  use: (client: Client & ServerMethods) => Promise<void>,
   { isLasting = false }: { readonly isLasting?: boolean } = {},
 ): Promise<void> {
   const url = given ?? (await defaultNodes())?.urls
@@ -247,7 +249,7 @@ export async function withClient(
     throw new UsageError('Provide --url or set MPREG_URL: a node prints it when it starts.')
   const shared = { authToken: token, apiKey, logDebugScopes: verbose ? ['mpreg'] : undefined }
   const urls = nodeUrls(url)
-  const connectToFirst = (): Promise<Client> =>
+  const connectToFirst = (): Promise<Client & ServerMethods> =>
     firstNode(url, (one) =>
       connect({
         program: COMMAND_PROGRAM,
@@ -266,7 +268,7 @@ export async function withClient(
           seeds: urls,
           preferredUrls: urls,
           ...shared,
-        }).then((cluster) => cluster as unknown as Client, connectToFirst)
+        }).then((cluster) => cluster as unknown as Client & ServerMethods, connectToFirst)
       : connectToFirst()
   const client = await connecting.catch((error: unknown) => {
     if ((error as { readonly status?: unknown }).status !== 401) throw error

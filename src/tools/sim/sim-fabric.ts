@@ -6,9 +6,11 @@
  * network. Nothing happens until time is advanced, either by `advance` or `until`, or by an
  * operation that waits for a result (`start`, `stop`, `call`).
  */
+
 import { defined, type Env, type Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import { copyValue, type Problem } from '../../core/wire/index.ts'
+import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import {
   createNode,
   loadMonitoring,
@@ -45,7 +47,7 @@ const SKIP_STOP_MS = 2_000
 interface NodeSlot<C> {
   readonly host: SimHost
   readonly machine: SimMachine
-  node: Node | undefined
+  node: (Node & ServerMethods) | undefined
   readonly functions: Map<
     string,
     { readonly target: Target; readonly options: FunctionOptions | undefined }
@@ -151,7 +153,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.#world.fault(kind, who, message)
   }
 
-  node(index: number): Node {
+  node(index: number): Node & ServerMethods {
     const { node } = this.#slot(index)
     if (node === undefined) throw new Error(`node ${index} is down`)
     return node

@@ -3,7 +3,7 @@
  * enable.
  */
 
-import type { Client, TypedClient } from '../../client.ts'
+import type { Client, RunListing, TypedClient } from '../../client.ts'
 import type { Callable } from '../../core/client/callable.ts'
 import type {
   FunctionName,
@@ -11,6 +11,7 @@ import type {
   Implementation,
 } from '../../core/client/contract/api-types.ts'
 import type { Call, FunctionOptions } from '../../core/rpc/index.ts'
+import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { NamedSystems, Node, TypedNode } from '../../node/app/index.ts'
 import type { Fabric, FabricOptions } from '../sim/index.ts'
 import type { SocketFabric, SocketFabricOptions } from './socket-fabric.ts'
@@ -46,17 +47,17 @@ export interface TestFabricOf<N> extends Omit<Fabric<Client>, 'node'> {
    * Returns a running node.
    * @throws {Error} If the node is not running.
    */
-  node(index: number): N
+  node(index: number): N & ServerMethods
 }
 
-export interface SocketFabricOf<N> extends Omit<SocketFabric, 'node' | 'nodes'> {
+export interface SocketFabricOf<N, A = unknown> extends Omit<SocketFabric, 'node' | 'nodes'> {
   /** The running nodes, in index order. */
   readonly nodes: readonly N[]
   /**
    * Returns a running node.
    * @throws {Error} If the node is down.
    */
-  node(index: number): N
+  node(index: number): N & ServerMethods<A>
 }
 
 /**
@@ -65,9 +66,9 @@ export interface SocketFabricOf<N> extends Omit<SocketFabric, 'node' | 'nodes'> 
  */
 export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
   extends Omit<Fabric<Client>, 'call' | 'client' | 'node' | 'opening' | 'register'> {
-  node(index: number): TypedNode<A, On>
-  client(index: number): Promise<TypedClient<A>>
-  opening(index: number): Promise<TypedClient<A>>
+  node(index: number): TypedNode<A, On> & ServerMethods<A>
+  client(index: number): Promise<TypedClient<A> & RunListing<A>>
+  opening(index: number): Promise<TypedClient<A> & RunListing<A>>
   register<K extends FunctionName<A>>(
     index: number,
     name: K,
@@ -88,5 +89,6 @@ export interface TypedTestFabric<A, On extends keyof NamedSystems = never>
 }
 
 export type TypedSocketFabric<A, On extends keyof NamedSystems = never> = SocketFabricOf<
-  TypedNode<A, On>
+  TypedNode<A, On>,
+  A
 >

@@ -123,7 +123,7 @@ describe.runIf(isPostgresNeeded).concurrent('replicas', { timeout: 180_000 }, ()
     const old = await Promise.all(
       ['ada', 'bob'].map((name) => start(test, { name, tokenKeyFiles: [keyFile] })),
     )
-    const [ada] = old as [Node]
+    const ada = old[0] as Node
     for (const node of old) {
       node.register('add', (a: number) => a + 1)
       for (let i = 0; i < 3; i++) await node.call('add', i)

@@ -5,7 +5,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { describe, expect, expectTypeOf, it } from 'vitest'
 import { z } from 'zod'
-import type { Erasing } from '../../../src/client-node.ts'
+import type { ServerMethods } from '../../../src/client-node.ts'
 import {
   type Client,
   connect,
@@ -124,8 +124,8 @@ describe('an interface of functions, topics and queues', () => {
   it('does not affect other uses', () => {
     expectTypeOf(async (url: string, shop: TypedNode<Shop>, typed: TypedClient<Shop>) => {
       type Flat = { add(a: number, b: number): number; queues(): string[] }
-      expectTypeOf(await connect<Flat>(url)).toEqualTypeOf<Client<Flat> & Erasing>()
-      expectTypeOf(await connect(url)).toEqualTypeOf<Client & Erasing>()
+      expectTypeOf(await connect<Flat>(url)).toEqualTypeOf<Client<Flat> & ServerMethods>()
+      expectTypeOf(await connect(url)).toEqualTypeOf<Client & ServerMethods>()
       const partly = await createNode<Pick<Shop, 'queues'>>()
       partly.register('add', (a: number, b: number) => a + b)
       partly.publish('any.topic', await partly.call('add', 1, 2))

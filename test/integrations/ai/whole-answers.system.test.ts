@@ -1,4 +1,5 @@
 /** An answer is one call of `streamText` to its application, whatever happens to its run. */
+
 import { createGoogleGenerativeAI } from '@ai-sdk/google'
 import { isToolUIPart, tool, wrapLanguageModel } from 'ai'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -11,6 +12,7 @@ import {
   serveChat,
   UserFacingError,
 } from '../../../src/ai.ts'
+import type { ServerMethods } from '../../../src/index.ts'
 import { createNode, type Node, RpcError } from '../../../src/index.ts'
 import { OWN_OPTIONS } from '../../../src/integrations/ai/chat-api.ts'
 import { serve } from '../../support/http-server.ts'
@@ -471,7 +473,9 @@ describe('a question of the server', () => {
     await page.sendMessage({ text: 'Hello' })
     await expect(worker.ask({ ...question, tags: new Map() as never })).rejects.toThrow('tags')
     await worker.ask({ ...question, tags: { ticket: '7' } })
-    const { runs } = await node.untyped.workflows.list({ tags: { customer: 'ada' } })
+    const { runs } = await (node as typeof node & ServerMethods).workflows.list({
+      tags: { customer: 'ada' },
+    })
     expect(runs.map(({ tags }) => tags.ticket)).toEqual(['7', undefined])
   })
 

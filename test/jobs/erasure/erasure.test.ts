@@ -1,6 +1,7 @@
 /** Erasures through crashes and outages, in virtual time. */
+
 import { expect, it, onTestFinished } from 'vitest'
-import type { Node } from '../../../src/index.ts'
+import type { Node, ServerMethods } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
@@ -23,7 +24,7 @@ it('ends although the last request of a merge was lost', () => checkErasures(sim
 it('keeps refusing an erased id after its queue was merged', async () => {
   const world = await simulated(1, true)
   onTestFinished(() => world.close())
-  const [ada, bob] = [world.node(0), world.node(1)] as [Node, Node]
+  const [ada, bob] = [world.node(0), world.node(1)] as [Node, Node & ServerMethods]
   const submit = (node: Node) => world.settle(node.submit('mails', 0, { messageId: 'a', tags }))
   for (const node of [ada, bob])
     await world.settle(node.declareQueue('mails').then(() => pauseIn(world.env, 200)))

@@ -5,7 +5,7 @@ import { DatabaseSync } from 'node:sqlite'
 import { Pool } from 'pg'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
-import { connect, createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+import { connect, createNode, type SettingsInput } from '../../../src/index.ts'
 import { PLAIN_JOB } from '../../../src/jobs/server/front/jobs/job-store.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
@@ -18,7 +18,7 @@ import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { dumpOf, filesIn } from './stored.ts'
 
-async function start(settings: SettingsInput): Promise<Node> {
+async function start(settings: SettingsInput) {
   const node = await createNode({
     host: '127.0.0.1',
     port: 0,
@@ -32,7 +32,7 @@ async function start(settings: SettingsInput): Promise<Node> {
   return node
 }
 
-async function startForTest(settings: SettingsInput): Promise<Node> {
+async function startForTest(settings: SettingsInput) {
   const node = await start(settings)
   onTestFinished(() => node.stop())
   return node

@@ -1,10 +1,12 @@
 /** A node with every output switched on, and collected. */
+
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { format } from 'node:util'
 import { onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
+import type { ServerMethods } from '../../../src/index.ts'
 import { createNode, type Node } from '../../../src/index.ts'
 import { createPostgresServer } from '../../node/storage/postgres-server.ts'
 import { httpSink } from '../../observe/monitoring/http-sink.ts'
@@ -71,7 +73,7 @@ export async function startSite({ clientOptions, nodeOptions, settings, storage 
     },
     // Measurements, problems and alerts take a minute of the node's time.
     { env: createTimeLapse(10), logSink: (line) => nodeLog.push(line), ...nodeOptions },
-  )) as unknown as Node
+  )) as unknown as Node & ServerMethods
   onTestFinished(() => node.stop())
   await node.start()
 

@@ -1,6 +1,8 @@
 /** Defines workflows for the tests that run on every kind of storage. */
+
 import { afterEach, beforeEach } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import type { ServerMethods } from '../../../src/index.ts'
 import {
   type Client,
   connect,
@@ -12,8 +14,8 @@ import {
 
 let names = 0
 let urls: readonly [string, string]
-export let sender: Client
-export let worker: Client
+export let sender: Client & ServerMethods
+export let worker: Client & ServerMethods
 
 export type Definition = (run: RunContext, input: never) => unknown
 

@@ -13,7 +13,6 @@ import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
 import type { Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
-import type { Erasing } from '../../../jobs/client/erase.ts'
 import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
 import type { ManagementViews } from '../../../observe/http-api/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -199,8 +198,6 @@ export interface Node extends NamedSystems, Presence {
   readonly job: Client['job']
   /** Lists and inspects the jobs of a queue. See {@link Client.jobs}. */
   readonly jobs: Client['jobs']
-  /** Erases everything with some tags, or one run or job. See {@link Erasing.erase}. */
-  readonly erase: Erasing['erase']
   /**
    * Defines a workflow and works on its runs, as {@link Client.workflow} does. When the node stops,
    * running steps finish and their runs continue elsewhere.

@@ -2,6 +2,7 @@
  * The life cycle of a node and the API that it offers to applications. Its parts are created in
  * host/core/node-host.ts and, once its id is known, in host/fabric/running-fabric.ts.
  */
+
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
@@ -55,6 +56,7 @@ import {
   InvalidOptionError,
   type Problem,
 } from '../../../core/wire/index.ts'
+import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import { erase } from '../../../jobs/client/erase.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
 import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/index.ts'
@@ -463,7 +465,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     details: (...given) => this.#client.jobs.details(...given),
   }
 
-  readonly erase: Node['erase'] = (...given) => erase(this.#client, ...given)
+  readonly erase: ServerMethods['erase'] = (...given) => erase(this.#client, ...given)
 
   readonly workflow: Node['workflow'] = (...given) => {
     const worker = this.#client.workflow(...given)

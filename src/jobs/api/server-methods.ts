@@ -1,0 +1,12 @@
+import type { Erasing } from '../client/erase.ts'
+import type { RunListing } from '../workflows/start-api.ts'
+
+/**
+ * What nodes, workers and server-side clients have besides the members of `Node` and `Client`.
+ * Applications implement those two in test doubles, so they gain no members.
+ * @example
+ * function forget(node: Node & ServerMethods, customer: string) {
+ *   return node.erase({ tags: { customer } })
+ * }
+ */
+export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {}
