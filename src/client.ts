@@ -162,6 +162,7 @@ export type {
   JobDetails,
   JobPage,
   JobQuery,
+  EventEffect,
   JobSignal,
   JobStep,
   ListedJob,
@@ -171,6 +172,14 @@ export type {
   StepLimit,
   Tags,
 } from './jobs/wire/browser.ts'
+export type {
+  EventOptions,
+  Events,
+  NamedEvent,
+  SentEvent,
+  Trigger,
+  TriggerOptions,
+} from './jobs/workflows/event-api.ts'
 export type {
   ForkOptions,
   RunHandle,
@@ -185,6 +194,7 @@ export type {
   ChildOptions,
   Continuation,
   EndedRun,
+  EventRunContext,
   RunContext,
   SleepTime,
   Step,

@@ -38,6 +38,7 @@ const OF_WORKER: readonly PropertyKey[] = [
   'consumeBatch',
   'declareQueue',
   'erase',
+  'events',
   'job',
   'jobs',
   'measure',

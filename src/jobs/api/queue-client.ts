@@ -3,6 +3,7 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
+import type { WorkerLease } from '../workflows/worker-lease.ts'
 import { type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import type { CallOptions } from '../../core/client/options.ts'
@@ -115,6 +116,20 @@ export abstract class QueueClient extends SendingClient {
     )
     this.workflows.declaring(name, worker.ready)
     return worker
+  }
+
+  takeLease(lease: WorkerLease): Promise<void> {
+    this.#running.add(lease)
+    void lease.stopped.then(() => this.#running.delete(lease))
+    this.adopt(lease, lease.stopped)
+    const renewing = lease.renew()
+    this.events.waitFor(renewing)
+    return renewing
+  }
+
+  /** Only the client of a node can exist before its start. */
+  onceStarted(listener: () => void): void {
+    listener()
   }
 
   /** Calls a function of the application, with the rich values of the contract. */

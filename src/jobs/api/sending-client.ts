@@ -2,6 +2,7 @@
  * The queue operations that hand work over and follow it. They are apart from those of consumers
  * and workers, so that the client that has only the database does not load that code.
  */
+import { ClientEvents } from '../workflows/events.ts'
 import {
   currentScope,
   type DefaultFlags,
@@ -58,6 +59,7 @@ export abstract class SendingClient {
   #queues: QueueManagement | undefined
   #cachedJobs: Jobs | undefined
   #workflows: ClientWorkflows | undefined
+  #events: ClientEvents | undefined
 
   constructor(env: Env, options: ProgramOptions) {
     this.checks = options.contract?.createChecks(env)
@@ -133,12 +135,12 @@ export abstract class SendingClient {
   /**
    * Sends a message as a step of the running function, and with the span's trace in its headers.
    */
-  #asPartOfTrace<O extends Pick<SendOptions, 'headers'> | undefined>(
+  #asPartOfTrace<O extends Pick<SendOptions, 'headers'> | undefined, T>(
     queue: string,
     span: TraceSpan | undefined,
     options: O,
-    send: (options: O) => Promise<string>,
-  ): Promise<string> {
+    send: (options: O) => Promise<T>,
+  ): Promise<T> {
     return inCurrentScope(`send to queue ${queue}`, undefined, () => {
       if (span === undefined) return send(options)
       const headers = { ...traceHeaders(span.context), ...options?.headers }
@@ -147,6 +149,13 @@ export abstract class SendingClient {
         span.within(() => send({ ...options, headers })),
       )
     })
+  }
+
+  traced<T>(queue: string, send: (headers: SendOptions['headers']) => Promise<T>): Promise<T> {
+    const options: SendOptions = {}
+    return this.#asPartOfTrace(queue, sendSpan(this.#tracer, queue), options, ({ headers }) =>
+      send(headers),
+    )
   }
 
   job<R>(queue: string, id: string, owner?: JobOwner): Job<R> {
@@ -160,6 +169,11 @@ export abstract class SendingClient {
   get workflows(): ClientWorkflows {
     this.#workflows ??= new ClientWorkflows(this.#env, this)
     return this.#workflows
+  }
+
+  get events(): ClientEvents {
+    this.#events ??= new ClientEvents(this.#env, this)
+    return this.#events
   }
 
   get #jobs(): Jobs {

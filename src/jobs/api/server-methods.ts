@@ -1,3 +1,4 @@
+import type { Events } from '../workflows/event-api.ts'
 import type { Erasing } from '../client/erase.ts'
 import type { RunListing } from '../workflows/start-api.ts'
 
@@ -9,4 +10,7 @@ import type { RunListing } from '../workflows/start-api.ts'
  *   return node.erase({ tags: { customer } })
  * }
  */
-export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {}
+export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {
+  /** Sends the events that start, signal and cancel runs. */
+  readonly events: Events<A>
+}

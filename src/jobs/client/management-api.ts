@@ -12,6 +12,8 @@ export type QueueOptions = CamelCased<QueueConfig>
 export interface DeclaredQueue {
   /** `deferred` means that the node applies the declaration as soon as it can. */
   readonly status: 'created' | 'updated' | 'unchanged' | 'deferred'
+  /** Set for the queue of a workflow that has or had triggers. */
+  readonly hasTriggers?: true | undefined
   /** The options that an update changed. `from` is null for an option that was not set. */
   readonly changes: {
     readonly [Option in keyof QueueOptions]?: {

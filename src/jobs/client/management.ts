@@ -166,12 +166,22 @@ function configOf(options: QueueOptions): Record<string, unknown> {
   return snakeCased(options)
 }
 
-function declared({ changes, reason, status }: QueueDeclared): DeclaredQueue {
+function declared({
+  changes,
+  has_triggers: hasTriggers,
+  reason,
+  status,
+}: QueueDeclared): DeclaredQueue {
   const named = Object.entries(changes).map(([option, change]) => [
     option.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase()),
     change,
   ])
-  return { status, changes: Object.fromEntries(named), ...(reason !== undefined && { reason }) }
+  return {
+    status,
+    changes: Object.fromEntries(named),
+    ...(reason !== undefined && { reason }),
+    ...(hasTriggers && { hasTriggers }),
+  }
 }
 
 function listed(message: ListedQueueMessage, attempts: number): ListedMessage {

@@ -3,6 +3,7 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
+import { eventOperation } from './service/event-operation.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { ClientStore } from '../storage/index.ts'
@@ -44,6 +45,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_schedule_backfill', 'adds'],
   ['queue_job_fork', 'adds'],
   ['queue_erase', 'other'],
+  ['queue_event_send', 'adds'],
 ])
 
 export interface ClientQueuesOptions {
@@ -84,7 +86,7 @@ export class ClientQueues {
         leaveLimit: (name, ticket) => store.tables.limits.dropWaiter(name, ticket),
       }),
     })
-    this.service.add([erasureOperation(access, this.#erasures, env)])
+    this.service.add([erasureOperation(access, this.#erasures, env), eventOperation(access)])
     this.#store = store
     this.#catalog = catalog
     queues.observe({

@@ -3,11 +3,15 @@
  * the background work of a node, but no fabric.
  */
 
+import { triggerOperation } from './service/trigger-operation.ts'
+import { eventOperation } from './service/event-operation.ts'
+import { TriggerLeases } from './events/trigger-leases.ts'
+import { EVENTS_CONFIG, EventDispatcher } from './events/event-dispatcher.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
-import { LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
+import { EVENTS_QUEUE, LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
 import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
@@ -57,6 +61,7 @@ const NO_EVENTS = { answered() {}, report: () => '' }
 
 export class WorkerQueues {
   readonly service: JobService
+  readonly dispatcher: EventDispatcher
   readonly #storage: PostgresQueueStorage
   readonly #catalog: PostgresCatalog
   readonly #queues: QueueRegistry
@@ -118,17 +123,30 @@ export class WorkerQueues {
         leaveLimit: (limit, ticket) => this.#limits.ask({ name: limit }, { to: 'leave', ticket }),
       }),
     })
+    const queues = this.#queues
+    const keys = () => init.storage.shared.clusterKeys
+    const leases = new TriggerLeases({ env, queues, keys, isIntermittent: true })
+    const declareEvents = () => queues.create(EVENTS_QUEUE, EVENTS_CONFIG)
+    this.dispatcher = new EventDispatcher({
+      env,
+      access: this.#access,
+      queues,
+      service: this.service,
+    })
     this.service.add([
+      eventOperation(this.#access, declareEvents),
+      triggerOperation(this.#access, leases, declareEvents),
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),
       operation('queue_declare', async ({ config, queue_name: queue }): Promise<QueueDeclared> => {
         // A queue that was deleted and created again has another number.
         const stamp = () => JSON.stringify([this.#catalog.get(queue)?.number, config])
+        const mark = () => queues.get(queue)?.config.triggers && { has_triggers: true as const }
         if (init.declared?.get(queue) === stamp() && this.#access.isListed(queue))
-          return { status: 'unchanged', changes: {}, ...this.#access.here() }
+          return { status: 'unchanged', changes: {}, ...this.#access.here(), ...mark() }
         const answer = await this.#declare(queue, config ?? {})
         if (answer.status !== 'deferred') init.declared?.set(queue, stamp())
-        return answer
+        return { ...answer, ...mark() }
       }),
     ])
   }
@@ -141,6 +159,7 @@ export class WorkerQueues {
     this.#queues.restore()
     this.service.jobs.start()
     this.#erasures.start()
+    this.dispatcher.start()
     this.#limits.start(this.#queues)
     void Promise.allSettled([this.#storage.shared.prune(), this.#limits.nextRoundInMs([])])
   }
@@ -171,7 +190,7 @@ export class WorkerQueues {
   /** Resolves with infinity if only a new message, job or signal can bring further work. */
   async nextDueInMs(served: ServedQueueNames): Promise<number> {
     const times = [
-      this.#storage.shared.nextDueInMs(served),
+      this.#storage.shared.nextDueInMs({ ...served, consumed: [...served.consumed, EVENTS_QUEUE] }),
       this.#limits.nextRoundInMs(served.consumed),
     ]
     const inMs = Math.min(
@@ -192,6 +211,7 @@ export class WorkerQueues {
 
   close(): void {
     this.#erasures.close()
+    void this.dispatcher.stop()
     this.service.jobs.close()
     this.#limits.close()
     this.#queues.close()

@@ -3,6 +3,7 @@
  * loaded only for the first such node of a process, so that other nodes start faster.
  */
 
+import type { EventDispatcher } from './events/event-dispatcher.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
@@ -64,6 +65,7 @@ export class ServedQueues implements QueueApi {
   readonly claims: MergeClaims | undefined
   readonly #jobs: NodeJobs
   readonly #limits: NodeLimits
+  readonly #dispatcher: EventDispatcher
   readonly #blockedRuns: BlockedRuns
   readonly #stuckLines: StuckLines
   readonly #warnings: CreationWarnings
@@ -105,7 +107,7 @@ export class ServedQueues implements QueueApi {
     this.anywhere = new FabricQueues(queues, settings.clusterId)
     work?.addResources(() => queues.list().flatMap(capacityOf))
     this.offers = new QueueOffers(settings, this, claims)
-    const { declaration, erasures, functions, limits, service } = queueFunctions({
+    const { declaration, dispatcher, erasures, functions, limits, service } = queueFunctions({
       host,
       queues,
       anywhere: this.anywhere,
@@ -120,6 +122,7 @@ export class ServedQueues implements QueueApi {
     this.declaration = declaration
     this.#jobs = service.jobs
     this.#limits = limits
+    this.#dispatcher = dispatcher
   }
 
   get(name: string): Queue | undefined {
@@ -195,6 +198,7 @@ export class ServedQueues implements QueueApi {
     const { env, events, nodeId, storage, work } = this.#host
     this.#jobs.start()
     this.erasures.start()
+    this.#dispatcher.start()
     this.#limits.start(this.registry)
     if (events === undefined) return
     const claims = this.local
@@ -224,6 +228,7 @@ export class ServedQueues implements QueueApi {
     this.#stopWaits?.()
     this.#levels?.close()
     this.erasures.close()
+    void this.#dispatcher.stop()
     this.#jobs.close()
     this.#limits.close()
     this.registry.close()

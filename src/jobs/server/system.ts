@@ -82,6 +82,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
       'queue_nack',
       'queue_note_work',
       'queue_progress',
+      'queue_triggers',
     ],
     queue_job_details: ['queue_job_export'],
     queue_job_status: ['queue_job_output'],

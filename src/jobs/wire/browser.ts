@@ -95,3 +95,5 @@ export {
 } from './step-limits.ts'
 export { storedOriginOf } from './stored-origin.ts'
 export { STARTER_HEADER, TAGS_HEADER, type Tags, tagsIn } from './tags.ts'
+export * from './events.ts'
+export * from './triggers.ts'

@@ -4,6 +4,7 @@
  * queue` command, the operator's action and the entry in the audit log. Clients import only types.
  */
 
+import { EVENT_OPERATIONS } from './event-operations.ts'
 import type { CreationRefusal } from '../../core/wire/systems/queue-refusals.ts'
 import { ERASURE_OPERATIONS } from './erasure-operations.ts'
 import type { QueueConfig, QueueCounts, QueueInfo, RouteStrategy } from './queue.ts'
@@ -54,6 +55,8 @@ export interface QueueDeclared extends AtNode {
    * aside.
    */
   readonly is_set_aside?: true
+  /** Set if a worker has ever declared triggers, so that each worker must state its own. */
+  readonly has_triggers?: true
 }
 
 export interface QueueCreated extends AtNode {
@@ -104,6 +107,7 @@ export const QUEUE_OPERATIONS = {
   ...JOB_OPERATIONS,
   ...FORK_OPERATIONS,
   ...ERASURE_OPERATIONS,
+  ...EVENT_OPERATIONS,
   ...SCHEDULE_OPERATIONS,
   queue_declare: {
     summary: 'Create a queue for the whole cluster, or update the given options if it exists.',

@@ -86,6 +86,8 @@ export interface QueueConfig {
    * messages are meant to wait for a consumer. The doctor reports a missing consumer only after it.
    */
   readonly consumer_interval_seconds?: number | null | undefined
+  /** The triggers of a workflow, as JSON. `workflow()` sets this from its options. */
+  readonly triggers?: string | null | undefined
 }
 
 export interface QueueSendResult {

@@ -1,7 +1,7 @@
 /** The limits of tags, and the parser of the form in which operators write them. */
 import { type Tags, tagsOfTerms } from './tags.ts'
 
-const TAGS_MAX = 8
+export const TAGS_MAX = 8
 const VALUE_CHARACTERS_MAX = 128
 const NAME = /^[A-Za-z][\w.:-]{0,39}$/
 /** Matches control characters and unpaired surrogates, which not every storage can keep. */

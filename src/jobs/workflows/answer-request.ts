@@ -1,4 +1,5 @@
 /** Implements `run.answer` with the steps of request-step.ts. */
+import { requestSchemas } from '../../core/client/contract/run-requests.ts'
 import {
   optionRules as is,
   isThenable,
@@ -36,7 +37,7 @@ export function answerRequest(
   checkArguments(execution, request, handle, options)
   const { deps, store, waits } = execution
   const { checks } = deps.client
-  const schema = checks?.requestSchemas(deps.workflow, request)?.result
+  const schema = requestSchemas(checks, deps.workflow, request)?.result
   const { refuse, step: name = request, timeoutMs = NEVER } = options
   let wait: RequestStep | undefined
 

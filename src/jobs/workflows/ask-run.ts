@@ -3,6 +3,7 @@
  * kind of client, and through the restart or the move of a queue.
  */
 
+import { requestInput } from '../../core/client/contract/run-requests.ts'
 import { type Env, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
@@ -68,7 +69,7 @@ export async function askRun(
 
   async function poll(): Promise<unknown> {
     const kept = copyValue(input)
-    const value = checks ? await checks.requesting(workflow, name, kept) : kept
+    const value = checks ? await requestInput(checks, workflow, name, kept) : kept
     for (let polls = 0; !isOver; polls++) {
       const reading = { is_sent: true, checks_loss: polls % POLLS_PER_CHECK === 0 }
       const kwargs = { ...address, ...(isSent ? reading : { value: value ?? null }) }

@@ -1,5 +1,7 @@
 /** Validates the options of workflows and of their steps. */
 
+import type { TriggerOptions } from './event-api.ts'
+import { triggersOf } from './triggers.ts'
 import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import {
   checkByRules,
@@ -41,7 +43,10 @@ const RULES = {
     onError: is.callback,
     onFailed: is.callback,
     onCancelled: is.callback,
-  } satisfies OptionRules<WorkflowOptions>,
+    on: is.anything,
+    receives: is.anything,
+    cancelOn: is.anything,
+  } satisfies OptionRules<WorkflowOptions & TriggerOptions>,
   start: { ...START, replaceKey: is.text, transaction } satisfies OptionRules<StartOptions>,
   startOrSignal: {
     ...START,
@@ -80,6 +85,7 @@ const RULES = {
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text, transaction },
+  sendEvent: { id: is.text, tags },
   'run.request': {
     id: is.text,
     timeoutMs: is.positiveMilliseconds,
@@ -116,10 +122,11 @@ export function checkStepOptions(given: StepOptions): void {
 export function checkWorkflow(
   name: string,
   define: unknown,
-  options: WorkflowOptions<never, boolean> = {},
+  options: WorkflowOptions<never, boolean> & TriggerOptions = {},
 ): void {
   checkName('the name of a workflow', name)
   checkCallback('the second argument of workflow', define)
   checkWorkflowOptions('workflow', options)
   checkStepOptions(options.steps ?? {})
+  triggersOf(name, options)
 }

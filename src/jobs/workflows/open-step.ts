@@ -1,4 +1,6 @@
 /** What all kinds of step have in common while the function waits for them. */
+import type { NamedEvent, SentEvent } from './event-api.ts'
+import type { EventChain } from '../wire/browser.ts'
 import type { DefaultFlags, Env, WorkScope } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions } from '../../core/client/options.ts'
@@ -18,6 +20,13 @@ export interface RunClient {
   readonly release?: string | undefined
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
+  /** A replay has none, because no step acts in it. */
+  readonly events?: {
+    store(
+      events: readonly NamedEvent[],
+      options: { readonly chain: EventChain },
+    ): Promise<SentEvent[]>
+  }
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>
   callWith(options: CallOptions, fun: string): Promise<unknown>
   submit(queue: string, payload: unknown, options: SubmitOptions): Promise<Job>

@@ -3,6 +3,7 @@
  * one stores the answer. A request that gets no answer is ended by a note, so that no step follows
  * a failure and stands in the way of a retry. See jobs/wire/run-answers.ts.
  */
+import { requestSchemas } from '../../core/client/contract/run-requests.ts'
 import { describeThrown, isThenable } from '../../core/base/index.ts'
 import { conformReceived, copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_SIGNAL_PREFIX, type RequestSignal, type StepRecord } from '../wire/browser.ts'
@@ -64,7 +65,7 @@ export class RequestStep extends WaitStep {
     const { client, workflow } = this.host.deps
     const { request } = this.#init
     const decoded = this.decoded(signal)
-    const schema = client.checks?.requestSchemas(workflow, request)?.input
+    const schema = requestSchemas(client.checks, workflow, request)?.input
     return schema
       ? conformReceived(schema, decoded.value, 'payload', `request ${request}`)
       : decoded

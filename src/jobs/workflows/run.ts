@@ -1,5 +1,7 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
+import { eventStep } from './event-step.ts'
+import type { EventOptions } from './event-api.ts'
 import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
@@ -12,7 +14,7 @@ import {
 import { MUST_EXIST } from '../client/jobs.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { withRunTimeout } from '../client/queue-sender.ts'
-import type { StepKind, Tags } from '../wire/browser.ts'
+import { type EventOrigin, eventOriginIn, type StepKind, type Tags } from '../wire/browser.ts'
 import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
@@ -78,6 +80,11 @@ export class BranchRun {
   get scheduledFor(): Date | undefined {
     const { due_at: dueAt, schedule } = this.#execution.store.message.headers
     return schedule === undefined || dueAt === undefined ? undefined : new Date(dueAt)
+  }
+
+  get event(): EventOrigin | undefined {
+    const origin = eventOriginIn(this.#execution.store.message.headers)
+    return origin && { name: origin.name, id: origin.id }
   }
 
   get isCancelled(): boolean {
@@ -162,6 +169,13 @@ export class BranchRun {
     const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
     return this.#begin(name, 'job', (init) => new ChildJobStep(init, job))
+  }
+
+  readonly sendEvent = (name: string, event: string, data: unknown, options: EventOptions = {}) => {
+    checkName('the event of a step, which follows the name of the step,', event)
+    checkWorkflowOptions('sendEvent', options)
+    const kept = copyValue({ ...options, name: event, data })
+    return this.#begin(name, 'step', (init) => eventStep(init, kept))
   }
 
   readonly race = (branches: Readonly<Record<string, Define>>) => {

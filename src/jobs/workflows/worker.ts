@@ -1,11 +1,15 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
 
+import type { TriggerOptions } from './event-api.ts'
+import { triggersOf } from './triggers.ts'
+import { WorkerLease } from './worker-lease.ts'
+import type { StoredTrigger } from '../wire/browser.ts'
 import { backOff, isTransientError, loggedMessage } from '../../core/base/index.ts'
 import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
-import type { QueueOptions } from '../client/management-api.ts'
+import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../client/spare-receives.ts'
@@ -16,7 +20,10 @@ import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 
 export interface WorkerClient extends RunClient {
-  declareQueue(queue: string, options: QueueOptions): Promise<unknown>
+  declareQueue(queue: string, options: QueueOptions): Promise<DeclaredQueue>
+  /** The client ends the lease when it stops its consumers. */
+  takeLease(lease: WorkerLease): Promise<void>
+  onceStarted(listener: () => void): void
   consume(
     queue: string,
     handle: (message: QueuedMessage) => unknown,
@@ -39,13 +46,16 @@ export class Worker implements WorkflowWorker {
   readonly #options: WorkflowOptions
   readonly #stopping = new AbortController()
   readonly #driver: RunDriver
+  readonly #triggers: readonly StoredTrigger[]
+  #lease: WorkerLease | undefined
   #consumer: Consumer | undefined
   /** It takes cancelled runs while the consumer is full. */
   #spare: Consumer | undefined
   /** The topics on which this worker has given advice. */
   readonly #advised = new Set<string>()
 
-  constructor(deps: WorkerDeps, define: Definition, options: WorkflowOptions) {
+  constructor(deps: WorkerDeps, define: Definition, options: WorkflowOptions & TriggerOptions) {
+    this.#triggers = triggersOf(deps.workflow, options, deps.client.checks?.tables.events)
     this.#deps = deps
     this.#options = options
     const driverDeps: DriverDeps = {
@@ -66,7 +76,7 @@ export class Worker implements WorkflowWorker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
-    await Promise.all([this.#consumer?.stop(), this.#spare?.stop()])
+    await Promise.all([this.#consumer?.stop(), this.#spare?.stop(), this.#lease?.stop()])
     this.#driver.close()
   }
 
@@ -87,9 +97,13 @@ export class Worker implements WorkflowWorker {
       : undefined
     for (let failures = 1; ; failures++) {
       try {
-        const options = { ...QUEUE, ...cancellation, ...this.#options.queue }
-        await client.declareQueue(workflowQueue(workflow), options)
-        return
+        const options = {
+          ...QUEUE,
+          ...cancellation,
+          ...this.#options.queue,
+          ...this.#triggerOptions,
+        }
+        return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
         if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
@@ -98,6 +112,33 @@ export class Worker implements WorkflowWorker {
         else await backOff(env, failures, this.#stopping.signal)
       }
     }
+  }
+
+  get #triggerOptions(): QueueOptions {
+    const all = this.#triggers
+    const isFair = all.some(({ starts }) => starts?.fairKey !== undefined)
+    return all.length === 0
+      ? {}
+      : { triggers: JSON.stringify(all), ...(isFair && { fairShare: true }) }
+  }
+
+  /** A worker without triggers needs a lease too, or those of earlier code would never end. */
+  async #leaseTriggers({ hasTriggers, status }: DeclaredQueue): Promise<void> {
+    const { client, env, workflow } = this.#deps
+    const take = async (): Promise<void> => {
+      if (this.#stopping.signal.aborted) return
+      this.#lease = new WorkerLease(
+        env,
+        client,
+        workflowQueue(workflow),
+        JSON.stringify(this.#triggers),
+      )
+      await client.takeLease(this.#lease)
+    }
+    // The answer to a deferred declaration does not say whether the workflow has triggers.
+    if (status === 'deferred')
+      client.onceStarted(() => void take().catch((error: unknown) => this.#report(error)))
+    else if (hasTriggers || this.#triggers.length > 0) await take()
   }
 
   /** A worker that may not declare the queue may still be allowed to consume it. */

@@ -7,6 +7,7 @@
  * calls. open-step.ts and its subclasses define the kinds of step, branches.ts the tree that they
  * form, and run-store.ts stores them.
  */
+import type { EventOptions, TriggerOptions } from './event-api.ts'
 import type { User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import type { Callable } from '../../core/client/callable.ts'
@@ -15,6 +16,8 @@ import type {
   CheckpointValue,
   Defaults,
   DefaultsName,
+  EventData,
+  EventName,
   FunctionName,
   FunctionsOf,
   JobResult,
@@ -310,6 +313,26 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
   shield<T>(define: (branch: RunContext<A, W, Exact>) => T): Promise<Awaited<T>>
 }
 
+/** What the function of a workflow receives. A test double of {@link RunContext} can do less. */
+export interface EventRunContext<A = unknown, W = string, Exact extends boolean = false>
+  extends RunContext<A, W, Exact> {
+  /** The event that has started the run. For a debounce or a batch, it is the last one. */
+  readonly event: { readonly name: EventName<A>; readonly id: string } | undefined
+  /** Sends an event once, as a step. It inherits the run's tags. Resolves with the event's id. */
+  sendEvent<E extends EventName<A>>(
+    name: string,
+    event: E,
+    data: EventData<A, E>,
+    options?: Omit<EventOptions, 'transaction'>,
+  ): Promise<string>
+  /** See {@link WorkflowRun.race}. */
+  race<Branches extends Record<string, (branch: EventRunContext<A, W, Exact>) => unknown>>(
+    branches: Branches,
+  ): Promise<RaceWinner<Branches>>
+  /** See {@link WorkflowRun.shield}. */
+  shield<T>(define: (branch: EventRunContext<A, W, Exact>) => T): Promise<Awaited<T>>
+}
+
 /** A run that has failed or was cancelled, as a hook receives it. */
 export interface EndedRun<Input = unknown> {
   readonly id: string
@@ -364,10 +387,11 @@ export interface WorkflowMethods<A = unknown> {
   workflow<W extends WorkflowName<A>, Exact extends boolean = A extends Defaults ? true : false>(
     name: W,
     define: (
-      run: RunContext<A, W, NoInfer<Exact>>,
+      run: EventRunContext<A, W, NoInfer<Exact>>,
       input: WorkflowInput<A, W, 'output'>,
     ) => WorkflowResult<A, W> | Continuation | PromiseLike<WorkflowResult<A, W> | Continuation>,
-    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact>,
+    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact> &
+      TriggerOptions<A, WorkflowInput<A, W, 'input'>>,
   ): WorkflowWorker
   /** Starts, finds and schedules runs. */
   readonly workflows: WorkflowClient<A>
@@ -379,8 +403,8 @@ export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
   workflow<Input = unknown, Exact extends boolean = ByDefault>(
     name: string,
-    define: (run: RunContext<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
-    options?: WorkflowOptions<Input, Exact>,
+    define: (run: EventRunContext<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
+    options?: WorkflowOptions<Input, Exact> & TriggerOptions,
   ): WorkflowWorker
 }
 

@@ -70,6 +70,11 @@ export class ClientWorkflows implements WorkflowClient {
     this.#declaring.set(workflow, ready.then(forget, forget))
   }
 
+  /** An event may concern any workflow, so it waits for all declarations. */
+  declared(): Promise<unknown> {
+    return Promise.all(this.#declaring.values())
+  }
+
   async start(name: string, input: unknown, options: StartOptions = {}): Promise<RunHandle> {
     checkWorkflowOptions('start', options)
     const { id: messageId, ...others } = copyValue(withPinnedTransaction(options), KEEP_INSTANCES)

@@ -84,6 +84,7 @@ export class InProcessClient extends QueueClient {
   readonly #consumers = new Set<Consumer>()
   /** Consumers do not ask for messages until the node has started. */
   #hasStarted = false
+  readonly #startListeners: (() => void)[] = []
   /**
    * Tracks the calls made since the event loop last ran its timers. It is undefined if there were
    * none.
@@ -120,6 +121,12 @@ export class InProcessClient extends QueueClient {
   start(): void {
     this.#hasStarted = true
     for (const call of [...this.#open]) if (isPoll(call.fun)) this.#submit(call)
+    for (const listener of this.#startListeners.splice(0)) listener()
+  }
+
+  override onceStarted(listener: () => void): void {
+    if (this.#hasStarted) listener()
+    else this.#startListeners.push(listener)
   }
 
   /**

@@ -105,7 +105,7 @@ export class WorkerSession implements OwnNode {
   }
 
   get hasWork(): boolean {
-    return this.client.consumers.some(({ running }) => running > 0)
+    return this.queues.dispatcher.isBusy || this.client.consumers.some(({ running }) => running > 0)
   }
 
   get isIdle(): boolean {

@@ -1,5 +1,6 @@
 /** Tests the guarantees of workflows, for every kind of queue storage. */
 
+import { eventPromises } from '../events/promises.ts'
 import { describe, expect, it } from 'vitest'
 import {
   JobCancelledError,
@@ -42,6 +43,7 @@ const ONCE = { retries: 0 }
 export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   connectForEachTest(nodes)
   // These list the runs of all workflows, of which there are still few.
+  describe('events', eventPromises)
   describe('tags', () => tagPromises(nodes))
   describe('steps', () => stepPromises(nodes))
   describe('jobs as steps', jobStepPromises)

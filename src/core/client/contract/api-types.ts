@@ -27,6 +27,7 @@ type Table = object & { readonly [Symbol.hasInstance]?: never }
  * - `workflows` maps each name to `{ input, result, output, progress, signals, requests,
  *   checkpoints }`. `output` is the type of one chunk. The last three map the name of a signal to
  *   its value, that of a request to `{ input, result }`, and that of a step to its checkpoint.
+ * - `events` maps the name of each event to the type of its data.
  *
  * The type of a contract is also an `Api`: `typeof defineContract({ … })`.
  */
@@ -35,6 +36,7 @@ export type Api =
   | { readonly topics: Table }
   | { readonly queues: Table }
   | { readonly workflows: Table }
+  | { readonly events: Table }
 
 /**
  * Resolves to `T` only if the caller gave an API as the type argument. Calls without a type
@@ -129,7 +131,13 @@ export type SentPayloads<A> = { [Q in QueueName<A>]: SentPayload<A, Q> }
 
 type Workflows<A> = Section<A, 'workflows', Record<string, unknown>>
 type WorkflowOf<A, W> = Workflows<A>[W & keyof Workflows<A>]
-type Signals<A, W> = Section<WorkflowOf<A, W>, 'signals', Record<string, unknown>>
+/** A run receives events as signals. */
+type Signals<A, W> = Section<WorkflowOf<A, W>, 'signals', Record<string, unknown>> &
+  Section<A, 'events', unknown>
+type EventTable<A> = Section<A, 'events', Record<string, unknown>>
+
+export type EventName<A> = keyof EventTable<A> & string
+export type EventData<A, E> = ValueOf<EventTable<A>[E & keyof EventTable<A>], 'input'>
 
 export type WorkflowName<A> = keyof Workflows<A> & string
 export type WorkflowInput<A, W, S extends Side> = ValueOf<

@@ -25,7 +25,7 @@ import type { ValueSite } from '../value-warnings.ts'
 import { InOrder } from './in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
 import { RichCalls } from './rich-calls.ts'
-import type { ContractSchemas, RequestSchemas } from './schemas.ts'
+import type { ContractSchemas } from './schemas.ts'
 import { strip, stripPart } from './strip.ts'
 import { type Tables, tablesOf } from './tables.ts'
 import { PLAIN_JSON, RICH_VALUES, type ValueForm } from './value-forms.ts'
@@ -73,6 +73,10 @@ export class ContractChecks {
     this.log = env.log.scope('client.api')
   }
 
+  get tables(): Tables {
+    return this.#tables
+  }
+
   /** Takes the schemas of an edited contract. Running consumers keep those that they began with. */
   replace(schemas: ContractSchemas): void {
     this.#tables = tablesOf(schemas)
@@ -83,7 +87,7 @@ export class ContractChecks {
    * @throws SchemaError, EncodingError
    */
   sending<T>(queue: string, payload: unknown, send: (payload: unknown) => T): T | Promise<T> {
-    return this.#checkOutgoing(
+    return this.checkOutgoing(
       this.#tables.queues.get(queue)?.payload,
       payload,
       `message for queue ${queue}`,
@@ -96,7 +100,7 @@ export class ContractChecks {
    * @throws SchemaError, EncodingError
    */
   publishing<T>(topic: string, payload: unknown, publish: (payload: unknown) => T): T | Promise<T> {
-    return this.#checkOutgoing(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
+    return this.checkOutgoing(this.#schemaOf(topic), payload, `event on ${topic}`, publish)
   }
 
   /** Returns what is wrong if the workflow lists its signals, and this name is not among them. */
@@ -104,7 +108,7 @@ export class ContractChecks {
     const declared = this.#tables.workflows[workflow]?.signals
     return (
       declared &&
-      !Object.hasOwn(declared, name) &&
+      !this.#signalSchema(workflow, name) &&
       `the contract has no signal '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it`
     )
   }
@@ -130,28 +134,7 @@ export class ContractChecks {
       this.#warnedOfSignal.add(workflow)
     }
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
-    return this.#checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
-  }
-
-  /**
-   * Returns the stripped input of a request, or a promise of it.
-   * @throws SchemaError, EncodingError, InvalidOptionError
-   */
-  requesting(workflow: string, name: string, input: unknown): unknown {
-    const schema = this.requestSchemas(workflow, name)?.input
-    if (schema === undefined) return this.encodeFor(workflowQueue(workflow), input)
-    return this.#checkOutgoing(schema, input, `request ${name}`, (kept) => kept)
-  }
-
-  /**
-   * @throws {InvalidOptionError} If the workflow lists its requests, and this is not among them.
-   */
-  requestSchemas(workflow: string, name: string): RequestSchemas | undefined {
-    const declared = this.#tables.workflows[workflow]?.requests
-    if (declared === undefined || Object.hasOwn(declared, name)) return declared?.[name]
-    throw new InvalidOptionError(
-      `the contract has no request '${name}' for workflow '${workflow}': use one of [${Object.keys(declared).join(', ')}], or add it`,
-    )
+    return this.checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
   }
 
   /**
@@ -165,7 +148,7 @@ export class ContractChecks {
   ): Promise<void> | undefined {
     const schema = this.#tables.queues.get(queue)?.output
     if (schema === undefined) return write(this.encodeFor(queue, chunk))
-    return this.#checkOutgoing(schema, chunk, `output of ${queue}`, write) as ReturnType<
+    return this.checkOutgoing(schema, chunk, `output of ${queue}`, write) as ReturnType<
       typeof write
     >
   }
@@ -357,7 +340,7 @@ export class ContractChecks {
     )
   }
 
-  #checkOutgoing<T>(
+  checkOutgoing<T>(
     schema: StandardSchema | undefined,
     payload: unknown,
     what: string,
@@ -395,7 +378,8 @@ export class ContractChecks {
   }
 
   #signalSchema(workflow: string, name: string): StandardSchema | undefined {
-    const signals = this.#tables.workflows[workflow]?.signals ?? {}
+    // A run receives events as signals.
+    const signals = { ...this.#tables.events, ...this.#tables.workflows[workflow]?.signals }
     return Object.hasOwn(signals, name) ? signals[name] : undefined
   }
 

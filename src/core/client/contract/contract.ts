@@ -68,6 +68,7 @@ export function defineContract<const S extends ContractSchemas>(
     topics: is.object,
     queues: is.object,
     workflows: is.object,
+    events: schemaForEach('event'),
     richValues: is.flag,
   })
   const { functions = {}, queues = {}, topics = {}, workflows = {} } = given as ContractSchemas

@@ -35,6 +35,8 @@ export interface ContractSchemas {
         readonly progress?: StandardSchema | undefined
       }
   >
+  /** The schema of the data of each event that workflows can ask for. */
+  readonly events?: ByName<StandardSchema>
   /** The schemas of each workflow. `result` provides the type that its function returns. */
   readonly workflows?: ByName<{
     readonly input: StandardSchema

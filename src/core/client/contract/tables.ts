@@ -8,6 +8,7 @@ type QueueSchemas = Exclude<NonNullable<ContractSchemas['queues']>[string], Stan
 export interface Tables {
   readonly functions: NonNullable<ContractSchemas['functions']>
   readonly workflows: NonNullable<ContractSchemas['workflows']>
+  readonly events: ContractSchemas['events']
   /** They include the queues of the workflows. */
   readonly queues: ReadonlyMap<string, QueueSchemas>
   readonly topics: ReadonlyMap<string, StandardSchema>
@@ -16,7 +17,7 @@ export interface Tables {
 }
 
 export function tablesOf(schemas: ContractSchemas): Tables {
-  const { functions = {}, topics = {}, workflows = {} } = schemas
+  const { events, functions = {}, topics = {}, workflows = {} } = schemas
   const queues = new Map<string, QueueSchemas>()
   for (const [name, entry] of Object.entries(schemas.queues ?? {}))
     queues.set(name, isStandardSchema(entry) ? { payload: entry } : entry)
@@ -24,5 +25,5 @@ export function tablesOf(schemas: ContractSchemas): Tables {
     queues.set(workflowQueue(name), { ...entry, payload: entry.input })
   const all = Object.entries(topics)
   const patterns = all.filter(([key]) => /[*#]/.test(key))
-  return { functions, workflows, queues, topics: new Map(all), patterns }
+  return { events, functions, workflows, queues, topics: new Map(all), patterns }
 }

@@ -12,6 +12,7 @@ import {
   type QueueSendOptions,
   RUN_REPLACES_HEADER,
   RUN_TIMEOUT_HEADER,
+  readTriggers,
 } from '../../wire/index.ts'
 import { QueueOptionError, UnknownQueueOptionError } from './errors.ts'
 import type { OutcomeLimits } from './jobs/job-store.ts'
@@ -151,6 +152,10 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   unwind_cancelled_jobs: flag,
   report_cancelled_jobs: flag,
   consumer_interval_seconds: orNull(positiveSeconds),
+  triggers: orNull({
+    holds: (value) => readTriggers(value) !== undefined,
+    wanted: 'the JSON text of valid triggers',
+  }),
 }
 
 const IN_DEFINITION = 'correct it in the option queue of the workflow'
@@ -384,7 +389,8 @@ const NO_HEADERS: Readonly<Record<string, string>> = {}
  */
 export function announcedConfig(config: QueueConfig): Readonly<Record<string, string>> {
   const options = Object.fromEntries(ANNOUNCED.map((option) => [option, String(config[option])]))
-  return { ...options, keys: announcedKeys(config) }
+  const { triggers } = config
+  return { ...options, keys: announcedKeys(config), ...(triggers && { triggers }) }
 }
 
 /**

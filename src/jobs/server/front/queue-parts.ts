@@ -42,6 +42,8 @@ export interface SharedView {
     waitingOfKey?: number,
     line?: SlotLine,
   ): PreparedSend
+  /** Stores a JSON list of groups of prepared rows at once, and says whether each group is new. */
+  sendPrepared(rows: string): Promise<boolean[]>
   /** Looks up the line in which a run will wait for a slot, if a limit depends on it. */
   slotLine(options: QueueSendOptions, id: string | undefined): Promise<SlotLine | undefined>
   /** Counts the waiting messages with the same `fair_key`, if a limit depends on their number. */

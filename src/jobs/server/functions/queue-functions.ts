@@ -4,8 +4,13 @@
  * for a queue on another node is forwarded to that node (see {@link FabricAccess.at}).
  */
 
+import { ownCaller } from '../../../core/rpc/calls.ts'
+import { triggerOperation } from '../service/trigger-operation.ts'
+import { eventOperation } from '../service/event-operation.ts'
+import { TriggerLeases } from '../events/trigger-leases.ts'
+import { EVENTS_CONFIG, EventDispatcher } from '../events/event-dispatcher.ts'
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
-import { LIMITS_QUEUE } from '../../wire/index.ts'
+import { EVENTS_QUEUE, LIMITS_QUEUE } from '../../wire/index.ts'
 import type { Erasures } from '../erasure/erasures.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { NodeLimits } from '../limits/node-limits.ts'
@@ -31,6 +36,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   readonly service: JobService
   readonly limits: NodeLimits
   readonly erasures: Erasures
+  readonly dispatcher: EventDispatcher
   readonly declaration: ClusterDeclaration
 } {
   const { host, queues } = deps
@@ -51,6 +57,15 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   service.add([...consumerOperations(access, deps), ...limitOperations(access, limits)])
   const erasures = createErasures(access, service, deps)
   service.add([erasureOperation(access, erasures, env)])
+  const declareEvents = () =>
+    host.call('queue_declare', { queue_name: EVENTS_QUEUE, config: EVENTS_CONFIG })
+  const leases = new TriggerLeases({ env, queues, keys: erasures.host.keys })
+  service.add([
+    eventOperation(access, declareEvents),
+    triggerOperation(access, leases, declareEvents),
+  ])
+  const asked = (consumer: string) =>
+    deps.asked?.(EVENTS_QUEUE, consumer, ownCaller(access.clusterId), true)
   const creation = new QueueCreation(access, deps)
   const operations = [
     ...creationFunctions(access, deps, creation),
@@ -68,6 +83,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     service,
     limits,
     erasures,
+    dispatcher: new EventDispatcher({ env, access, asked, queues, service }),
     declaration: new ClusterDeclaration(access, deps, creation),
   }
 }

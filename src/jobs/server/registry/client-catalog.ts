@@ -3,6 +3,7 @@
  * needs it, and leaves all upkeep to the nodes: it polls nothing, and sends no scheduled messages.
  */
 
+import type { QueueTriggers } from './queue-catalog.ts'
 import type { Env } from '../../../core/base/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { Keyring } from '../../encryption/index.ts'
@@ -67,6 +68,10 @@ export class ClientCatalog implements QueueCatalog {
     // The queue may have been created after the shared lookup began, but before this call.
     if (running !== undefined && !this.#queues.has(name))
       await this.#lookupOf(name, withCounts).done
+  }
+
+  triggers(): Promise<readonly QueueTriggers[]> {
+    return this.#deps.store.tables.triggers()
   }
 
   async lookForAll(): Promise<void> {

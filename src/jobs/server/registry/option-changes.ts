@@ -8,11 +8,15 @@ import { queueConfig } from '../front/config.ts'
  */
 const DECLARED_BACKOFF_SECONDS = 5
 
-/** Returns the options of a declaration, with back-off for a queue that has none. */
+/**
+ * Returns the options of a declaration, with back-off for a queue that has none. A declaration sets
+ * only the first triggers of a workflow, and the leases of its workers decide from then on.
+ */
 export function withDeclaredDefaults(
-  given: Partial<QueueConfig>,
+  declared: Partial<QueueConfig>,
   current?: QueueConfig,
 ): Partial<QueueConfig> {
+  const given = current?.triggers ? { ...declared, triggers: undefined } : declared
   if (given.retry_backoff_seconds != null || (current?.retry_backoff_seconds ?? 0) > 0) return given
   return { ...given, retry_backoff_seconds: DECLARED_BACKOFF_SECONDS }
 }

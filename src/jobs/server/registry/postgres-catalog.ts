@@ -3,6 +3,7 @@
  * of queues, and keeps one object for each. It sees its own changes immediately.
  */
 
+import type { QueueTriggers } from './queue-catalog.ts'
 import { type Cancel, DutyCycle, type LogScope } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
@@ -315,6 +316,10 @@ export class PostgresCatalog implements QueueCatalog {
     return this.#queues.has(name) || this.open.isClosed || isElsewhere?.() === true
       ? this.#lookups.behindOthers(name)
       : this.#lookups.waitFor(name, this.reload())
+  }
+
+  triggers(): Promise<readonly QueueTriggers[]> {
+    return this.#store.triggers()
   }
 
   async lookForAll(): Promise<void> {

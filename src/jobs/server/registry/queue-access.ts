@@ -3,6 +3,7 @@
  * that a process without a fabric needs. A node uses the subclass in serving/fabric-access.ts.
  */
 
+import type { QueueTriggers } from './queue-catalog.ts'
 import {
   type DefaultFlags,
   type DefaultsRelease,
@@ -172,6 +173,24 @@ export class QueueAccess {
       node: this.#host.nodeId(),
       ask: (_asked, _kwargs, run) => run(queue),
     }))
+  }
+
+  /** Returns the triggers of all workflows of this cluster, reachable or not. */
+  async triggers(): Promise<QueueTriggers[]> {
+    return [...(await this.#queues.triggers())]
+  }
+
+  /** Like {@link isListed}, but the queues of other clusters do not count. */
+  isInCluster(name: string): boolean {
+    return this.#queues.get(name) !== undefined
+  }
+
+  /**
+   * Delays the result of a change until linked nodes know about it, because the caller's next
+   * request may go to one of them.
+   */
+  onceKnown<T>(result: T): T | Promise<T> {
+    return result
   }
 
   /** Returns whether the caller may make its call on a queue that it has not named. */

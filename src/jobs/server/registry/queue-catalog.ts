@@ -26,6 +26,8 @@ export interface QueueCatalog {
   lookFor?(name: string, isElsewhere?: () => boolean): Promise<void> | undefined
   /** Opens the queues that other nodes have created. It is set by the same catalogs. */
   lookForAll?(): Promise<void>
+  /** Reads the triggers from the database. It is set by the same catalogs. */
+  triggers?(): Promise<readonly QueueTriggers[]>
   create(name: string, given?: Partial<QueueConfig>): MaybePromise<boolean>
   update(name: string, given: OptionsToSet): MaybePromise<QueueOptionChanges | undefined>
   remove(name: string): MaybePromise<boolean>
@@ -41,6 +43,12 @@ export interface QueueCatalog {
   findSchedule(name: string, schedule: string): MaybePromise<FoundSchedule | undefined>
   schedulesOf(name: string): QueueSchedule[]
   close(): void
+}
+
+/** The name of a queue, and its option `triggers`. */
+export interface QueueTriggers {
+  readonly name: string
+  readonly triggers: string
 }
 
 export interface FoundSchedule {

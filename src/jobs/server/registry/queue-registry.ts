@@ -3,6 +3,7 @@
  * the same on every storage, because a {@link QueueCatalog} stores the definitions. The only case
  * in which it creates a queue implicitly is a send to an unknown name, if the preset allows that.
  */
+import type { QueueTriggers } from './queue-catalog.ts'
 import { copyValue, errorLine } from '../../../core/wire/index.ts'
 import type {
   QueueConfig,
@@ -73,6 +74,13 @@ export class QueueRegistry {
   async listCurrent(): Promise<readonly Queue[]> {
     await this.#catalog.lookForAll?.()
     return this.list()
+  }
+
+  async triggers(): Promise<readonly QueueTriggers[]> {
+    return (
+      this.#catalog.triggers?.() ??
+      this.list().flatMap(({ config: { triggers }, name }) => (triggers ? { name, triggers } : []))
+    )
   }
 
   /** How long this node keeps ended jobs, unless a queue has its own limits. */

@@ -3,6 +3,7 @@
  * Otherwise the call goes to the node that has it.
  */
 
+import type { QueueTriggers } from '../registry/queue-catalog.ts'
 import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import { commands, JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
@@ -70,6 +71,7 @@ export class FabricAccess extends QueueAccess {
   /** Set only if the node is one of several processes, which a reload replaces. */
   readonly #replaced: ReplacedProcess | undefined
   #outputLinks: OutputLinks | undefined
+  #caughtUp: Promise<unknown> | undefined
 
   constructor(deps: QueueFunctionsDeps) {
     super(deps.host, deps.queues)
@@ -102,11 +104,37 @@ export class FabricAccess extends QueueAccess {
     return anywhere.send(name, payload, init, (queue) => host.visibility.shows(queue, caller))
   }
 
-  /** A stored queue whose node is down counts until it is deleted or given up. */
   override async allQueues(call: Call): Promise<QueueLocation[]> {
-    const { anywhere, host, queues } = this.#deps
     await this.joined?.fabric.synced()
     const own = await super.allQueues(call)
+    return [
+      ...own,
+      ...this.#otherQueues().map(({ entry, problem }) => this.#locationOf(entry, problem)),
+    ]
+  }
+
+  override async triggers(): Promise<QueueTriggers[]> {
+    // A node that has just started must first learn of the other nodes' queues.
+    this.#caughtUp ??= this.joined?.catchUp()
+    await this.#caughtUp
+    const isReplica = this.#deps.claims === undefined
+    const others = this.#otherQueues().flatMap(({ entry: { metadata, queue_name: name } }) =>
+      typeof metadata.triggers !== 'string' || (isReplica && metadata.shared_id !== undefined)
+        ? []
+        : { name, triggers: metadata.triggers },
+    )
+    return [...others, ...(await super.triggers())]
+  }
+
+  override isInCluster(name: string): boolean {
+    const isReachable = ({ cluster_id, node_id }: QueueEntry) =>
+      cluster_id === this.clusterId && this.problemOf(node_id) === undefined
+    return super.isInCluster(name) || this.announced(name).some(isReachable)
+  }
+
+  /** A stored queue whose node is down counts until it is deleted or given up. */
+  #otherQueues(): { readonly entry: QueueEntry; readonly problem: string | undefined }[] {
+    const { anywhere, host, queues } = this.#deps
     const absent = this.joined?.absent
     const known = [...anywhere.discover(), ...(absent?.forgotten() ?? []).map(({ entry }) => entry)]
     const entries = [...new Set(known.map(({ queue_name }) => queue_name))]
@@ -117,10 +145,9 @@ export class FabricAccess extends QueueAccess {
       .filter(({ entry }) => entry.cluster_id === this.clusterId && entry.node_id !== host.nodeId())
       .filter(({ entry }) => queueOf(entry) !== queues.get(entry.queue_name)?.shared?.id)
     // If several nodes share a queue, one reachable node represents them all.
-    const others = [...Map.groupBy(entries, ({ entry }) => queueOf(entry)).values()].flatMap(
+    return [...Map.groupBy(entries, ({ entry }) => queueOf(entry)).values()].flatMap(
       (same) => same.find(({ problem }) => problem === undefined) ?? same.slice(0, 1),
     )
-    return [...own, ...others.map(({ entry, problem }) => this.#locationOf(entry, problem))]
   }
 
   #locationOf(entry: QueueEntry, problem?: string): QueueLocation {
@@ -167,11 +194,7 @@ export class FabricAccess extends QueueAccess {
     if (refusal !== undefined) throw new QueueSenderError(fun, viewerCluster, refusal)
   }
 
-  /**
-   * Delays the result of a change until linked nodes know about it, because the caller's next
-   * request may go to one of them.
-   */
-  onceKnown<T>(result: T): T | Promise<T> {
+  override onceKnown<T>(result: T): T | Promise<T> {
     return this.joined?.synced()?.then(() => result) ?? result
   }
 

@@ -146,6 +146,15 @@ export class PostgresQueueTables {
     return rows.map(({ name }) => name)
   }
 
+  triggers(): Promise<readonly { readonly name: string; readonly triggers: string }[]> {
+    return queues.listTriggers(this.#query, { cluster: this.#deps.cluster })
+  }
+
+  /** Adds groups of prepared rows. Resolves with null if the queue has been deleted. */
+  async sendPrepared(id: string, rows: string): Promise<boolean[] | null> {
+    return JSON.parse((await queues.sendPrepared(this.#query, { id, rows }))[0]?.answer ?? 'null')
+  }
+
   /** Creates a queue. Resolves with false if the name is taken. */
   define(name: string, config: string): Promise<boolean> {
     return isOne(queues.createQueue(this.#query, { cluster: this.#deps.cluster, name, config }))

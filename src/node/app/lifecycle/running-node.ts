@@ -477,6 +477,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return this.#env.log.scope('client.api')
   }
 
+  get events(): ServerMethods['events'] {
+    return this.#client.events
+  }
+
   get workflows(): Node['workflows'] {
     return this.#client.workflows
   }

@@ -93,6 +93,7 @@ const SENDING: ReadonlySet<string> = new Set([
   'queue_send_many',
   'queue_job_submit',
   'queue_job_submit_many',
+  'queue_event_send',
 ])
 
 /** Makes one attempt of a call. */

@@ -121,6 +121,12 @@ export class PostgresEngine implements QueueEngine {
       lookFailure: () => this.#pollFailure,
       refresh: () => this.#refresh(),
       prepare: (...args) => this.intake.prepare(...args),
+      sendPrepared: async (prepared) => {
+        const areNew = await store.sendPrepared(id, prepared)
+        if (areNew === null) throw new Error(`queue ${state.name} has been deleted`)
+        this.wakeUps.wakeAllNodes()
+        return areNew
+      },
       slotLine: (options, id) => this.intake.slotLine(options, id),
       waitingOfKey: (options) => this.intake.waitingOfKey(options),
     }

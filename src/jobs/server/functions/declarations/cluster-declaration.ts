@@ -203,7 +203,13 @@ export class ClusterDeclaration {
     changes: QueueDeclared['changes'],
   ): QueueDeclared {
     const id = this.#deps.claims?.idOf(queue.name)
-    return { status, changes, ...this.#access.here(), ...(id !== undefined && { queue_id: id }) }
+    return {
+      status,
+      changes,
+      ...this.#access.here(),
+      ...(id !== undefined && { queue_id: id }),
+      ...(queue.config.triggers && { has_triggers: true }),
+    }
   }
 
   #deferred(reason: string): QueueDeclared {

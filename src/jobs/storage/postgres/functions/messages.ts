@@ -34,6 +34,9 @@ END $$;
 -- abort the application's transaction. Times count from the call and not from now(), which is the
 -- start of that transaction. It sends no notification, because transactions that notify commit one
 -- at a time.
+--
+-- For events, it takes a list of groups of rows. It adds a group only if its first row is new, and
+-- returns a list that says so for each group.
 CREATE OR REPLACE FUNCTION mpreg.send_prepared(queue_id uuid, prepared json) RETURNS json
 LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp ${BY_LOOKUP} AS $$
@@ -47,10 +50,24 @@ DECLARE
   known text;
   claimed text[] := '{}';
   outcome text := 'added';
+  of_event json;
+  are_new boolean[] := '{}';
 BEGIN
   SELECT number INTO to_queue FROM mpreg.queue WHERE id = queue_id FOR KEY SHARE;
   IF NOT FOUND THEN
     RETURN NULL;
+  END IF;
+  IF json_typeof(prepared) = 'array' THEN
+    FOR of_event IN SELECT json_array_elements(prepared) LOOP
+      outcome := CASE WHEN of_event->0 IS NULL THEN 'repeated'
+        ELSE mpreg.send_prepared(queue_id, of_event->0)->>'outcome' END;
+      are_new := are_new || (outcome = 'added');
+      CONTINUE WHEN outcome <> 'added';
+      PERFORM mpreg.send_prepared(queue_id, one)
+      FROM json_array_elements(of_event) WITH ORDINALITY AS rows (one, place)
+      WHERE place > 1;
+    END LOOP;
+    RETURN to_json(are_new);
   END IF;
   SELECT *, "isJob" AS is_job INTO given FROM json_to_record(prepared) AS members (
     id text, topic text, rank bigint, key text, "fairKey" text, "replaceKey" text, body text,

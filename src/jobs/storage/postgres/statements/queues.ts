@@ -80,6 +80,13 @@ export const listQueueNames = statement<{ cluster: string }, { name: string }>(`
   WHERE cluster = @cluster
   ORDER BY name`)
 
+export const listTriggers = statement<{ cluster: string }, { name: string; triggers: string }>(`
+  SELECT name, config::json->>'triggers' AS triggers FROM mpreg.queue
+  WHERE cluster = @cluster AND strpos(config::text, '"triggers":"') > 0`)
+
+export const sendPrepared = statement<{ id: string; rows: string }, { answer: string | null }>(`
+  SELECT mpreg.send_prepared(@id::uuid, @rows::text::json)::text AS answer`)
+
 /** Lists a few of the clusters that have queues, beginning with the given one. */
 export const listClusters = statement<{ cluster: string }, { cluster: string }>(`
   SELECT cluster FROM mpreg.queue

@@ -13,7 +13,7 @@ import {
   type RpcRequest,
   userJobId,
 } from '../../../../core/wire/index.ts'
-import { unknownOutput } from '../../../../jobs/wire/index.ts'
+import { EVENTS_QUEUE, unknownOutput } from '../../../../jobs/wire/index.ts'
 
 /** Either the request to run, with the right to call this one function, or the finished answer. */
 export type JobDecision =
@@ -60,6 +60,7 @@ export function decideOnJobs(
     const decide = (known: readonly unknown[]) => readingDecision(request, command, known)
     return hidden instanceof Promise ? hidden.then(decide) : decide(hidden)
   }
+  if (queue === EVENTS_QUEUE) throw forbidden('a user may not send events')
   if (!login.rights.maySubmit(queue))
     throw userRefusal(`submit or cancel jobs of ${queue}`, 'submit')
   if (fun === 'queue_job_cancel') {

@@ -1,0 +1,127 @@
+/**
+ * Gives one event its effects on one workflow. If those depend on which runs are open, the choice
+ * is first stored as a step of the event's job. Only the attempt that is in flight can store it, and
+ * every later attempt follows it. So neither a crash nor a frozen process repeats an effect.
+ */
+import { type EventEffect, JOB_PLACE_MAX, type StepRecord } from '../../wire/index.ts'
+import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
+import type { Queue } from '../front/queue.ts'
+import { type Collectors, firstPlaceOf, type Tally } from './collectors.ts'
+import { idOfEvent, noEffect } from './event-jobs.ts'
+import type { DeliveredEvent, TriggeredRuns } from './triggered-runs.ts'
+
+export interface DeliveryParts {
+  readonly queue: Queue
+  readonly runs: TriggeredRuns
+  readonly collectors: Collectors
+}
+
+export interface DeliveryAttempt {
+  readonly event: DeliveredEvent
+  readonly claim: StepClaim
+  /** Unix seconds. */
+  readonly sentAt: number
+}
+
+interface Plan {
+  /** The runs and collectors that the event signals or cancels. */
+  readonly runs: readonly string[]
+  readonly collectors: readonly string[]
+  /** The collector that takes the event as input. */
+  readonly place?: Tally | undefined
+}
+
+const LOST = 'the delivery of the event has timed out, or its job was cancelled'
+
+export async function deliverEvent(
+  parts: DeliveryParts,
+  attempt: DeliveryAttempt,
+): Promise<EventEffect[]> {
+  const { collectors, runs } = parts
+  const { event } = attempt
+  const { cancels, signals, starts, workflow } = event
+  const plan = await planOf(parts, attempt)
+  const effects = signals ? await signalAll(parts, event, plan) : []
+  if (cancels)
+    effects.push(
+      ...(await all([
+        ...plan.runs.map((id) => runs.cancel(event, id)),
+        ...plan.collectors.map((id) => collectors.discard(event, id)),
+      ])),
+    )
+  if (plan.place !== undefined) effects.push(await collect(parts, attempt, plan.place))
+  else if (starts && !signals) effects.push(await runs.start(event, idOfEvent(event.origin)))
+  return effects.length > 0 ? effects : [noEffect(workflow, 'no run of its key is open')]
+}
+
+async function signalAll(
+  { collectors, runs }: DeliveryParts,
+  event: DeliveredEvent,
+  plan: Plan,
+): Promise<EventEffect[]> {
+  const { key, starts, workflow } = event
+  const others = plan.runs.filter((id) => !starts || id !== key)
+  const keep = async (runId: string): Promise<EventEffect[]> =>
+    (await collectors.keep(event, runId))
+      ? [{ workflow, effect: 'collected', runId }]
+      : runs.signal(event, runId)
+  const effects = await all([
+    ...others.map((id) => runs.signal(event, id)),
+    ...plan.collectors.map(keep),
+  ])
+  const needsOwnRun = starts && (effects.length === 0 || others.length < plan.runs.length)
+  return needsOwnRun ? [...effects, await runs.startOrSignal(event)] : effects
+}
+
+/** The planned collector has ended if an operator has cancelled it, or has retried this job. */
+async function collect(
+  { collectors, queue }: DeliveryParts,
+  { claim, event, sentAt }: DeliveryAttempt,
+  planned: Tally,
+): Promise<EventEffect> {
+  const { workflow } = event
+  for (const place of [planned, firstPlaceOf(event)]) {
+    if (await collectors.add(event, place, sentAt))
+      return { workflow, effect: 'collected', runId: place.id }
+    if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
+  }
+  return noEffect(workflow, 'its debounce or batch was cancelled')
+}
+
+async function planOf(
+  parts: DeliveryParts,
+  { claim, event, sentAt }: DeliveryAttempt,
+): Promise<Plan> {
+  const { cancels, signals, starts } = event
+  const collects = (starts?.batch ?? starts?.debounce) !== undefined
+  if (!signals && !cancels && !collects) return { runs: [], collectors: [] }
+  const { steps } = parts.queue.jobs
+  const stored = async (): Promise<Plan | undefined> => {
+    const [list = '[]'] = (await steps.history(claim.id, 0, JOB_PLACE_MAX)).steps
+    return (JSON.parse(list) as StepRecord[])[0]?.result as Plan | undefined
+  }
+  const earlier = claim.attempt > 1 ? await stored() : undefined
+  if (earlier !== undefined) return earlier
+  // Looking at the collectors can start a run, so it comes first.
+  const place = collects ? await parts.collectors.placeFor(event) : undefined
+  const collectors = collects ? [] : (await parts.collectors.open(event)).map(({ id }) => id)
+  const result = { place, collectors, runs: signals || cancels ? await parts.runs.open(event) : [] }
+  const record: StepRecord = {
+    name: 'find runs',
+    kind: 'step',
+    state: 'completed',
+    after: 0,
+    started_at: sentAt,
+    at: sentAt,
+    result,
+  }
+  const plan = (await steps.append(claim, 0, JSON.stringify([record]))) ? result : await stored()
+  if (plan === undefined) throw new Error(LOST)
+  return plan
+}
+
+/** No call may still be under way when the next attempt, or the next event of the lane, begins. */
+async function all(calls: readonly Promise<EventEffect[]>[]): Promise<EventEffect[]> {
+  await Promise.allSettled(calls)
+  return (await Promise.all(calls)).flat()
+}

@@ -1,0 +1,178 @@
+/** Consumes the queue of events, in every node and worker that has it. */
+import { backOff, type Env } from '../../../core/base/index.ts'
+import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
+import {
+  EVENT_HEADER,
+  EVENT_NAME_TAG,
+  EVENTS_QUEUE,
+  type EventOrigin,
+  type EventOutcome,
+  eventOriginIn,
+  QUEUE_WAIT_SECONDS_MAX,
+  type QueueConfig,
+  type ReceivedQueueMessage,
+  tagsIn,
+} from '../../wire/index.ts'
+import type { KnownConsumer } from '../front/counts/known-consumer.ts'
+import type { StepClaim } from '../front/jobs/step-store.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { QueueRegistry } from '../registry/queue-registry.ts'
+import { Collectors, type Tally } from './collectors.ts'
+import { type DeliveryParts, deliverEvent } from './event-delivery.ts'
+import { type EventPayload, TOPICS } from './event-jobs.ts'
+import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
+
+export interface EventDispatcherDeps {
+  readonly env: Env
+  readonly access: QueueAccess
+  readonly queues: QueueRegistry
+  readonly service: RunService
+  /** Lets the doctor know that the queue has a consumer. */
+  asked?(consumer: string): KnownConsumer | undefined
+}
+
+/** The retries last for about a day, and so does the record that recognises a repeated event. */
+export const EVENTS_CONFIG: Partial<QueueConfig> = {
+  max_size: 1_000_000,
+  default_visibility_timeout_seconds: 10,
+  max_retries: 10_000,
+  retry_backoff_seconds: 0.1,
+  retry_backoff_max_seconds: 10,
+  keep_jobs_seconds: 86_400,
+  keep_jobs_max: 100_000,
+}
+
+const RUNNING_MAX = 256
+const EXTENSIONS_PER_TIMEOUT = 3
+const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
+const PASSED_HEADERS = [EVENT_HEADER, 'baggage', 'traceparent', 'tracestate']
+
+export class EventDispatcher {
+  readonly #deps: EventDispatcherDeps
+  readonly #running = new Set<Promise<void>>()
+  /** It is set while a queue is being consumed. */
+  #consuming: AbortController | undefined
+  #stopObserving: (() => void) | undefined
+
+  constructor(deps: EventDispatcherDeps) {
+    this.#deps = deps
+  }
+
+  get isBusy(): boolean {
+    return this.#running.size > 0
+  }
+
+  start(): void {
+    const { queues } = this.#deps
+    const created = (queue: Queue | undefined): void => {
+      if (queue?.name !== EVENTS_QUEUE) return
+      this.#consuming?.abort()
+      this.#consuming = new AbortController()
+      void this.#consume(queue, this.#consuming.signal)
+    }
+    const removed = ({ name }: Queue) => name === EVENTS_QUEUE && this.#consuming?.abort()
+    this.#stopObserving = queues.observe({ created, removed })
+    created(queues.get(EVENTS_QUEUE))
+  }
+
+  /** Resolves when the deliveries that have begun are settled. It never rejects. */
+  async stop(): Promise<void> {
+    this.#stopObserving?.()
+    this.#consuming?.abort()
+    await Promise.all(this.#running)
+  }
+
+  async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
+    const { asked, env, service } = this.#deps
+    const runs = new TriggeredRuns(env, service)
+    const parts = { queue, runs, collectors: new Collectors(env.clock, queue, runs) }
+    const subscriberId = `dispatcher_${env.random.ulid()}`
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        while (this.#running.size >= RUNNING_MAX) await Promise.race(this.#running)
+        const max = RUNNING_MAX - this.#running.size
+        const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
+        const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
+        for (const message of messages) this.#begin(parts, subscriberId, message, signal)
+        failures = 0
+        // In memory, no call waits for I/O, so the event loop needs a turn.
+        if (queue.shared === undefined || messages.length === 0)
+          await new Promise<void>((resolve) => env.timers.after(0, resolve))
+      } catch (error) {
+        // An outage of the storage is reported elsewhere.
+        env.log.scope('queue').debug(`events not received ${errorLine(error)}`)
+        await backOff(env, ++failures, signal).catch(() => {})
+      }
+    }
+  }
+
+  #begin(
+    parts: DeliveryParts,
+    consumer: string,
+    message: ReceivedQueueMessage,
+    signal: AbortSignal,
+  ): void {
+    const { attempt, message_id: id, options, token } = message
+    const { queue } = parts
+    const everyMs = (1000 * options.visibility_timeout_seconds) / EXTENSIONS_PER_TIMEOUT
+    const extend = async () =>
+      signal.aborted ? stopExtending() : queue.extend(id, consumer, { attempt, token })
+    const stopExtending = this.#deps.env.timers.every(everyMs, () => void extend().catch(() => {}))
+    const running: Promise<void> = this.#handle(parts, { id, consumer, attempt, token }, message)
+      .catch((error: unknown) => {
+        const requeue = !FINAL_ERRORS.includes(thrownClassOf(error) ?? Object(error).name)
+        return queue.durably.reject(id, consumer, {
+          attempt,
+          token,
+          requeue,
+          detail: errorLine(error),
+        })
+      })
+      // The delivery times out if it cannot be settled.
+      .catch(() => {})
+      .then(() => {
+        stopExtending()
+        this.#running.delete(running)
+      })
+    this.#running.add(running)
+  }
+
+  async #handle(
+    parts: DeliveryParts,
+    claim: StepClaim,
+    message: ReceivedQueueMessage,
+  ): Promise<unknown> {
+    const { collectors, queue } = parts
+    const { attempt, consumer, id, token } = claim
+    const event = eventOriginIn(message.options.headers)
+    if (event === undefined)
+      throw new UndeliverableEventError('this message is no event: use events.send')
+    if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
+    if (message.topic === TOPICS.quiet) {
+      await collectors.quiet(message.payload.parse() as Tally)
+      return queue.durably.acknowledge(id, consumer, attempt, token)
+    }
+    const outcome: EventOutcome =
+      message.topic === TOPICS.collector
+        ? { event, effects: await collectors.startRun(id) }
+        : await outcomeOf(parts, claim, message, event)
+    return queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
+  }
+}
+
+async function outcomeOf(
+  parts: DeliveryParts,
+  claim: StepClaim,
+  { created_at: sentAt, options, payload }: ReceivedQueueMessage,
+  origin: EventOrigin,
+): Promise<EventOutcome> {
+  const { delivery, others, skipped = [] } = payload.parse() as EventPayload
+  const { [EVENT_NAME_TAG]: _, ...tags } = tagsIn(options.headers) ?? {}
+  const headers = Object.fromEntries(
+    Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
+  )
+  const event = delivery && { ...delivery, origin, tags, headers }
+  const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
+  return { event: origin, effects: [...effects, ...skipped], others }
+}

@@ -1,0 +1,147 @@
+/** Turns an event into the jobs that carry it to its workflows. It stores nothing. */
+import { encodeJson, ownerOfJob, RawJson } from '../../../core/wire/index.ts'
+import {
+  EVENT_HEADER,
+  EVENT_NAME_TAG,
+  EVENTS_QUEUE,
+  type EventEffect,
+  type EventOrigin,
+  type OutgoingEvent,
+  type QueueSendOptions,
+  type StoredTrigger,
+  type Tags,
+  type TriggeredStart,
+} from '../../wire/index.ts'
+import { isMessageId } from '../front/config.ts'
+import { jobOptions } from '../front/jobs/job-store.ts'
+import { withTagsHeader } from '../front/tag-options.ts'
+import { digestOf } from '../registry/publication-key.ts'
+
+export interface WorkflowTrigger extends StoredTrigger {
+  readonly workflow: string
+}
+
+/** What an event is to do to one workflow. It is decided at the send, so no deploy changes it. */
+export interface Delivery extends Pick<WorkflowTrigger, 'cancels' | 'signals' | 'workflow'> {
+  /** The value of the key, in the form of an id. */
+  readonly key?: string | undefined
+  /** Its `fairKey` is the value of that field. */
+  readonly starts?: Omit<TriggeredStart, 'where'> | undefined
+  readonly data: unknown
+}
+
+/** The payload of a job of an event. */
+export interface EventPayload {
+  readonly delivery?: Delivery | undefined
+  /** Only the first job has these two. */
+  readonly skipped?: readonly EventEffect[]
+  readonly others?: readonly string[]
+}
+
+export interface EventJob {
+  readonly id: string
+  readonly topic: string
+  readonly payload: RawJson
+  readonly options: QueueSendOptions
+}
+
+/** The topics of the messages in the queue of events. */
+export const TOPICS = { event: 'event', collector: 'collector', quiet: 'quiet' } as const
+const DIGEST_CHARACTERS = 32
+const FAIR_KEY_CHARACTERS_MAX = 255
+
+/**
+ * Returns at least one job. The id of the first depends only on the event's name and id, so that
+ * job recognises a repeat.
+ * @throws {QueueOptionError} If the tags are invalid.
+ */
+export function jobsOfEvent(
+  event: OutgoingEvent,
+  triggers: readonly WorkflowTrigger[],
+): EventJob[] {
+  const { chain, data = null, id, name, tags } = event
+  const matches = triggers.map((trigger) => match(trigger, data))
+  const skipped = matches.filter((one) => 'effect' in one)
+  const [first, ...rest] = matches.filter((one) => 'data' in one)
+  const headers = { ...event.headers, [EVENT_HEADER]: JSON.stringify({ name, id, chain }) }
+  const job = (jobId: string, payload: EventPayload, more?: Tags): EventJob => ({
+    id: jobId,
+    topic: TOPICS.event,
+    payload: new RawJson(encodeJson(payload)),
+    options: jobOptions({
+      ...withTagsHeader(EVENTS_QUEUE, { headers, tags: { ...tags, ...more } }),
+      order_key: payload.delivery && isOrdered(payload.delivery) ? laneOf(payload.delivery) : null,
+    }),
+  })
+  const others = rest.map((delivery) =>
+    job(shortDigest([name, id, delivery.workflow]), { delivery }),
+  )
+  const own = { delivery: first, skipped, others: others.map((one) => one.id) }
+  return [job(idOfEvent(event), own, { [EVENT_NAME_TAG]: name }), ...others]
+}
+
+/** Returns the id of an event's first job, which is also the id of the runs that it starts. */
+export function idOfEvent({ id, name }: EventOrigin): string {
+  return asId(`${name}~${id}`)
+}
+
+/** Names a workflow with a key. The events of one lane take effect one at a time, in order. */
+export function laneOf({ key = '', workflow }: Delivery): string {
+  return asId(`${workflow.replace(/[%:]/g, encodeURIComponent)}:${key}`)
+}
+
+export function shortDigest(value: unknown): string {
+  return digestOf(value).slice(0, DIGEST_CHARACTERS)
+}
+
+function isOrdered({ key, starts }: Delivery): boolean {
+  return (key ?? starts?.batch ?? starts?.debounce) !== undefined
+}
+
+/** Text from a request must not become an id that names a user, or that is reserved. */
+function asId(text: string): string {
+  const fits = isMessageId(text) && ownerOfJob(text) === undefined && !text.startsWith('mpreg-')
+  return fits ? text : shortDigest(text)
+}
+
+/** No reason quotes a value of the event. */
+function match(trigger: WorkflowTrigger, data: unknown): Delivery | EventEffect {
+  const { cancels, signals, workflow } = trigger
+  const { fairKey, where = {}, ...start } = trigger.starts ?? {}
+  const differing = Object.keys(where).find((field) => valueAt(data, field) !== where[field])
+  if (differing !== undefined && !signals && !cancels)
+    return noEffect(workflow, `the field '${differing}' is not ${JSON.stringify(where[differing])}`)
+  const key = keyAt(data, trigger.key)
+  if (key === undefined && trigger.key !== undefined)
+    return noEffect(workflow, `the event has no string or number in its key field '${trigger.key}'`)
+  const starts =
+    trigger.starts && differing === undefined
+      ? { ...start, fairKey: keyAt(data, fairKey)?.slice(0, FAIR_KEY_CHARACTERS_MAX) }
+      : undefined
+  return {
+    workflow,
+    key: key && asId(key),
+    starts,
+    signals,
+    cancels,
+    data: starts || signals ? data : null,
+  }
+}
+
+export function noEffect(workflow: string, reason: string): EventEffect {
+  return { workflow, effect: 'none', runId: null, reason }
+}
+
+function keyAt(data: unknown, field: string | undefined): string | undefined {
+  const value = field === undefined ? undefined : valueAt(data, field)
+  const isKey = value !== '' && ['string', 'number', 'bigint'].includes(typeof value)
+  return isKey ? String(value) : undefined
+}
+
+function valueAt(data: unknown, field: string): unknown {
+  const member = (value: unknown, name: string): unknown =>
+    typeof value === 'object' && value !== null && Object.hasOwn(value, name)
+      ? (value as Record<string, unknown>)[name]
+      : undefined
+  return member(data, field) ?? field.split('.').reduce(member, data)
+}

@@ -1,0 +1,46 @@
+/** Finds the triggers of all workflows by the name of an event. */
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import { readTriggers } from '../../wire/index.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import type { WorkflowTrigger } from './event-jobs.ts'
+
+export type TriggersByEvent = ReadonlyMap<string, readonly WorkflowTrigger[]>
+
+export class TriggerTable {
+  readonly #access: QueueAccess
+  #known: { readonly text: string; readonly triggers: TriggersByEvent } | undefined
+  #reading: Promise<unknown> = Promise.resolve()
+  /** The read that has not begun yet. It serves every caller that asks until then. */
+  #next: Promise<TriggersByEvent> | undefined
+
+  constructor(access: QueueAccess) {
+    this.#access = access
+  }
+
+  /** The answer has every trigger that was declared before the call, also through a replica. */
+  read(): Promise<TriggersByEvent> {
+    if (this.#next !== undefined) return this.#next
+    this.#next = this.#reading.then(() => {
+      this.#next = undefined
+      return this.#read()
+    })
+    this.#reading = this.#next.catch(() => {})
+    return this.#next
+  }
+
+  async #read(): Promise<TriggersByEvent> {
+    const stored = (await this.#access.triggers()).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const text = JSON.stringify(stored)
+    if (this.#known?.text === text) return this.#known.triggers
+    // Before a merge, two queues can have the same name.
+    const all = new Map<string, WorkflowTrigger>()
+    for (const { name, triggers } of stored) {
+      const workflow = workflowOfQueue(name)
+      if (workflow === undefined) continue
+      for (const one of readTriggers(triggers) ?? [])
+        all.set(`${one.event} ${workflow}`, { ...one, workflow })
+    }
+    this.#known = { text, triggers: Map.groupBy(all.values(), ({ event }) => event) }
+    return this.#known.triggers
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * Finds, starts, signals and cancels the runs of one workflow and key, wherever its queue is. Each
+ * change has an id that follows from its event, so repeating it changes nothing.
+ */
+import type { SubmitAnswer } from '../jobs/node-jobs.ts'
+import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
+import { backoffMs, type Env } from '../../../core/base/index.ts'
+import { MpregError, type QueueRefusalCode, workflowQueue } from '../../../core/wire/index.ts'
+import {
+  ERASED_REFUSAL,
+  EVENT_KEY_TAG,
+  type EventEffect,
+  type EventOrigin,
+  GENERATED_SIGNAL_ID,
+  isOpenJob,
+  type JobPage,
+  type JobQuery,
+  type JobState,
+  type QueueKwargs,
+  type QueueOperationName,
+  type QueueOutput,
+  type Tags,
+} from '../../wire/index.ts'
+import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
+
+/** An event on its way to one workflow. */
+export interface DeliveredEvent extends Delivery {
+  readonly origin: EventOrigin
+  readonly tags: Tags
+  /** The headers that a run gets from the event, such as those of its trace. */
+  readonly headers: Readonly<Record<string, string>>
+}
+
+/** The method of `JobService` through which events reach runs. */
+export interface RunService {
+  call<Name extends QueueOperationName>(
+    name: Name,
+    kwargs: QueueKwargs<Name>,
+    context: { readonly timeoutMs: number },
+  ): Promise<QueueOutput<Name>>
+}
+
+/** Another attempt would fail in the same way, so the job becomes a dead letter. */
+export class UndeliverableEventError extends MpregError {
+  override readonly name = 'UndeliverableEventError'
+  readonly code = 'event_undeliverable'
+}
+
+interface CancelAnswer {
+  readonly cancelled: boolean
+  readonly state: JobState
+}
+
+const CALL = { timeoutMs: 15_000 }
+const RUNS_PER_KEY_MAX = 500
+const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode>([
+  'duplicate_message',
+  'message_too_large',
+  'queue_not_fair',
+])
+const ENDING_POLLS = { initialMs: 5, maxMs: 500 }
+const ENDING_TRIES = 30
+
+export class TriggeredRuns {
+  readonly #env: Env
+  readonly #service: RunService
+
+  constructor(env: Env, service: RunService) {
+    this.#env = env
+    this.#service = service
+  }
+
+  /** Returns the open runs that a trigger has started for the key, or whose id is the key. */
+  async open(event: DeliveredEvent): Promise<string[]> {
+    const { key, workflow } = event
+    const list = (filter: JobQuery) =>
+      this.#service.call(
+        'queue_job_list',
+        {
+          queue_name: workflowQueue(workflow),
+          query: { ...filter, open: true, limit: RUNS_PER_KEY_MAX },
+        },
+        CALL,
+      ) as Promise<JobPage>
+    const tags = { [EVENT_KEY_TAG]: laneOf(event) }
+    const [named, first] = await Promise.all([list({ id: key }), list({ tags })])
+    const runs = [...first.jobs]
+    for (let { cursor } = first; cursor !== null && runs.length <= RUNS_PER_KEY_MAX; ) {
+      const page = await list({ tags, cursor })
+      runs.push(...page.jobs)
+      cursor = page.cursor
+    }
+    if (runs.length > RUNS_PER_KEY_MAX)
+      throw new UndeliverableEventError(
+        `workflow '${workflow}' has more than ${RUNS_PER_KEY_MAX} open runs of this key; cancel some, and then retry this job, or choose a narrower key`,
+      )
+    return [...new Set([...named.jobs, ...runs].map(({ job_id }) => job_id))]
+  }
+
+  async start(event: DeliveredEvent, runId: string): Promise<EventEffect> {
+    const { data: payload, workflow } = event
+    const kwargs = {
+      ...address(event, runId),
+      payload,
+      options: optionsOf(event),
+      must_exist: true,
+    }
+    const answer = (await this.#service.call('queue_job_submit', kwargs, CALL)) as SubmitAnswer
+    return refusalIn(workflow, answer) ?? { workflow, effect: 'started', runId }
+  }
+
+  /** The run has the key as its id, so it cannot end without this event or a successor. */
+  async startOrSignal(event: DeliveredEvent): Promise<EventEffect> {
+    const { random, timers } = this.#env
+    const { data: payload, key: runId = '', workflow } = event
+    const kwargs = {
+      ...address(event, runId),
+      ...signalOf(event),
+      payload,
+      options: optionsOf(event),
+    }
+    for (let tries = 1; tries <= ENDING_TRIES; tries++) {
+      const answer = (await this.#service.call(
+        'queue_job_start_or_signal',
+        kwargs,
+        CALL,
+      )) as StartOrSignalAnswer
+      const effect = answer.is_new ? 'started' : 'signalled'
+      if (!answer.is_ending) return refusalIn(workflow, answer) ?? { workflow, effect, runId }
+      await new Promise<void>((resolve) =>
+        timers.after(backoffMs(ENDING_POLLS, tries, random.next()), resolve),
+      )
+    }
+    throw new Error(`the previous run of workflow '${workflow}' for this key is still ending`)
+  }
+
+  /** Resolves with no effect if the run has ended. */
+  async signal(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
+    const kwargs = { ...address(event, runId), ...signalOf(event) }
+    const { state } = await this.#service.call('queue_job_signal', kwargs, CALL)
+    return isOpenJob(state as JobState)
+      ? [{ workflow: event.workflow, effect: 'signalled', runId }]
+      : []
+  }
+
+  async cancel(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
+    const kwargs = { ...address(event, runId), reason: cancellationReason(event) }
+    const { cancelled, state } = (await this.#service.call(
+      'queue_job_cancel',
+      kwargs,
+      CALL,
+    )) as CancelAnswer
+    return cancelled || state === 'cancelled'
+      ? [{ workflow: event.workflow, effect: 'cancelled', runId }]
+      : []
+  }
+}
+
+export function cancellationReason({ origin }: DeliveredEvent): string {
+  return `event '${origin.name}' has arrived`
+}
+
+/** A run remembers ids with this prefix through many generations. */
+export function signalIdOf({ origin }: DeliveredEvent): string {
+  return GENERATED_SIGNAL_ID + shortDigest([origin.name, origin.id])
+}
+
+function address({ workflow }: DeliveredEvent, runId: string) {
+  return { queue_name: workflowQueue(workflow), job_id: runId }
+}
+
+function signalOf(event: DeliveredEvent) {
+  return { name: event.origin.name, value: event.data, signal_id: signalIdOf(event) }
+}
+
+function optionsOf(event: DeliveredEvent): object {
+  const { headers, key, starts } = event
+  const tags = key === undefined ? event.tags : { ...event.tags, [EVENT_KEY_TAG]: laneOf(event) }
+  return { headers, tags, fair_key: starts?.fairKey, run_timeout_ms: starts?.timeoutMs }
+}
+
+/** Any other taken id belongs to a run that an earlier attempt has started, and that is pruned. */
+function refusalIn(
+  workflow: string,
+  { error_code: code, error_message: text }: SubmitAnswer,
+): EventEffect | undefined {
+  if (text?.includes(ERASED_REFUSAL)) return noEffect(workflow, 'its run was erased')
+  if (text === null || code === 'id_taken') return undefined
+  const message = `workflow '${workflow}' has refused the run: ${text}`
+  throw FINAL_REFUSALS.has(code) ? new UndeliverableEventError(message) : new Error(message)
+}

@@ -1,0 +1,179 @@
+/** The operation with which an application sends events. */
+import { optionRules as is, type OptionRules, optionProblem } from '../../../core/base/index.ts'
+import type { Call } from '../../../core/rpc/calls.ts'
+import {
+  encodeJson,
+  InvalidOptionError,
+  RpcError,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
+import {
+  CHAIN_NAMES_MAX,
+  EVENT_KEY_TAG,
+  EVENT_NAME_TAG,
+  EVENTS_PER_CALL_MAX,
+  EVENTS_QUEUE,
+  type EventChain,
+  type EventsAnswer,
+  eventName,
+  JOB_RESULT_CHARACTERS_MAX,
+  type OutgoingEvent,
+  TAGS_MAX,
+  tagsProblem,
+  WORKFLOWS_PER_EVENT_MAX,
+} from '../../wire/index.ts'
+import { idOfEvent, jobsOfEvent } from '../events/event-jobs.ts'
+import {
+  EventRefusedError,
+  type PlannedEvent,
+  prepareEvents,
+  storeEvents,
+} from '../events/store-events.ts'
+import { type TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
+import type { Queue } from '../front/queue.ts'
+import type { QueueAccess } from '../registry/queue-access.ts'
+import { type Operation, operation } from './operation.ts'
+
+const ID_CHARACTERS_MAX = 1_000
+/** These two bound one transaction. Each workflow gets its own copy of an event. */
+const COPIES_MAX = 10_000
+const CHARACTERS_MAX = 8_000_000
+
+const RULES: OptionRules<OutgoingEvent> = {
+  name: eventName,
+  id: {
+    holds: (value) =>
+      typeof value === 'string' && value !== '' && value.length <= ID_CHARACTERS_MAX,
+    wanted: `a string of 1 to ${ID_CHARACTERS_MAX} characters`,
+  },
+  data: is.anything,
+  tags: is.object,
+  headers: is.object,
+  chain: { holds: isChain, wanted: 'an object with a length and a list of workflows' },
+  is_unique: is.flag,
+}
+
+/** @param declareQueue It is undefined in a client that cannot create queues. */
+export function eventOperation(
+  access: QueueAccess,
+  declareQueue?: () => Promise<unknown>,
+): Operation {
+  const table = new TriggerTable(access)
+
+  async function send(
+    queue: Queue,
+    events: readonly OutgoingEvent[],
+    call: Call,
+    { prepares }: { readonly prepares: boolean },
+  ): Promise<EventsAnswer> {
+    const planned = plan(access, await table.read(), events, call)
+    const { shared } = queue
+    const answer = (areNew: readonly boolean[]) =>
+      events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
+    try {
+      if (!prepares) return { events: answer(await storeEvents(queue, planned)) }
+      const row = shared ? await prepareEvents(queue, shared, planned) : null
+      return { events: answer([]), queue_id: shared?.id ?? null, row }
+    } catch (error) {
+      if (!(error instanceof EventRefusedError)) throw error
+      return { events: [], refusal: { code: error.refusal.code, text: error.message } }
+    }
+  }
+
+  return operation('queue_event_send', ({ events, local_only: isLocal, prepare_only }, call) => {
+    const { user, viewerCluster } = call.caller
+    if (user !== undefined || viewerCluster !== access.clusterId)
+      throw new RpcError({
+        code: 403,
+        message: `only a service of cluster ${access.clusterId} can send its events`,
+      })
+    check(events)
+    return access.whenFound(EVENTS_QUEUE, call, async () => {
+      if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
+        if (declareQueue === undefined)
+          return { events: events.map(() => ({ job_id: null, is_new: true })) }
+        await declareQueue()
+      }
+      const run = (queue: Queue) => send(queue, events, call, { prepares: prepare_only })
+      return access.at(
+        EVENTS_QUEUE,
+        isLocal,
+        call,
+        () => ({ events, prepare_only }),
+        run,
+        access.clusterId,
+      )
+    }) as Promise<unknown>
+  })
+}
+
+function plan(
+  access: QueueAccess,
+  all: TriggersByEvent,
+  events: readonly OutgoingEvent[],
+  call: Call,
+): PlannedEvent[] {
+  const seen = new Set<string>()
+  let [copies, characters] = [0, 0]
+  return events.map((event) => {
+    const triggers = all.get(event.name) ?? []
+    if (triggers.length > WORKFLOWS_PER_EVENT_MAX) throw tooManyWorkflows(event.name)
+    if (!triggers.every(({ workflow }) => access.shows(workflowQueue(workflow), call)))
+      throw new RpcError({
+        code: 403,
+        message: `event '${event.name}' concerns a workflow that this caller may not see`,
+      })
+    const jobs = seen.has(idOfEvent(event)) ? [] : jobsOfEvent(event, triggers)
+    seen.add(idOfEvent(event))
+    copies += jobs.length
+    for (const { payload } of jobs) characters += payload.text.length
+    if (copies > COPIES_MAX || characters > CHARACTERS_MAX)
+      throw new InvalidOptionError(
+        `each workflow gets a copy of its events, and one call may store ${COPIES_MAX} copies with ${CHARACTERS_MAX} characters; send fewer or smaller events`,
+      )
+    return { jobs, isUnique: event.is_unique === true }
+  })
+}
+
+function tooManyWorkflows(event: string): InvalidOptionError {
+  return new InvalidOptionError(
+    `event '${event}' can concern at most ${WORKFLOWS_PER_EVENT_MAX} workflows; let one workflow take it, and start the others as its children`,
+  )
+}
+
+function check(events: readonly OutgoingEvent[]): void {
+  if (events.length > EVENTS_PER_CALL_MAX)
+    throw new InvalidOptionError(
+      `one call can send ${EVENTS_PER_CALL_MAX} events, and this one has ${events.length}; divide the list`,
+    )
+  for (const [at, event] of events.entries()) {
+    const problem =
+      optionProblem('an event', { name: null, id: null, ...(event as object) }, RULES) ??
+      contentProblem(event)
+    if (problem !== undefined)
+      throw new InvalidOptionError(
+        events.length > 1 ? `at index ${at} of the list: ${problem}` : problem,
+      )
+  }
+}
+
+function contentProblem({ data = null, name, tags = {} }: OutgoingEvent): string | undefined {
+  const { length } = encodeJson(data)
+  if (length > JOB_RESULT_CHARACTERS_MAX)
+    return `event '${name}' has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}; send a reference to the data`
+  if (EVENT_KEY_TAG in tags || EVENT_NAME_TAG in tags)
+    return `the tags ${EVENT_KEY_TAG} and ${EVENT_NAME_TAG} are reserved`
+  if (Object.keys(tags).length >= TAGS_MAX)
+    return `event '${name}' can have at most ${TAGS_MAX - 1} tags, including inherited ones, because its key takes one`
+  return tagsProblem(tags)
+}
+
+function isChain(given: unknown): boolean {
+  const { length, workflows } = Object(given) as EventChain
+  return (
+    is.count.holds(length) &&
+    Array.isArray(workflows) &&
+    workflows.length <= CHAIN_NAMES_MAX &&
+    workflows.every(is.text.holds)
+  )
+}

@@ -1,0 +1,76 @@
+/** Events, their effects, and the names under which queues store them. */
+import type { Tags } from './tags.ts'
+
+/** This queue is the outbox. It has one job for each workflow that an event concerns. */
+export const EVENTS_QUEUE = 'mpreg.events'
+/** Holds an {@link EventOrigin} as JSON, on the jobs of an event and on the runs that it starts. */
+export const EVENT_HEADER = 'x-mpreg-event'
+/** The first job of each event has the event's name in this tag. */
+export const EVENT_NAME_TAG = 'mpreg.event'
+/** Runs and batches have their workflow and key in this tag, by which later events find them. */
+export const EVENT_KEY_TAG = 'mpreg.key'
+
+export const EVENTS_PER_CALL_MAX = 1_000
+export const WORKFLOWS_PER_EVENT_MAX = 100
+export const CHAIN_NAMES_MAX = 12
+
+/** The runs that have led to an event, each started by an event of the one before. */
+export interface EventChain {
+  readonly length: number
+  /** The workflows of the latest of those runs, oldest first. */
+  readonly workflows: readonly string[]
+}
+
+export interface EventOrigin {
+  readonly name: string
+  readonly id: string
+  readonly chain?: EventChain | undefined
+}
+
+/** An event as `queue_event_send` takes it. */
+export interface OutgoingEvent extends EventOrigin {
+  readonly data: unknown
+  readonly tags?: Tags | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
+  /** Set if the sender has made up the id, so that no stored event needs to be looked up. */
+  readonly is_unique?: boolean | undefined
+}
+
+export interface EventsAnswer {
+  /** `job_id` is null if no worker has ever declared a trigger, so that nothing was stored. */
+  readonly events: readonly { readonly job_id: string | null; readonly is_new: boolean }[]
+  readonly refusal?: { readonly code: string; readonly text: string }
+  /** These two are the arguments of `mpreg.send_prepared`, for a transaction. */
+  readonly queue_id?: string | null
+  readonly row?: string | null
+}
+
+/** What an event has done to one workflow or run. */
+export interface EventEffect {
+  readonly workflow: string
+  /** `collected` means that a debounce or a batch keeps the event for a run that starts later. */
+  readonly effect: 'started' | 'signalled' | 'cancelled' | 'collected' | 'none'
+  readonly runId: string | null
+  /** Why the effect is `none`. */
+  readonly reason?: string
+}
+
+/** The result of a job in {@link EVENTS_QUEUE}. */
+export interface EventOutcome {
+  readonly event: EventOrigin
+  readonly effects: readonly EventEffect[]
+  /** The first job of an event lists the ids of its other jobs. */
+  readonly others?: readonly string[] | undefined
+}
+
+/** A sender can set the header of a run, so it may contain anything. */
+export function eventOriginIn(
+  headers: Readonly<Record<string, string>> | null | undefined,
+): EventOrigin | undefined {
+  try {
+    const origin = JSON.parse(headers?.[EVENT_HEADER] ?? 'null') as EventOrigin | null
+    return typeof origin?.name === 'string' ? origin : undefined
+  } catch {
+    return undefined
+  }
+}
