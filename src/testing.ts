@@ -217,7 +217,10 @@ export async function createTestFabric(options: TestFabricOptions): Promise<unkn
   const { contract, nodes: topology, settings, start = true } = options
   const deps: FabricDeps<Client> = {
     connect: (dial, given) => connectWith(dial, { ...given, contract }),
-    logged: options.log === undefined ? createMistakePrinter() : undefined,
+    logged:
+      options.log === undefined || options.showStepErrors
+        ? createMistakePrinter(options)
+        : undefined,
   }
   if (typeof topology === 'number')
     return createFabric<Client>(deps, { ...options, nodes: topology })

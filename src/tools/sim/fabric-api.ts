@@ -50,6 +50,10 @@ export interface FabricOptions {
    */
   readonly settings?: SettingsInput | ((index: number) => SettingsInput) | undefined
   readonly network?: SimNetworkOptions | undefined
+  /** The time on the nodes' clocks when the test begins. By default it is 14 November 2023. */
+  readonly startAt?: Date | undefined
+  /** If true, `createTestFabric` prints each distinct error of a step, and not only mistakes. */
+  readonly showStepErrors?: boolean | undefined
   /** Receives the run's log line by line. The same seed always produces a byte-identical log. */
   readonly log?: ((line: string) => void) | undefined
   /**

@@ -7,6 +7,7 @@
  * operation that waits for a result (`start`, `stop`, `call`).
  */
 
+import { InvalidOptionError } from '../../core/wire/index.ts'
 import { defined, type Env, type Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
 import { copyValue, type Problem } from '../../core/wire/index.ts'
@@ -75,6 +76,11 @@ export async function createFabric<C extends SimClient>(
   deps: FabricDeps<C>,
   options: FabricOptions,
 ): Promise<Fabric<C>> {
+  const { startAt } = options
+  if (startAt !== undefined && !(startAt instanceof Date && startAt.getTime() > 0))
+    throw new InvalidOptionError(
+      "startAt must be a Date after 1970, such as new Date('2030-03-29T16:00Z')",
+    )
   // Load the code up front, because nodes cannot read files in virtual time.
   await loadSystems()
   if (options.monitored) await loadMonitoring()
@@ -104,7 +110,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
     this.#options = options
     this.size = options.nodes
     this.seed = options.seed
-    this.#world = new World(options.seed, options.log)
+    this.#world = new World(options.seed, options.log, options.startAt)
     this.network = new ModelledNetwork(this.#world, {
       codecSample: codecSample(options.nodes),
       ...defined(options.network),

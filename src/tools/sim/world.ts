@@ -21,7 +21,7 @@ export interface Fault {
 const FAULTS_MAX = 100
 
 export class World {
-  readonly time = createVirtualTime({ ranDry })
+  readonly time: ReturnType<typeof createVirtualTime>
   /** The faults in order of occurrence. The list is bounded and keeps the earliest ones. */
   readonly faults: Fault[] = []
   readonly seed: number | string
@@ -31,7 +31,11 @@ export class World {
    * @param log Receives each line of the log, without a newline. The same seed always produces a
    *   byte-identical log.
    */
-  constructor(seed: number | string, log?: (line: string) => void) {
+  constructor(seed: number | string, log?: (line: string) => void, startAt?: Date) {
+    this.time = createVirtualTime({
+      ranDry,
+      ...(startAt && { startWall: startAt.getTime() / 1000 }),
+    })
     this.seed = seed
     this.#log = log
   }

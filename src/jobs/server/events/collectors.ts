@@ -1,10 +1,9 @@
 /**
- * Debounces and batches. A collector is a job in the queue of events that is delayed by the
- * longest wait. It keeps the events of one future run as its signals, and has the id of that run.
+ * Debounces and batches. A collector is a job in the queue of events that is suspended until it is
+ * due. It keeps the events of one future run as its signals, and has the id of that run.
  *
- * Collectors, their timers and their events share an order key, so only one acts at a time.
+ * Collectors and their events share an order key, so only one of them acts at a time.
  */
-import type { Clock } from '../../../core/base/index.ts'
 import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import {
@@ -12,10 +11,10 @@ import {
   type EventEffect,
   isOpenJob,
   JOB_STEPS_MAX,
-  type QueueSendOptions,
+  JOB_PLACE_MAX,
   type Tags,
 } from '../../wire/index.ts'
-import type { OutgoingMessage } from '../front/intake.ts'
+import type { StepClaim } from '../front/jobs/step-store.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
@@ -35,6 +34,9 @@ export interface Tally {
   readonly id: string
   readonly count: number
   readonly characters: number
+  /** It is due at the earlier of these times, in Unix seconds on the clock of the storage. */
+  readonly quietAt: number
+  readonly latestAt: number
 }
 
 /** These parts are numbered downwards, so that one short read finds the latest. */
@@ -43,16 +45,15 @@ const TALLY = 'tally/'
 const SEALED = numberedPart(TALLY, 0)
 /** The other half of a job's signals is left for the events that its run receives. */
 const EVENTS_MAX = JOB_STEPS_MAX / 2
+const ROUNDING_SECONDS = 0.001
 const BATCH_CHARACTERS_MAX = 500_000
 const DEBOUNCE_CHARACTERS_MAX = 16_000_000
 
 export class Collectors {
-  readonly #clock: Clock
   readonly #queue: Queue
   readonly #runs: TriggeredRuns
 
-  constructor(clock: Clock, queue: Queue, runs: TriggeredRuns) {
-    this.#clock = clock
+  constructor(queue: Queue, runs: TriggeredRuns) {
     this.#queue = queue
     this.#runs = runs
   }
@@ -74,40 +75,50 @@ export class Collectors {
   }
 
   /** Returns the collector for an event, as it will be with that event. */
-  async placeFor(event: DeliveredEvent): Promise<Tally> {
-    const own = firstPlaceOf(event)
+  async placeFor(event: DeliveredEvent, jobId: string): Promise<Tally> {
     const group = groupOf(event)
-    const open = (await this.open(event, event.tags)).find(({ id }) => id.startsWith(group))
+    const [own, all] = await Promise.all([
+      this.ownPlaceFor(event, jobId),
+      this.open(event, event.tags),
+    ])
+    const open = all.find(({ id }) => id.startsWith(group))
     if (open === undefined) return own
     const characters = open.characters + own.characters
     const charactersMax = event.starts?.batch ? BATCH_CHARACTERS_MAX : DEBOUNCE_CHARACTERS_MAX
     if (open.count < countMaxOf(event) && characters <= charactersMax)
-      return { id: open.id, count: open.count + 1, characters }
+      return {
+        ...open,
+        count: open.count + 1,
+        characters,
+        quietAt: Math.max(open.quietAt, own.quietAt),
+      }
     await this.#finish(open.id)
     return own
   }
 
-  /**
-   * @param sentAt The waits count from this time, in Unix seconds.
-   * @returns False if the collector has ended without this event.
-   */
-  async add(event: DeliveredEvent, tally: Tally, sentAt: number): Promise<boolean> {
+  /** Returns the collector that an event opens if it joins no other. */
+  async ownPlaceFor(event: DeliveredEvent, jobId: string): Promise<Tally> {
+    const { maxMs = 0, quietMs = maxMs } = { ...event.starts?.batch, ...event.starts?.debounce }
+    const { submittedMs = 0 } = (await this.#queue.jobs.stored(jobId)) ?? {}
+    return {
+      id: groupOf(event) + shortDigest(event.origin.id),
+      count: 1,
+      characters: encodeJson(event.data).length,
+      quietAt: (submittedMs + quietMs) / 1000,
+      latestAt: (submittedMs + maxMs) / 1000,
+    }
+  }
+
+  /** Resolves with false if the collector has ended without this event. */
+  async add(event: DeliveredEvent, tally: Tally): Promise<boolean> {
     const { count, id } = tally
     const { jobs } = this.#queue
-    const { batch, debounce } = event.starts ?? {}
-    if (count === 1 && (await jobs.reports([id]))[0]?.state === 'unknown') {
-      const options = jobOptions(this.#delayed(event, sentAt, (batch ?? debounce)?.maxMs ?? 0))
-      await this.#send({ id, topic: TOPICS.collector, payload: null, options })
-    }
+    if (count === 1 && (await jobs.reports([id]))[0]?.state === 'unknown')
+      await this.#create(event, id)
     if (!(await this.keep(event, id))) return false
-    await jobs.addParts([
-      { id, name: numberedPart(TALLY, JOB_STEPS_MAX - count), value: JSON.stringify(tally) },
-    ])
+    const name = numberedPart(TALLY, JOB_STEPS_MAX - count)
+    await jobs.addParts([{ id, name, value: JSON.stringify(tally) }])
     if (count >= countMaxOf(event)) await this.#finish(id)
-    else if (debounce !== undefined) {
-      const options = { ...this.#delayed(event, sentAt, debounce.quietMs), replace_key: id }
-      await this.#send({ topic: TOPICS.quiet, payload: tally, options })
-    }
     return true
   }
 
@@ -122,14 +133,21 @@ export class Collectors {
     return [{ workflow: event.workflow, effect: 'cancelled', runId }]
   }
 
-  /** Ends a debounce, unless another event has come since this timer was set. */
-  async quiet({ count, id }: Tally): Promise<void> {
-    const now = await this.#tallyOf(id)
-    if (now === 'sealed' || now.count === count) await this.#finish(id)
+  /** Handles a delivery of a collector. Resolves with undefined if it is not due yet. */
+  async handle(claim: StepClaim): Promise<EventEffect[] | undefined> {
+    const { steps } = this.#queue.jobs
+    const [tally, { is_held: isHeld, now }] = await Promise.all([
+      this.#tallyOf(claim.id),
+      steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim),
+    ])
+    const dueAt = tally === 'sealed' ? 0 : Math.min(tally.quietAt, tally.latestAt)
+    if (isHeld && dueAt <= now + ROUNDING_SECONDS) return this.#startRun(claim.id)
+    await steps.suspend(claim, JOB_PLACE_MAX, dueAt)
+    return undefined
   }
 
   /** Starts the run of a collector. Repeating this changes nothing. */
-  async startRun(id: string): Promise<EventEffect[]> {
+  async #startRun(id: string): Promise<EventEffect[]> {
     const { jobs } = this.#queue
     await jobs.addParts([{ id, name: SEALED, value: '' }])
     const events: DeliveredEvent[] = []
@@ -147,41 +165,29 @@ export class Collectors {
     return [started]
   }
 
-  /** Starts the run before the longest wait is over. */
+  /** Starts the run of a collector that is full. */
   async #finish(id: string): Promise<void> {
     const { jobs } = this.#queue
     if (!(await jobs.reports([id])).some(({ state }) => isOpenJob(state))) return
-    await this.startRun(id)
-    await jobs.cancel(id, 'its run has started before the longest wait was over')
+    await this.#startRun(id)
+    await jobs.cancel(id, 'it is full, and its run has started')
   }
 
   async #tallyOf(id: string): Promise<Tally | 'sealed'> {
     const [latest] = await this.#queue.jobs.parts(id, TALLY, '', 1)
-    if (latest === undefined) return { id, count: 0, characters: 0 }
+    if (latest === undefined) return { id, count: 0, characters: 0, quietAt: 0, latestAt: 0 }
     return latest.name === SEALED ? 'sealed' : JSON.parse(latest.value)
   }
 
-  #delayed(event: DeliveredEvent, sentAt: number, ms: number): QueueSendOptions {
+  async #create(event: DeliveredEvent, id: string): Promise<void> {
     const lane = laneOf(event)
-    const passedSeconds = Math.max(0, this.#clock.wall() - sentAt)
-    return withTagsHeader(this.#queue.name, {
-      headers: event.headers,
-      tags: { ...event.tags, [EVENT_KEY_TAG]: lane },
-      order_key: lane,
-      delay_seconds: Math.max(0, ms / 1000 - passedSeconds),
-    })
+    const tags = { ...event.tags, [EVENT_KEY_TAG]: lane }
+    const options = jobOptions(
+      withTagsHeader(this.#queue.name, { headers: event.headers, tags, order_key: lane }),
+    )
+    const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload: null, options })
+    if (sent.error_message !== null) throw new Error(sent.error_message)
   }
-
-  async #send(message: OutgoingMessage): Promise<void> {
-    const { error_message: refusal } = await this.#queue.enqueue(message)
-    if (refusal !== null) throw new Error(refusal)
-  }
-}
-
-/** Returns the collector that an event opens if it joins no other. */
-export function firstPlaceOf(event: DeliveredEvent): Tally {
-  const id = groupOf(event) + shortDigest(event.origin.id)
-  return { id, count: 1, characters: encodeJson(event.data).length }
 }
 
 /**

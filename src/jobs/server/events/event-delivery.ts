@@ -6,7 +6,7 @@
 import { type EventEffect, JOB_PLACE_MAX, type StepRecord } from '../../wire/index.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
-import { type Collectors, firstPlaceOf, type Tally } from './collectors.ts'
+import type { Collectors, Tally } from './collectors.ts'
 import { idOfEvent, noEffect } from './event-jobs.ts'
 import type { DeliveredEvent, TriggeredRuns } from './triggered-runs.ts'
 
@@ -76,15 +76,15 @@ async function signalAll(
 /** The planned collector has ended if an operator has cancelled it, or has retried this job. */
 async function collect(
   { collectors, queue }: DeliveryParts,
-  { claim, event, sentAt }: DeliveryAttempt,
+  { claim, event }: DeliveryAttempt,
   planned: Tally,
 ): Promise<EventEffect> {
   const { workflow } = event
-  for (const place of [planned, firstPlaceOf(event)]) {
-    if (await collectors.add(event, place, sentAt))
-      return { workflow, effect: 'collected', runId: place.id }
-    if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
-  }
+  if (await collectors.add(event, planned))
+    return { workflow, effect: 'collected', runId: planned.id }
+  if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
+  const own = await collectors.ownPlaceFor(event, claim.id)
+  if (await collectors.add(event, own)) return { workflow, effect: 'collected', runId: own.id }
   return noEffect(workflow, 'its debounce or batch was cancelled')
 }
 
@@ -103,7 +103,7 @@ async function planOf(
   const earlier = claim.attempt > 1 ? await stored() : undefined
   if (earlier !== undefined) return earlier
   // Looking at the collectors can start a run, so it comes first.
-  const place = collects ? await parts.collectors.placeFor(event) : undefined
+  const place = collects ? await parts.collectors.placeFor(event, claim.id) : undefined
   const collectors = collects ? [] : (await parts.collectors.open(event)).map(({ id }) => id)
   const result = { place, collectors, runs: signals || cancels ? await parts.runs.open(event) : [] }
   const record: StepRecord = {

@@ -18,7 +18,7 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { Collectors, type Tally } from './collectors.ts'
+import { Collectors } from './collectors.ts'
 import { type DeliveryParts, deliverEvent } from './event-delivery.ts'
 import { type EventPayload, TOPICS } from './event-jobs.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
@@ -86,7 +86,7 @@ export class EventDispatcher {
   async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
     const { asked, env, service } = this.#deps
     const runs = new TriggeredRuns(env, service)
-    const parts = { queue, runs, collectors: new Collectors(env.clock, queue, runs) }
+    const parts = { queue, runs, collectors: new Collectors(queue, runs) }
     const subscriberId = `dispatcher_${env.random.ulid()}`
     for (let failures = 0; !signal.aborted; ) {
       try {
@@ -149,15 +149,12 @@ export class EventDispatcher {
     if (event === undefined)
       throw new UndeliverableEventError('this message is no event: use events.send')
     if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
-    if (message.topic === TOPICS.quiet) {
-      await collectors.quiet(message.payload.parse() as Tally)
-      return queue.durably.acknowledge(id, consumer, attempt, token)
-    }
-    const outcome: EventOutcome =
-      message.topic === TOPICS.collector
-        ? { event, effects: await collectors.startRun(id) }
-        : await outcomeOf(parts, claim, message, event)
-    return queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
+    const complete = (outcome: EventOutcome) =>
+      queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
+    if (message.topic !== TOPICS.collector)
+      return complete(await outcomeOf(parts, claim, message, event))
+    const effects = await collectors.handle(claim)
+    return effects && complete({ event, effects })
   }
 }
 

@@ -46,7 +46,7 @@ export interface EventJob {
 }
 
 /** The topics of the messages in the queue of events. */
-export const TOPICS = { event: 'event', collector: 'collector', quiet: 'quiet' } as const
+export const TOPICS = { event: 'event', collector: 'collector' } as const
 const DIGEST_CHARACTERS = 32
 const FAIR_KEY_CHARACTERS_MAX = 255
 
