@@ -53,6 +53,7 @@ export const ENTRIES: readonly Entry[] = [
     title: 'Workflows',
     signs: { kinds: ['run', 'step'], lists: ['workflows'] },
   },
+  { path: '/events', title: 'Events', signs: { lists: ['events'] } },
   {
     path: '/functions',
     title: 'Functions',

@@ -1,4 +1,5 @@
 /** Maps a URL to any page other than the overview. page.tsx loads this module on demand. */
+import { Events } from './pages/events.tsx'
 import type { ComponentChildren, FunctionComponent } from 'preact'
 import { systems } from './data/fabric.ts'
 import { ENTRIES } from './frame.tsx'
@@ -45,6 +46,7 @@ const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
   ['topics', Topics],
   ['queues', Queues],
   ['workflows', Workflows],
+  ['events', Events],
   ['cache', Caches],
   ['clients', Clients],
   ['calls', Calls],

@@ -86,7 +86,10 @@ export class ClientQueues {
         leaveLimit: (name, ticket) => store.tables.limits.dropWaiter(name, ticket),
       }),
     })
-    this.service.add([erasureOperation(access, this.#erasures, env), eventOperation(access)])
+    this.service.add([
+      erasureOperation(access, this.#erasures, env),
+      eventOperation(access, this.service.triggers),
+    ])
     this.#store = store
     this.#catalog = catalog
     queues.observe({

@@ -132,9 +132,10 @@ export class WorkerQueues {
       access: this.#access,
       queues,
       service: this.service,
+      keys,
     })
     this.service.add([
-      eventOperation(this.#access, declareEvents),
+      eventOperation(this.#access, this.service.triggers, declareEvents),
       triggerOperation(this.#access, leases, declareEvents),
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),

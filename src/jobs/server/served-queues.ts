@@ -141,6 +141,10 @@ export class ServedQueues implements QueueApi {
     return faultsOf(factsOfQueue(queue, this.#watch))
   }
 
+  get isInDevelopment(): boolean {
+    return this.#host.settings.development
+  }
+
   get outputs(): NodeJobs['outputs'] {
     return this.#jobs.outputs
   }
@@ -253,6 +257,7 @@ export class ServedQueues implements QueueApi {
       ...this.#blockedRuns.facts(),
       ...this.#stuckLines.facts(),
       ...encryptionFactsOf(queues),
+      ...this.#dispatcher.watch.facts(),
       ...this.#jobs.failingHooks.facts(),
     }
   }

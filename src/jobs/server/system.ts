@@ -1,12 +1,13 @@
 /** The definition of the queue system, which declares what it adds to a node. */
 
+import { eventAction } from './actions/event-action.ts'
 import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index.ts'
 import { eraseActions } from './actions/erase-actions.ts'
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'
-import { tagActions, tagsSubject } from './actions/tag-actions.ts'
+import { clusterSubject, tagActions } from './actions/tag-actions.ts'
 import { queueDoctor } from './diagnosis/doctor.ts'
 import { queueChanges } from './functions/change-records.ts'
 import { type QueueSystemSnapshot, queueMetrics } from './serving/metrics.ts'
@@ -42,8 +43,15 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     ]),
   ),
   changes: queueChanges,
-  actions: [...queueActions, ...jobActions, forkAction, ...tagActions, ...eraseActions],
-  subjects: { queue: queueSubject, tags: tagsSubject },
+  actions: [
+    ...queueActions,
+    ...jobActions,
+    forkAction,
+    ...tagActions,
+    ...eraseActions,
+    eventAction,
+  ],
+  subjects: { queue: queueSubject, tags: clusterSubject, event: clusterSubject },
   includedRights: {
     queue_declare: ['queue_update'],
     queue_list: ['queue_counts'],

@@ -16,6 +16,8 @@ export const CHAIN_NAMES_MAX = 12
 
 /** The runs that have led to an event, each started by an event of the one before. */
 export interface EventChain {
+  /** The id of the first of those runs. */
+  readonly root: string
   readonly length: number
   /** The workflows of the latest of those runs, oldest first. */
   readonly workflows: readonly string[]

@@ -1,6 +1,7 @@
 /** The step of `run.sendEvent`. */
+import { chainThrough } from './event-chain.ts'
 import { isFinalRefusal } from './final-refusal.ts'
-import { CHAIN_NAMES_MAX, EVENT_KEY_TAG, eventOriginIn } from '../wire/browser.ts'
+import { EVENT_KEY_TAG } from '../wire/browser.ts'
 import { CodeStep } from './code-step.ts'
 import type { NamedEvent } from './event-api.ts'
 import type { StepInit } from './open-step.ts'
@@ -19,12 +20,8 @@ const RETRIES: StepOptions = {
 export function eventStep(init: StepInit, event: NamedEvent): CodeStep {
   const { deps, store } = init.host
   const send = async ({ idempotencyKey }: Step): Promise<string> => {
-    const { headers, tags: { [EVENT_KEY_TAG]: _, ...inherited } = {} } = store.message
-    const { length = 0, workflows = [] } = eventOriginIn(headers)?.chain ?? {}
-    const chain = {
-      length: length + 1,
-      workflows: [...workflows, deps.workflow].slice(-CHAIN_NAMES_MAX),
-    }
+    const { tags: { [EVENT_KEY_TAG]: _, ...inherited } = {} } = store.message
+    const chain = chainThrough(init.host)
     const { id = idempotencyKey } = event
     await deps.client.events?.store([{ ...event, id, tags: { ...inherited, ...event.tags } }], {
       chain,

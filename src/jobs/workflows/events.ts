@@ -1,4 +1,5 @@
 /** Sends events, at once or in the application's transaction. */
+import { currentChain } from './event-chain.ts'
 import { type Env, optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import { checkByRules, checkName } from '../../core/client/check-options.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
@@ -62,7 +63,7 @@ export class ClientEvents implements Events {
 
   async store(given: readonly NamedEvent[], options: Sending): Promise<SentEvent[]> {
     const client = this.#client
-    const { chain, transaction: pinned } = withPinnedTransaction(options)
+    const { chain = currentChain(), transaction: pinned } = withPinnedTransaction(options)
     const outgoing = await Promise.all(given.map((one) => this.#outgoing(one)))
     await client.workflows.declared()
     await this.#leasing

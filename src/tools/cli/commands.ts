@@ -177,6 +177,15 @@ export const topCommands: readonly TopCommand[] = [
     },
   },
   {
+    name: 'event',
+    summary: 'See which workflows an event triggers, and why it has started nothing.',
+    declare: async (command) => (await import('./event.ts')).declareEventCommands(command),
+    examples: {
+      list: 'mpreg event list user.created',
+      send: `mpreg event send user.created '{"userId":"ada"}' --dry-run`,
+    },
+  },
+  {
     name: 'job',
     summary: 'Find the jobs of a queue, see why they failed, and retry or cancel them.',
     declare: async (command) => (await import('./job.ts')).declareJobCommands(command),

@@ -41,7 +41,14 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
   const views: ManagementViews = {
     investigations: investigationViews({
       ...{ now: () => fabric.startedAt, work: noWork(), queues: () => [], hasLeft: () => false },
-      jobs: { list: noQueue, counts: noQueue, search: noQueue, detail: noQueue, output: noQueue },
+      jobs: {
+        list: noQueue,
+        counts: noQueue,
+        search: noQueue,
+        events: noQueue,
+        detail: noQueue,
+        output: noQueue,
+      },
       nodes: () => [],
       waits: { look: async () => ({ graph: new WaitGraph(0), asked: 1, answered: 1 }) },
       profiles: { take: noQueue, find: none },
@@ -51,7 +58,14 @@ export function modelViews(size: number, changes: Partial<ManagementViews> = {})
         find: (id) => problems.get(id),
       },
     }),
-    jobs: { list: noQueue, counts: noQueue, search: noQueue, detail: noQueue, output: noQueue },
+    jobs: {
+      list: noQueue,
+      counts: noQueue,
+      search: noQueue,
+      events: noQueue,
+      detail: noQueue,
+      output: noQueue,
+    },
     problems: {
       refresh: () => {},
       health: () => fabric.health,

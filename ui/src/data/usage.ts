@@ -2,6 +2,7 @@
  * Finds out what the application uses, so that the menu and the overview can leave out the rest.
  * What has been seen once stays in use, because work that has stopped must not disappear.
  */
+import { EVENTS_QUEUE } from '../../../src/jobs/wire/events.ts'
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
@@ -17,7 +18,7 @@ import { WORK_EVERY_MS } from './work-changes.ts'
 /** Something is in use if work of one of the kinds was measured, or one of the lists has a row. */
 export interface Signs {
   readonly kinds?: readonly WorkKind[]
-  /** The types of lists in `/catalog`, or `clients` or `workflows`. */
+  /** The types of lists in `/catalog`, or `clients`, `events` or `workflows`. */
   readonly lists?: readonly string[]
 }
 
@@ -72,9 +73,9 @@ async function survey(signs: readonly Signs[]): Promise<void> {
 
 async function lengthOf(type: string): Promise<number> {
   if (type === 'clients') return (await ask('/clients', { query: { limit: 1 } })).connected
-  if (type === 'workflows') {
+  if (type === 'workflows' || type === 'events') {
     const { queues } = await ask('/catalog?type=queues', { query: { limit: 1000 } })
-    return queues.filter(hasRuns).length
+    return queues.filter(type === 'events' ? ({ name }) => name === EVENTS_QUEUE : hasRuns).length
   }
   return (await ask('/catalog', { query: { type, limit: 1 } })).page.total
 }

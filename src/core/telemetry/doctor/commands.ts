@@ -50,6 +50,7 @@ export const commands = {
   queueDeadLetters: askedOf('mpreg queue dead-letters'),
   jobList: (queue: string, state: string): string =>
     shellCommand('mpreg job list', queue, ['--state', state]),
+  eventList: (name: string): string => shellCommand('mpreg event list', name),
   jobShow: (queue: string, id: string): string =>
     shellCommand('mpreg job show', queue, id.startsWith('-') ? ['--', id] : [id]),
   jobTail: (queue: string, id: string): string =>

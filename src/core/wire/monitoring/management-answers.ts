@@ -1,4 +1,5 @@
 /** Maps each path under `/mgmt/v1` to the schema of its response body. */
+import { eventsReport } from './management-events.ts'
 import type { TSchema } from 'typebox'
 import { linkStateBody } from './link-state.ts'
 import {
@@ -186,6 +187,12 @@ export const managementAnswers = {
     jobs: list(record({ queue_name: text, ...jobRow.properties })),
     is_partial: flag,
     page: record({ limit: count, next_cursor: nullable(text) }),
+  }),
+  /** `is_in_development` says whether an operator can send a test event. */
+  '/workflow-events': answer({
+    cluster_id: text,
+    is_in_development: flag,
+    ...eventsReport.properties,
   }),
   '/queues/{cluster}/{name}/job-counts': answer({
     ...jobCounts.properties,

@@ -38,7 +38,7 @@ interface Chosen {
 }
 
 /** Any one node that has queues acts for its whole cluster. */
-export const tagsSubject: ActionSubject<QueueApi> = {
+export const clusterSubject: ActionSubject<QueueApi> = {
   announcedBy(catalog, cluster) {
     const queues = catalog.list('queues').filter(({ cluster_id }) => cluster_id === cluster)
     return [...new Set(queues.map(({ node_id }) => node_id))]

@@ -238,6 +238,24 @@ describe('the doctor on queues', () => {
     )
   })
 
+  it.each([{ finds: ['warning event_not_taken c/paid', 'warning event_loop c/a,b'] }])(
+    'reports the events that two replicas have seen once',
+    ({ finds }) => {
+      const seen = { event: 'paid', count: 100, since: 0 }
+      const facts = { untaken_events: [seen], event_loops: [{ ...seen, workflows: ['a', 'b'] }] }
+      const nodes = ['a', 'b'].map((node_id) => ({
+        node_id,
+        cluster_id: 'c',
+        wall_clock: 60,
+        ...facts,
+      }))
+      const found = queueDoctor.examine(examination(nodes))
+      expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
+        finds,
+      )
+    },
+  )
+
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {
     const failing_hooks = [{ queue: 'mails', job: 'j1', times: 3, since: 0 }]
     const found = queueDoctor.examine(

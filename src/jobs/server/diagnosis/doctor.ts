@@ -2,10 +2,11 @@
  * The doctor's rules for queues: problems within a queue (doctor-rules.ts), names that several
  * queues share (division-doctor.ts), queues whose nodes are down (absence-doctor.ts), paused limits
  * of steps (limit-doctor.ts), runs that wait for a deploy (blocked-runs.ts) or for a slot that
- * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), and missing keys
- * (encryption-doctor.ts).
+ * stays taken (stuck-lines.ts), hooks that keep failing (failing-hooks.ts), missing keys
+ * (encryption-doctor.ts), and events that go nowhere or in a circle (event-doctor.ts).
  */
 
+import { type EventFacts, eventFacts, eventRules } from './event-doctor.ts'
 import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
@@ -22,6 +23,7 @@ export interface QueueNodeFacts
     BlockedRunFacts,
     DivisionFacts,
     EncryptionFacts,
+    EventFacts,
     FailingHookFacts,
     LimitFacts,
     QueueListFacts,
@@ -35,6 +37,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     ...blockedRunFacts,
     ...divisionFacts,
     ...encryptionFacts,
+    ...eventFacts,
     ...failingHookFacts,
     ...limitFacts,
     ...stuckLineFacts,
@@ -48,6 +51,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     slotHeld,
     hookFailing,
     ...encryptionRules,
+    ...eventRules,
     ...divisionRules,
     ...absenceRules,
   ],

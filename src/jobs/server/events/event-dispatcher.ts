@@ -1,4 +1,6 @@
 /** Consumes the queue of events, in every node and worker that has it. */
+import { EventWatch } from './event-watch.ts'
+import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { backOff, type Env } from '../../../core/base/index.ts'
 import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
 import {
@@ -28,6 +30,7 @@ export interface EventDispatcherDeps {
   readonly access: QueueAccess
   readonly queues: QueueRegistry
   readonly service: RunService
+  keys(): Promised<KeyValueStore>
   /** Lets the doctor know that the queue has a consumer. */
   asked?(consumer: string): KnownConsumer | undefined
 }
@@ -49,6 +52,7 @@ const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEven
 const PASSED_HEADERS = [EVENT_HEADER, 'baggage', 'traceparent', 'tracestate']
 
 export class EventDispatcher {
+  readonly watch: EventWatch
   readonly #deps: EventDispatcherDeps
   readonly #running = new Set<Promise<void>>()
   /** It is set while a queue is being consumed. */
@@ -57,6 +61,7 @@ export class EventDispatcher {
 
   constructor(deps: EventDispatcherDeps) {
     this.#deps = deps
+    this.watch = new EventWatch(deps.env.clock, deps.keys)
   }
 
   get isBusy(): boolean {
@@ -152,24 +157,27 @@ export class EventDispatcher {
     const complete = (outcome: EventOutcome) =>
       queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
     if (message.topic !== TOPICS.collector)
-      return complete(await outcomeOf(parts, claim, message, event))
+      return complete(await this.#deliver(parts, claim, message, event))
     const effects = await collectors.handle(claim)
     return effects && complete({ event, effects })
   }
-}
 
-async function outcomeOf(
-  parts: DeliveryParts,
-  claim: StepClaim,
-  { created_at: sentAt, options, payload }: ReceivedQueueMessage,
-  origin: EventOrigin,
-): Promise<EventOutcome> {
-  const { delivery, others, skipped = [] } = payload.parse() as EventPayload
-  const { [EVENT_NAME_TAG]: _, ...tags } = tagsIn(options.headers) ?? {}
-  const headers = Object.fromEntries(
-    Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
-  )
-  const event = delivery && { ...delivery, origin, tags, headers }
-  const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
-  return { event: origin, effects: [...effects, ...skipped], others }
+  async #deliver(
+    parts: DeliveryParts,
+    claim: StepClaim,
+    { created_at: sentAt, options, payload }: ReceivedQueueMessage,
+    origin: EventOrigin,
+  ): Promise<EventOutcome> {
+    const content = payload.parse() as EventPayload
+    const { delivery, others, skipped = [] } = content
+    if (others !== undefined && claim.attempt === 1)
+      this.watch.note(origin, content).catch(() => {})
+    const { [EVENT_NAME_TAG]: _, ...tags } = tagsIn(options.headers) ?? {}
+    const headers = Object.fromEntries(
+      Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
+    )
+    const event = delivery && { ...delivery, origin, tags, headers }
+    const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
+    return { event: origin, effects: [...effects, ...skipped], others }
+  }
 }

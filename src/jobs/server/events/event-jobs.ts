@@ -47,6 +47,7 @@ export interface EventJob {
 
 /** The topics of the messages in the queue of events. */
 export const TOPICS = { event: 'event', collector: 'collector' } as const
+export const LACKS_KEY = 'the event has no string or number in its key field'
 const DIGEST_CHARACTERS = 32
 const FAIR_KEY_CHARACTERS_MAX = 255
 
@@ -105,7 +106,7 @@ function asId(text: string): string {
 }
 
 /** No reason quotes a value of the event. */
-function match(trigger: WorkflowTrigger, data: unknown): Delivery | EventEffect {
+export function match(trigger: WorkflowTrigger, data: unknown): Delivery | EventEffect {
   const { cancels, signals, workflow } = trigger
   const { fairKey, where = {}, ...start } = trigger.starts ?? {}
   const differing = Object.keys(where).find((field) => valueAt(data, field) !== where[field])
@@ -113,7 +114,7 @@ function match(trigger: WorkflowTrigger, data: unknown): Delivery | EventEffect 
     return noEffect(workflow, `the field '${differing}' is not ${JSON.stringify(where[differing])}`)
   const key = keyAt(data, trigger.key)
   if (key === undefined && trigger.key !== undefined)
-    return noEffect(workflow, `the event has no string or number in its key field '${trigger.key}'`)
+    return noEffect(workflow, `${LACKS_KEY} '${trigger.key}'`)
   const starts =
     trigger.starts && differing === undefined
       ? { ...start, fairKey: keyAt(data, fairKey)?.slice(0, FAIR_KEY_CHARACTERS_MAX) }

@@ -59,9 +59,10 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   service.add([erasureOperation(access, erasures, env)])
   const declareEvents = () =>
     host.call('queue_declare', { queue_name: EVENTS_QUEUE, config: EVENTS_CONFIG })
-  const leases = new TriggerLeases({ env, queues, keys: erasures.host.keys })
+  const { keys } = erasures.host
+  const leases = new TriggerLeases({ env, queues, keys })
   service.add([
-    eventOperation(access, declareEvents),
+    eventOperation(access, service.triggers, declareEvents),
     triggerOperation(access, leases, declareEvents),
   ])
   const asked = (consumer: string) =>
@@ -83,7 +84,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     service,
     limits,
     erasures,
-    dispatcher: new EventDispatcher({ env, access, asked, queues, service }),
+    dispatcher: new EventDispatcher({ env, access, asked, keys, queues, service }),
     declaration: new ClusterDeclaration(access, deps, creation),
   }
 }

@@ -1,4 +1,5 @@
 /** The operation with which an application sends events. */
+import { isMessageId } from '../front/config.ts'
 import { optionRules as is, type OptionRules, optionProblem } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import {
@@ -29,7 +30,7 @@ import {
   prepareEvents,
   storeEvents,
 } from '../events/store-events.ts'
-import { type TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
+import type { TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'
@@ -49,17 +50,16 @@ const RULES: OptionRules<OutgoingEvent> = {
   data: is.anything,
   tags: is.object,
   headers: is.object,
-  chain: { holds: isChain, wanted: 'an object with a length and a list of workflows' },
+  chain: { holds: isChain, wanted: 'an object with a root, a length and a list of workflows' },
   is_unique: is.flag,
 }
 
 /** @param declareQueue It is undefined in a client that cannot create queues. */
 export function eventOperation(
   access: QueueAccess,
+  table: TriggerTable,
   declareQueue?: () => Promise<unknown>,
 ): Operation {
-  const table = new TriggerTable(access)
-
   async function send(
     queue: Queue,
     events: readonly OutgoingEvent[],
@@ -169,8 +169,9 @@ function contentProblem({ data = null, name, tags = {} }: OutgoingEvent): string
 }
 
 function isChain(given: unknown): boolean {
-  const { length, workflows } = Object(given) as EventChain
+  const { length, root, workflows } = Object(given) as EventChain
   return (
+    isMessageId(root) &&
     is.count.holds(length) &&
     Array.isArray(workflows) &&
     workflows.length <= CHAIN_NAMES_MAX &&

@@ -8,6 +8,7 @@
  * {@link JobService.run}.
  */
 
+import { TriggerTable } from '../events/trigger-table.ts'
 import {
   type DeadlineHandle,
   DeadlineQueue,
@@ -87,6 +88,7 @@ export interface CallContext {
 
 export class JobService {
   readonly jobs: NodeJobs
+  readonly triggers: TriggerTable
   readonly #deps: JobServiceDeps
   readonly #access: QueueAccess
   readonly #caller: Caller
@@ -100,6 +102,7 @@ export class JobService {
     const { clock, timers } = env
     const jobs = new NodeJobs(env, deps.queues, access, options)
     this.jobs = jobs
+    this.triggers = new TriggerTable(access)
     this.#deps = deps
     this.#access = access
     this.#caller = ownCaller(access.clusterId)

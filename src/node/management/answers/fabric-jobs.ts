@@ -6,7 +6,7 @@
 import type { ErrorForms } from '../../../core/base/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import { isJobCursor, isMessageId, mergedPages } from '../../../jobs/server/index.ts'
-import type { JobQuery } from '../../../jobs/wire/index.ts'
+import type { FoundJobs, JobQuery } from '../../../jobs/wire/index.ts'
 import {
   type JobViews,
   type QueueAddress,
@@ -24,6 +24,7 @@ interface Gathered<T> {
   readonly missing: string | null
 }
 
+type EventsView = Omit<Awaited<ReturnType<JobViews['events']>>, 'cluster_id'>
 type Ask<T> = (nodeId: string) => Promise<JobAnswer<T> | undefined>
 
 /** @param forms A queue's node may run an older release, which sends whole errors to everyone. */
@@ -51,16 +52,25 @@ export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
           'only operators can search the errors of all queues; name one queue',
         )
       checkCursor(query)
-      const { clusterId: cluster_id, fabric } = details
-      const queues = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster_id)
-      let answer = await self.searchJobs(query)
-      for (const id of new Set(queues.map(({ node_id }) => node_id)))
-        answer ??= await asking.ask(id, 'searchJobs', query)
-      answer ??= queues.length === 0 ? { jobs: [], cursor: null, is_partial: false } : NO_SEARCHER
-      if ('problem' in answer) throw new RequestRefusal(503, answer.problem)
+      const answer = await askAnyQueueNode<FoundJobs>(
+        sources,
+        { jobs: [], cursor: null, is_partial: false },
+        (id) =>
+          id === details.nodeId ? self.searchJobs(query) : asking.ask(id, 'searchJobs', query),
+      )
       const jobs = withData ? answer.jobs : answer.jobs.map((job) => withErrorForm(job, forms))
-      return { ...answer, jobs, cluster_id }
+      return { ...answer, jobs }
     },
+
+    events: (query) =>
+      askAnyQueueNode<EventsView>(
+        sources,
+        { names: [], recent: [], is_in_development: false },
+        (id) =>
+          id === details.nodeId
+            ? self.workflowEvents(query)
+            : asking.ask(id, 'workflowEvents', query),
+      ),
 
     async counts(queue) {
       const { found, missing } = await gather(sources, queue, (id) =>
@@ -86,6 +96,21 @@ export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
       )
     },
   }
+}
+
+/** Any one node that has queues answers for its whole cluster. */
+async function askAnyQueueNode<T extends object>(
+  { details: { clusterId: cluster_id, fabric, nodeId } }: FabricSources,
+  withoutQueues: T,
+  ask: (nodeId: string) => Promise<T | { readonly problem: string } | undefined>,
+): Promise<T & { readonly cluster_id: string }> {
+  const queues = fabric.catalog.list('queues').filter((one) => one.cluster_id === cluster_id)
+  let answer: T | { readonly problem: string } | undefined
+  for (const id of new Set([nodeId, ...queues.map(({ node_id }) => node_id)]))
+    answer ??= await ask(id)
+  answer ??= queues.length === 0 ? withoutQueues : NO_SEARCHER
+  if ('problem' in answer) throw new RequestRefusal(503, answer.problem)
+  return { ...answer, cluster_id }
 }
 
 function checkCursor(query: JobQuery): void {

@@ -1,10 +1,17 @@
 /** What a node answers about the jobs of its own queues, to itself and to other nodes. */
 
 import { commands, errorFormsOf } from '../../../core/telemetry/index.ts'
-import { errorLine, type JobDetail, type JobOutput } from '../../../core/wire/index.ts'
+import {
+  type EventsReport,
+  errorLine,
+  type JobDetail,
+  type JobOutput,
+} from '../../../core/wire/index.ts'
 import {
   describeJob,
+  type EventsQuery,
   hasOutput,
+  reportEvents,
   listJobs,
   type Queue,
   type QueueApi,
@@ -107,6 +114,11 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
       const { api } = systems.of(queueSystem)
       return api && cluster === settings.clusterId ? search(api, query) : undefined
     },
+    /** The same nodes answer this. */
+    async workflowEvents(query: EventsQuery, cluster = settings.clusterId) {
+      const { api } = systems.of(queueSystem)
+      return api && cluster === settings.clusterId ? explainEvents(api, query) : undefined
+    },
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
         countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster), forms),
@@ -137,6 +149,20 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
           return withData ? detail : readersJob(detail, forms)
         },
       ),
+  }
+}
+
+async function explainEvents(
+  { isInDevelopment, service }: QueueApi,
+  query: EventsQuery,
+): Promise<
+  (EventsReport & { readonly is_in_development: boolean }) | { readonly problem: string }
+> {
+  try {
+    const report = await reportEvents(service, await service.triggers.read(), query)
+    return { ...report, is_in_development: isInDevelopment }
+  } catch (error) {
+    return { problem: errorLine(error) }
   }
 }
 

@@ -1,5 +1,5 @@
 /** What the routes of the job browser need from a node. */
-import type { JobCounts, JobDetail, JobOutput } from '../../../core/wire/index.ts'
+import type { EventsReport, JobCounts, JobDetail, JobOutput } from '../../../core/wire/index.ts'
 import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 
 export interface QueueAddress {
@@ -20,6 +20,11 @@ export interface JobViews {
   ): Promise<JobPage & { readonly missing: string | null }>
   /** Lists the jobs of all queues of this node's cluster. */
   search(query: JobQuery, withData: boolean): Promise<FoundJobs & { readonly cluster_id: string }>
+  /** Explains the events of this node's cluster. */
+  events(query: {
+    readonly name: string | undefined
+    readonly id: string | undefined
+  }): Promise<EventsReport & { readonly cluster_id: string; readonly is_in_development: boolean }>
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
   /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
   detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>

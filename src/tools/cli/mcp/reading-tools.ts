@@ -136,6 +136,18 @@ const jobs = readingTool({
   },
 })
 
+const events = readingTool({
+  name: 'events',
+  title: 'Explain events',
+  description:
+    'Shows which workflows each event triggers, and what the latest events did. Use it when an event has started no run.',
+  input: {
+    name: textInput('Only events with this name').optional(),
+    id: textInput('Only the one with that name and this id').optional(),
+  },
+  ask: async (client, query) => ({ data: await read(client, '/workflow-events', query) }),
+})
+
 const job = readingTool({
   name: 'job',
   title: 'Show a run or job',
@@ -202,7 +214,16 @@ const logs = readingTool({
   },
 })
 
-export const READING_TOOLS: readonly Tool[] = [problems, investigate, work, jobs, job, trace, logs]
+export const READING_TOOLS: readonly Tool[] = [
+  problems,
+  investigate,
+  work,
+  jobs,
+  job,
+  events,
+  trace,
+  logs,
+]
 
 function mentions(line: unknown, text: string): boolean {
   return ['scope', 'message', 'error'].some((name) =>

@@ -4,7 +4,7 @@
  */
 
 import { managementAnswers } from '../../../../core/wire/index.ts'
-import { JOB_STATES, type JobPage, type JobQuery } from '../../../../jobs/wire/index.ts'
+import { eventName, JOB_STATES, type JobPage, type JobQuery } from '../../../../jobs/wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { pathParameter, queryText } from '../../route.ts'
 import { askedPage, PAGE_QUERY, pageAfter } from '../pages.ts'
@@ -122,7 +122,26 @@ export function jobRoutes(
       answer: managementAnswers['/queues/{cluster}/{name}/job-counts'],
       reply: (request) => views.jobs.counts(queueOf(request)),
     },
+    eventsRoute(views),
   ]
+}
+
+function eventsRoute({ jobs }: ManagementContext['views']): ManagementRoute {
+  return {
+    method: 'GET',
+    path: '/workflow-events',
+    description:
+      "What each event triggers in the node's cluster, and what the latest events have done",
+    permission: 'read',
+    query: { name: 'Only events with this name', id: 'Only the event with that name and this id' },
+    answer: managementAnswers['/workflow-events'],
+    reply(request) {
+      const [name, id] = [queryText(request, 'name'), queryText(request, 'id')]
+      if ((name ?? id) !== undefined && !eventName.holds(name))
+        throw new RequestRefusal(400, `name must be ${eventName.wanted}`)
+      return jobs.events({ name, id })
+    },
+  }
 }
 
 function wholeNumber(request: ManagementRequest, name: string): number {

@@ -1,0 +1,122 @@
+/** Tells an operator what each name triggers, and what the latest events have done. */
+import { nearestName } from '../../../core/telemetry/index.ts'
+import { type EventsReport, thrownClassOf } from '../../../core/wire/index.ts'
+import {
+  EVENT_NAME_TAG,
+  EVENTS_QUEUE,
+  type EventOutcome,
+  type JobPage,
+  type JobReport,
+  type ListedJob,
+  type StoredTrigger,
+} from '../../wire/index.ts'
+import { idOfEvent } from './event-jobs.ts'
+import type { TriggersByEvent } from './trigger-table.ts'
+import type { RunService } from './triggered-runs.ts'
+
+export interface EventsQuery {
+  readonly name?: string | undefined
+  /** It applies only together with a name. */
+  readonly id?: string | undefined
+}
+
+const CALL = { timeoutMs: 10_000 }
+const JOBS_EXAMINED = 500
+const EVENTS_SHOWN = 20
+
+export async function reportEvents(
+  service: RunService,
+  all: TriggersByEvent,
+  query: EventsQuery,
+): Promise<EventsReport> {
+  const latest = await latestEvents(service, query)
+  const names =
+    query.name === undefined
+      ? [...new Set([...all.keys(), ...latest.map(nameOf)])].sort()
+      : [query.name]
+  return {
+    names: names.map((name) => ({
+      name,
+      triggers: (all.get(name) ?? []).map((one) => ({
+        workflow: one.workflow,
+        does: triggerText(one),
+      })),
+      similar: all.has(name) ? null : (nearestName(name, [...all.keys()]) ?? null),
+    })),
+    recent: await Promise.all(latest.slice(0, EVENTS_SHOWN).map((job) => describe(service, job))),
+  }
+}
+
+async function latestEvents(service: RunService, { id, name }: EventsQuery): Promise<ListedJob[]> {
+  const filter =
+    name && (id ? { id: idOfEvent({ name, id }) } : { tags: { [EVENT_NAME_TAG]: name } })
+  const kwargs = { queue_name: EVENTS_QUEUE, query: { ...filter, limit: JOBS_EXAMINED } }
+  try {
+    return ((await service.call('queue_job_list', kwargs, CALL)) as JobPage).jobs.filter(nameOf)
+  } catch (error) {
+    if ((thrownClassOf(error) ?? Object(error).name) === 'QueueNotFoundError') return []
+    throw error
+  }
+}
+
+function nameOf({ tags }: ListedJob): string {
+  return tags?.[EVENT_NAME_TAG] ?? ''
+}
+
+async function describe(
+  service: RunService,
+  job: ListedJob,
+): Promise<EventsReport['recent'][number]> {
+  // A call about a single job would reject if the key of its result is missing.
+  const read = (ids: readonly string[]) =>
+    service.call(
+      'queue_job_status',
+      { queue_name: EVENTS_QUEUE, job_ids: [job.job_id, ...ids] },
+      CALL,
+    ) as Promise<readonly JobReport[]>
+  const outcomeOf = (report?: JobReport): Partial<EventOutcome> => Object(report?.result)
+  const [first] = await read([job.job_id])
+  const { others = [] } = outcomeOf(first)
+  const reports = others.length > 0 ? await read(others) : [first as JobReport]
+  return {
+    name: nameOf(job),
+    job_id: job.job_id,
+    sent_at: job.submitted_at,
+    effects: reports
+      .flatMap((one) => outcomeOf(one).effects ?? [])
+      .map(({ effect, reason = null, runId, workflow }) => ({
+        workflow,
+        effect,
+        run_id: runId,
+        reason,
+      })),
+    unfinished: reports
+      .filter((one) => outcomeOf(one).effects === undefined)
+      .map(({ attempts, job_id, state, unreadable }) => ({
+        job_id,
+        state: unreadable ? 'encrypted' : state,
+        attempts,
+      })),
+  }
+}
+
+function triggerText({ cancels, key, signals, starts }: StoredTrigger): string {
+  const open = `${cancels ? 'cancels' : 'signals'} the open runs of its ${key}`
+  if (starts === undefined) return open
+  const { batch, debounce, where = {} } = starts
+  const conditions = Object.entries(where).map(
+    ([field, value]) => `${field} is ${JSON.stringify(value)}`,
+  )
+  return [
+    cancels && `${open}, and`,
+    signals && `${open}, or else`,
+    'starts a run',
+    key && !cancels && !signals && `for its ${key}`,
+    batch && `with up to ${batch.max} events, within ${batch.maxMs / 1000} s`,
+    debounce &&
+      `after ${debounce.quietMs / 1000} s without another, within ${debounce.maxMs / 1000} s`,
+    conditions.length > 0 && `if ${conditions.join(' and ')}`,
+  ]
+    .filter(Boolean)
+    .join(' ')
+}

@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest'
+import { RECOMMENDED, setUp } from '../workflows/sim-world.ts'
+
+async function monitored() {
+  const { fabric, node } = await setUp(RECOMMENDED, 1, true)
+  const send = (name: string, data: unknown = {}) => fabric.settle(node.events.send(name, data))
+  async function problems() {
+    await fabric.advance(90_000)
+    return fabric
+      .problems(0)
+      .map(({ summary }) => summary)
+  }
+  return { fabric, node, problems, send }
+}
+
+it('reports an event that has lost its trigger or its key, and no other', async () => {
+  const { fabric, node, problems, send } = await monitored()
+  const old = node.workflow('welcome', () => {}, { on: 'created' })
+  node.workflow('digest', () => {}, {
+    on: { event: 'seen', key: 'id', batch: { max: 2, maxMs: 1e7 } },
+  })
+  for (const name of ['created', 'never.taken', 'seen', 'seen', 'seen']) await send(name, { id: 1 })
+  expect(await problems()).toEqual([])
+  await fabric.settle(old.stop())
+  node.workflow('welcome', () => {}, { on: 'signed.up' })
+  await send('created')
+  expect(await problems()).toEqual([expect.stringContaining('no workflow takes it any more')])
+  node.workflow('again', () => {}, { on: 'created' })
+  await send('created')
+  await send('seen')
+  expect(await problems()).toEqual([expect.stringContaining("does not reach workflow 'digest'")])
+})
+
+it('names the workflows that trigger each other, also from an ordinary step', async () => {
+  const { node, problems, send } = await monitored()
+  node.workflow('pull', (run) => run.sendEvent('tell', 'pulled', null), { on: 'pushed' })
+  node.workflow(
+    'push',
+    async (run) => {
+      await run.sleep('work', 500)
+      await run.step('tell', async () => (await node.events.send('pushed', null)).id)
+    },
+    { on: 'pulled' },
+  )
+  await send('pushed')
+  expect(await problems()).toEqual([expect.stringContaining("'pull' and 'push' keep triggering")])
+})
