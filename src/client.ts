@@ -199,6 +199,7 @@ export type {
   SleepTime,
   Step,
   StepJobOptions,
+  StepLimits,
   StepOptions,
   WaitOptions,
   WorkflowOptions,

@@ -49,12 +49,16 @@ export interface LimitWaiter {
   readonly ticket: string
   readonly queue: string
   readonly run: string
+  /** Set if another limit of the step keeps a place for it. */
+  readonly holdsOthers?: boolean | undefined
 }
 
 /** Each request can be repeated. The worker chooses the id of its `permit`. */
 export type LimitRequest =
   /** Asks for a permit. If none is free, the step joins the line. */
   | ({ readonly to: 'take'; readonly permit: string } & LimitWaiter)
+  /** Returns an unused permit, and keeps its place while the step waits for its next limit. */
+  | ({ readonly to: 'reserve'; readonly permit: string } & LimitWaiter)
   /** Reports that the attempt has begun, and is still running. */
   | { readonly to: 'renew'; readonly permit: string }
   | { readonly to: 'release'; readonly permit: string; readonly pauseMs: number }

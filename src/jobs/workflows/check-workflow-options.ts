@@ -1,5 +1,6 @@
 /** Validates the options of workflows and of their steps. */
 
+import type { StepLimits } from './workflow-api.ts'
 import type { TriggerOptions } from './event-api.ts'
 import { triggersOf } from './triggers.ts'
 import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
@@ -20,6 +21,8 @@ import type {
   WorkflowScheduleOptions,
 } from './start-api.ts'
 import type { ChildOptions, StepOptions, WaitOptions, WorkflowOptions } from './workflow-api.ts'
+
+const LIMITS_MAX = 4
 
 const EACH_RUN = {
   user: is.text,
@@ -78,10 +81,14 @@ const RULES = {
     timeoutMs: is.positiveMilliseconds,
     abortGraceMs: is.milliseconds,
     limit: {
-      holds: (value) => is.object.holds(value) && !Array.isArray(value),
-      wanted: 'an object that describes one limit (for two limits, run one step inside another)',
+      holds: (value) => {
+        const all = [value].flat()
+        const names = new Set(all.map((one) => Object(one).name))
+        return all.every(is.object.holds) && all.length <= LIMITS_MAX && names.size === all.length
+      },
+      wanted: `a limit, or a list of at most ${LIMITS_MAX} with different names`,
     },
-  } satisfies OptionRules<StepOptions>,
+  } satisfies OptionRules<StepOptions<StepLimits>>,
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text, transaction },
@@ -113,9 +120,10 @@ export function checkWorkflowOptions(where: keyof typeof RULES, given: object): 
 }
 
 /** @throws {InvalidOptionError} If an option of the step or of its limit is wrong. */
-export function checkStepOptions(given: StepOptions): void {
+export function checkStepOptions(given: StepOptions<StepLimits>): void {
   checkWorkflowOptions('step', given)
-  if (given.limit !== undefined) checkWorkflowOptions('limit', given.limit)
+  if (given.limit !== undefined)
+    for (const one of [given.limit].flat()) checkWorkflowOptions('limit', one)
 }
 
 /** Checks the arguments of `workflow`. */

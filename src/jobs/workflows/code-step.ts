@@ -29,7 +29,7 @@ import {
 import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
 import { runHandler } from '../client/run-handler.ts'
-import { RUN_INSTANCE_HEADER, type StepLimit, type StepRecord } from '../wire/browser.ts'
+import { RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
 import type { Cancellation } from './branches.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
 import {
@@ -46,7 +46,7 @@ import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { type FailedAttempt, retryAfterFailure, retryAfterTimeLimit } from './step-retries.ts'
 import { storedResult } from './stored-result.ts'
-import type { Step, StepOptions } from './workflow-api.ts'
+import type { Step, StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 /** Later attempts, apart from the last one, are stored without a stack trace and not logged. */
@@ -56,7 +56,7 @@ type Encoded = { readonly result: RawJson | undefined } | { readonly error: unkn
 
 export class CodeStep extends OpenStep {
   readonly #work: (step: Step) => unknown
-  readonly #options: StepOptions
+  readonly #options: StepOptions<StepLimits>
   readonly #gate: LimitGate | undefined
   /** The names of the limits of this step, and of the steps inside which it has begun. */
   readonly #heldLimits: readonly string[]
@@ -67,7 +67,11 @@ export class CodeStep extends OpenStep {
   /** The length of the history when the latest attempt began. */
   #firstPlace = 0
 
-  constructor(init: StepInit, work: (step: Step) => unknown, options: StepOptions & GateOptions) {
+  constructor(
+    init: StepInit,
+    work: (step: Step) => unknown,
+    options: StepOptions<StepLimits> & GateOptions,
+  ) {
     super(init)
     this.#work = work
     this.work = work
@@ -109,7 +113,8 @@ export class CodeStep extends OpenStep {
       }
     const { attempt: failures = waiting?.limit?.failures ?? 0, wake_at: until = 0 } = waiting ?? {}
     if (this.host.store.readAt < until) return { to: 'pause', until }
-    const act = (permit?: Permit) => this.#try(failures + 1, waiting?.postponed, permit)
+    const act = (permits?: readonly Permit[]) =>
+      this.#try(failures + 1, waiting?.postponed, permits)
     return this.#gate?.nextMove(waiting, act) ?? { to: 'act', act }
   }
 
@@ -162,7 +167,7 @@ export class CodeStep extends OpenStep {
   async #try(
     attempt: number,
     postponed: StepRecord['postponed'],
-    permit: Permit | undefined,
+    permits: readonly Permit[] | undefined,
   ): Promise<StepChange | undefined> {
     const { deps, store } = this.host
     const delivery = deps.scopes.get(store.message)
@@ -174,7 +179,7 @@ export class CodeStep extends OpenStep {
     output.replace(store.history.outputs.get(this.name))
     let encoded: Encoded
     try {
-      encoded = await this.#run(attempt, scope, output, permit)
+      encoded = await this.#run(attempt, scope, output, permits)
       if (output.complete()) await output.keep()
     } catch (error) {
       const isCancelled = this.cancellation !== undefined
@@ -186,7 +191,7 @@ export class CodeStep extends OpenStep {
         return { ...this.cancelled({ started_at }), output: output.id }
       const failure = await this.#failed(
         { step: this.name, attempt, error, postponed },
-        permit,
+        permits,
         output,
       )
       // A compensation must not run beside an attempt that has timed out.
@@ -215,7 +220,7 @@ export class CodeStep extends OpenStep {
     number: number,
     scope: StepScope | undefined,
     output: AttemptOutput,
-    permit: Permit | undefined,
+    permits: readonly Permit[] | undefined,
   ): Promise<Encoded> {
     const { host } = this
     const { deps, store } = host
@@ -244,7 +249,7 @@ export class CodeStep extends OpenStep {
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {
       const working = work()
-      permit?.hold(working, attempt.over)
+      if (permits !== undefined) for (const permit of permits) permit.hold(working, attempt.over)
       void working.then(resolve, reject).then(attempt.end)
       return promise
     }
@@ -263,13 +268,14 @@ export class CodeStep extends OpenStep {
 
   async #failed(
     failed: FailedAttempt,
-    permit: Permit | undefined,
+    permits: readonly Permit[] | undefined,
     output: AttemptOutput,
   ): Promise<Pick<StepChange, 'error' | 'postponed' | 'state' | 'wake_at'>> {
     const { deps, store } = this.host
     const { attempt, error: thrown } = failed
     // A limit does the waiting for all its steps, so that an operator can end the pause.
-    const limitPauseMs = await permit?.reportPause()
+    const limitPauseMs =
+      permits && Math.max(...(await Promise.all(permits.map((one) => one.reportPause()))))
     const hasProgressed = thrown instanceof WorkTimeLimitError && this.hasProgressed
     const retry = output.isRefusedForGood
       ? undefined
@@ -334,16 +340,17 @@ export class CodeStep extends OpenStep {
  */
 function limitsHeldIn(
   { name: step, outer }: OpenStep,
-  limit: StepLimit | undefined,
+  limit: StepLimits | undefined,
 ): readonly string[] {
   const heldLimits = outer?.heldLimits ?? []
   if (limit === undefined) return heldLimits
-  const { concurrency, name } = limit
-  if (concurrency !== undefined && heldLimits.includes(name))
-    throw new WorkflowDefinitionError(
-      `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
-    )
-  return [...heldLimits, name]
+  const own = [limit].flat()
+  for (const { concurrency, name } of own)
+    if (concurrency !== undefined && heldLimits.includes(name))
+      throw new WorkflowDefinitionError(
+        `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
+      )
+  return [...heldLimits, ...own.map(({ name }) => name)]
 }
 
 function described(change: StepChange, { deps, store }: StepHost, scope?: StepScope): StepChange {

@@ -1,6 +1,7 @@
 /**
- * Lets the attempts of a step begin only with a permit of its limit. A step that gets none stores
- * its ticket, and waits for the limit's signal as it would for any other, without a worker.
+ * Lets the attempts of a step begin only with a permit of each of its limits, which it asks for in
+ * their order. A step that gets none stores its ticket, and waits for that limit's signal as it
+ * would for any other, without a worker. The earlier limits reserve its place meanwhile.
  */
 import { defined, describeThrown, unlessAborted } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
@@ -10,6 +11,7 @@ import {
   CLEANUP_LANE,
   JOB_RELAY_PREFIX,
   type LimitAnswer,
+  type LimitWaiter,
   type StepLimit,
   type StepRecord,
 } from '../wire/browser.ts'
@@ -25,10 +27,16 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 const IN_LINE = { min: 60, max: 900 }
 const UNANSWERED = { min: 0.5, max: 30 }
 
-type Attempt = (permit: Permit) => Promise<StepChange | undefined>
+type Attempt = (permits: readonly Permit[]) => Promise<StepChange | undefined>
+
+/** The answer of the last limit that was asked, which is undefined if it cannot be reached. */
+interface Taken {
+  readonly limit: StepLimit
+  readonly answer: LimitAnswer | undefined
+}
 
 export interface GateOptions {
-  readonly limit?: StepLimit | undefined
+  readonly limit?: StepLimit | readonly StepLimit[] | undefined
   /** Whether the step obeys only the numbers of its limit. */
   readonly skipsPause?: boolean
 }
@@ -36,7 +44,7 @@ export interface GateOptions {
 export class LimitGate {
   readonly skipsPause: boolean
   readonly #host: StepHost
-  readonly #limit: StepLimit
+  readonly #limits: readonly StepLimit[]
   /** Set while the step may be in the line. */
   #ticket: string | undefined
   #asking: AbortController | undefined
@@ -46,14 +54,17 @@ export class LimitGate {
    * neither for a node that is down, nor for one of release 0.5.0, which pauses every lane.
    */
   static of(host: StepHost, { limit, skipsPause = false }: GateOptions): LimitGate | undefined {
-    const isFree = skipsPause && (limit?.concurrency ?? limit?.perSecond) === undefined
-    return limit === undefined || isFree ? undefined : new LimitGate(host, limit, skipsPause)
+    if (limit === undefined) return undefined
+    const limits = [limit]
+      .flat()
+      .filter((one) => !skipsPause || (one.concurrency ?? one.perSecond) !== undefined)
+    return limits.length === 0 ? undefined : new LimitGate(host, limits, skipsPause)
   }
 
-  private constructor(host: StepHost, limit: StepLimit, skipsPause: boolean) {
+  private constructor(host: StepHost, limits: readonly StepLimit[], skipsPause: boolean) {
     this.skipsPause = skipsPause
     this.#host = host
-    this.#limit = { ...defined(limit), name: limit.name }
+    this.#limits = limits.map((limit) => ({ ...defined(limit), name: limit.name }))
   }
 
   /** Call it only when the delay after a failed attempt is over. */
@@ -61,7 +72,7 @@ export class LimitGate {
     const { history, readAt } = this.#host.store
     const wait = waiting?.limit
     const signal = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)?.place
-    if (wait?.name === this.#limit.name && signal === undefined && readAt < wait.ask_at)
+    if (wait && this.#placeOf(waiting) >= 0 && signal === undefined && readAt < wait.ask_at)
       return { to: 'pause', until: wait.ask_at, wantsSignal: true }
     const act = async () => {
       const change = await this.#pass(waiting, attempt)
@@ -78,8 +89,19 @@ export class LimitGate {
   /** Gives up the step's place. If that fails, the place expires when its turn comes. */
   leave(waiting: StepRecord | undefined): void {
     const ticket = this.#ticket ?? waiting?.limit?.ticket
-    if (ticket !== undefined)
-      askLimit(this.#host.deps.client, this.#limit, { to: 'leave', ticket }).catch(() => {})
+    if (ticket !== undefined) void this.#leave(this.#limits, ticket)
+  }
+
+  #leave(limits: readonly StepLimit[], ticket: string): Promise<unknown> {
+    const { client } = this.#host.deps
+    return Promise.allSettled(
+      limits.map((limit) => askLimit(client, limit, { to: 'leave', ticket })),
+    )
+  }
+
+  /** Returns the index of the limit for which the step has been waiting, or -1. */
+  #placeOf(waiting: StepRecord | undefined): number {
+    return this.#limits.findIndex(({ name }) => name === waiting?.limit?.name)
   }
 
   async #pass(waiting: StepRecord | undefined, attempt: Attempt): Promise<StepChange | undefined> {
@@ -89,27 +111,29 @@ export class LimitGate {
     const ticket =
       waiting?.limit?.ticket ??
       `${lane}-${started_at.toFixed(3).padStart(16, '0')}-${deps.env.random.ulid()}`
-    const permit = new Permit(deps, this.#limit)
+    const waiter = { ticket, queue: workflowQueue(deps.workflow), run: store.message.messageId }
+    const permits: Permit[] = []
     this.#ticket = ticket
     this.#asking = new AbortController()
     const { signal } = this.#asking
-    const taking = this.#take(permit, ticket)
-    const answer = await unlessAborted(taking, signal).catch((error: unknown) => {
+    const taking = this.#takeAll(permits, waiter, this.#placeOf(waiting))
+    const taken = await unlessAborted(taking, signal).catch((error: unknown) => {
       if (!signal.aborted) throw error
     })
+    const answer = taken?.answer
     if (answer?.isGranted && !store.isCurrent) await store.read()
     const isWanted = !signal.aborted && store.failure === undefined
-    if (answer?.isGranted && isWanted && permit.isFresh) {
+    if (answer?.isGranted && isWanted && permits.every(({ isFresh }) => isFresh)) {
       this.#ticket = undefined
-      return attempt(permit)
+      return attempt(permits)
     }
     const isInLine = answer?.isGranted === false
     // A request without an answer may have been granted too.
-    if (!isInLine) taking.then(() => permit.release()).catch(() => {})
-    if (!isWanted) return undefined
+    if (!isInLine) taking.then(() => permits.map((one) => one.release())).catch(() => {})
+    if (!isWanted || !taken) return undefined
     const { max, min } = isInLine ? IN_LINE : UNANSWERED
     const limit = {
-      name: this.#limit.name,
+      name: taken.limit.name,
       ticket,
       failures: waiting?.attempt ?? waiting?.limit?.failures ?? 0,
       ask_at: store.now() + Math.min(max, Math.max(min, store.now() - started_at)),
@@ -119,15 +143,46 @@ export class LimitGate {
     return { state: 'waiting', started_at, limit, postponed: waiting?.postponed }
   }
 
+  /**
+   * Asks the limits until one grants nothing.
+   * @param permits Each permit is added to it before it is asked for.
+   * @param reached The index of the limit for which the step has been waiting.
+   */
+  async #takeAll(permits: Permit[], waiter: LimitWaiter, reached: number): Promise<Taken> {
+    const { signal } = this.#asking as AbortController
+    for (let at = 0; ; at++) {
+      const limit = this.#limits[at] as StepLimit
+      const permit = new Permit(this.#host.deps, limit)
+      permits.push(permit)
+      const answer = await this.#take(
+        permit,
+        limit,
+        at > 0 || reached > 0 ? { ...waiter, holdsOthers: true } : waiter,
+      )
+      if (answer?.isGranted === false && !signal.aborted && this.#limits.length > 1) {
+        const reserving = permits.slice(0, at).map((one) => one.reserve(waiter))
+        await Promise.all([
+          ...reserving,
+          this.#leave(this.#limits.slice(at + 1, reached + 1), waiter.ticket),
+        ])
+      }
+      if (!answer?.isGranted || signal.aborted || at === this.#limits.length - 1)
+        return { limit, answer }
+    }
+  }
+
   /** Resolves with undefined if the limit cannot be reached. */
-  async #take(permit: Permit, ticket: string): Promise<LimitAnswer | undefined> {
-    const { deps, store } = this.#host
-    const queue = workflowQueue(deps.workflow)
+  async #take(
+    permit: Permit,
+    { name }: StepLimit,
+    waiter: LimitWaiter,
+  ): Promise<LimitAnswer | undefined> {
+    const { deps } = this.#host
     try {
-      return await permit.take({ ticket, queue, run: store.message.messageId })
+      return await permit.take(waiter)
     } catch (cause) {
       if (cause instanceof ClientClosedError) throw cause
-      const problem = `limit '${this.#limit.name}' cannot be used (${describeThrown(cause).message})`
+      const problem = `limit '${name}' cannot be used (${describeThrown(cause).message})`
       const remedy = isUnknownToNode(cause) ? ': limits need nodes of release 0.5.0 or later' : ''
       if (!mayPass(cause)) throw new WorkflowDefinitionError(problem + remedy, { cause })
       const reason = `${problem}, so its steps wait until it can${remedy}`

@@ -1,4 +1,5 @@
 /** What all kinds of step have in common while the function waits for them. */
+import type { StepLimits } from './workflow-api.ts'
 import type { NamedEvent, SentEvent } from './event-api.ts'
 import type { EventChain } from '../wire/browser.ts'
 import type { DefaultFlags, Env, WorkScope } from '../../core/base/index.ts'
@@ -38,7 +39,7 @@ export interface RunDeps {
   readonly client: RunClient
   readonly workflow: string
   readonly flags: DefaultFlags
-  readonly defaults: StepOptions | undefined
+  readonly defaults: StepOptions<StepLimits> | undefined
   readonly unwinds: boolean
   readonly hasExactTypes: boolean
   readonly attempts: RunningStepAttempts

@@ -44,6 +44,11 @@ export class Permit {
     return this.#ask({ to: 'take', permit: this.#id, ...waiter })
   }
 
+  /** Never rejects. A node that knows no reservations gets the permit back. */
+  async reserve(waiter: LimitWaiter): Promise<void> {
+    await this.#ask({ to: 'reserve', permit: this.#id, ...waiter }).catch(() => void this.release())
+  }
+
   /** Whether the attempt may still begin. After a freeze, another step may have the place. */
   get isFresh(): boolean {
     return this.#env.clock.monotonic() - this.#askedMs < ANSWER_MS

@@ -3,6 +3,7 @@
  * a new attempt reads it, so checkpoints add nothing to the history or to a replay. Compare the
  * heartbeat details of Temporal.
  */
+import type { StepLimits } from './workflow-api.ts'
 import { describeThrown } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import {
@@ -26,7 +27,12 @@ type Work = (step: Step) => unknown
 export class ResumableStep extends CodeStep {
   readonly #checkpoint: Checkpoint
 
-  constructor(init: StepInit, work: Work, options: StepOptions & GateOptions, initial: unknown) {
+  constructor(
+    init: StepInit,
+    work: Work,
+    options: StepOptions<StepLimits> & GateOptions,
+    initial: unknown,
+  ) {
     const checkpoint = new Checkpoint(init.host, init.name.toWellFormed(), initial)
     super(init, (step) => checkpoint.attempt(step, work), options)
     this.work = work

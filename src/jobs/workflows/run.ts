@@ -1,5 +1,6 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
+import type { StepLimits } from './workflow-api.ts'
 import { eventStep } from './event-step.ts'
 import type { EventOptions } from './event-api.ts'
 import { defined, type User } from '../../core/base/index.ts'
@@ -91,7 +92,11 @@ export class BranchRun {
     return this.#branch.cancellation !== undefined
   }
 
-  readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
+  readonly step = (
+    name: string,
+    work: (step: Step) => unknown,
+    options: StepOptions<StepLimits> = {},
+  ) => {
     checkCallback('the second argument of step', work)
     if (typeof options === 'object' && options !== null && 'checkpoint' in options) {
       const { checkpoint, ...others } = options
@@ -111,7 +116,7 @@ export class BranchRun {
     this.callWith({}, name, fun, ...args)
 
   readonly callWith = (
-    given: StepOptions & CallTarget,
+    given: StepOptions<StepLimits> & CallTarget,
     name: string,
     fun: string,
     ...args: unknown[]
@@ -238,7 +243,7 @@ export class BranchRun {
     return outer?.guard(begin) ?? begin()
   }
 
-  #withDefaults(given: StepOptions): StepOptions & GateOptions {
+  #withDefaults(given: StepOptions<StepLimits>): StepOptions<StepLimits> & GateOptions {
     // A cleanup must not wait for a provider that it may not even call. If it does call it, it is
     // told to wait by itself.
     const skipsPause = given.limit === undefined && this.#branch.isCleaningUp

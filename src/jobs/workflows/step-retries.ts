@@ -1,5 +1,6 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
 
+import type { StepLimits } from './workflow-api.ts'
 import { backoffMs, describeThrown } from '../../core/base/index.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
@@ -40,7 +41,7 @@ export interface StepRetry {
  */
 export function retryAfterFailure(
   { env: { clock, random }, flags }: Pick<RunDeps, 'env' | 'flags'>,
-  { retries = RETRIES, retryDelayMs: delay }: StepOptions,
+  { retries = RETRIES, retryDelayMs: delay }: StepOptions<StepLimits>,
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined

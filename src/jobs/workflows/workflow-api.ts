@@ -44,7 +44,11 @@ import type { StartOptions, WorkflowClient } from './start-api.ts'
 
 export type { Workflows } from './start-api.ts'
 
-export interface StepOptions {
+/** One limit, or up to four. List the narrowest first, such as the tenant's before the provider's. */
+export type StepLimits = StepLimit | readonly StepLimit[]
+
+/** @template Limit Steps take {@link StepLimits} for it. */
+export interface StepOptions<Limit = StepLimit> {
   /**
    * How often the step is tried again after it has thrown. Default 3. With `defaults`, an error
    * with `Retry-After` and the status 429, 503 or 529 uses no retry, unless this is 0.
@@ -68,7 +72,7 @@ export interface StepOptions {
    * Each attempt first waits for its turn under this limit, which the whole cluster shares. If an
    * attempt throws an error with `Retry-After`, the limit pauses for that time.
    */
-  readonly limit?: StepLimit | undefined
+  readonly limit?: Limit | undefined
 }
 
 /** What the function of a step receives. */
@@ -175,7 +179,7 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   step<T>(
     name: string,
     work: (step: Step<WorkflowChunk<A, W>>) => T,
-    options?: StepOptions,
+    options?: StepOptions<StepLimits>,
   ): Promise<StepResult<Awaited<T>, A, Exact>>
   /** Calls a function of the fabric as a step. */
   call<K extends FunctionName<A>>(
@@ -185,7 +189,7 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
   ): Promise<StepResult<Callable<FunctionsOf<A>, K>['result'], A, Exact>>
   /** Like `call`, with the options of a step and of a call. */
   callWith<K extends FunctionName<A>>(
-    options: StepOptions & CallTarget,
+    options: StepOptions<StepLimits> & CallTarget,
     name: string,
     fun: K,
     ...args: Partial<Callable<FunctionsOf<A>, K>['args']>
@@ -275,19 +279,21 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
         CheckpointValue<A, W, Name, 'input'>
       >,
     ) => T,
-    options: StepOptions & { readonly checkpoint: CheckpointValue<A, W, Name, 'input'> },
+    options: StepOptions<StepLimits> & {
+      readonly checkpoint: CheckpointValue<A, W, Name, 'input'>
+    },
   ): Promise<StepResult<Awaited<T>, A, Exact>>
   /** If the API does not declare the checkpoint of a step, the option gives it its type. */
   step<T, Value, Name extends string = string>(
     name: Name extends CheckpointStep<A, W> ? never : Name,
     work: (step: ResumableStep<StepResult<Value, A, Exact>>) => T,
-    options: StepOptions & { readonly checkpoint: Value },
+    options: StepOptions<StepLimits> & { readonly checkpoint: Value },
   ): Promise<StepResult<Awaited<T>, A, Exact>>
   /** Runs a function, and stores its result. The result is the stored one, decoded again. */
   step<T>(
     name: string,
     work: (step: Step<WorkflowChunk<A, W>>) => T,
-    options?: StepOptions,
+    options?: StepOptions<StepLimits>,
   ): Promise<StepResult<Awaited<T>, A, Exact>>
   /**
    * Waits without a worker for the oldest request of this name, and answers it with what `handle`
@@ -365,7 +371,7 @@ export interface WorkflowOptions<Input = unknown, Exact extends boolean = false>
   /** How many runs this worker drives at the same time. Waiting runs do not count. Default 10. */
   readonly concurrency?: number | undefined
   /** The defaults for the steps of the workflow. */
-  readonly steps?: StepOptions | undefined
+  readonly steps?: StepOptions<StepLimits> | undefined
   /** The options of the workflow's queue, such as `keepJobsSeconds` or `fairShare`. */
   readonly queue?: QueueOptions | undefined
   /**

@@ -7,10 +7,15 @@
  *
  * A pause and the slow start after it hold back all lanes but that of cleanups. The rate and the
  * concurrency apply to every lane at all times.
+ *
+ * A step with several limits reserves its place in each while it waits for the next. Steps that list
+ * them in different orders could wait for each other, so an older one takes the reservation of a
+ * younger one. This is the wound-wait rule of databases.
  */
 import { LIMIT_PAUSE_MS_MAX } from '../../../core/wire/index.ts'
 import {
   CLEANUP_LANE,
+  LANE_CHARACTERS,
   LIMIT_MAX,
   type LimitAnswer,
   type LimitRequest,
@@ -22,6 +27,8 @@ import { endOfLane, inTurns, type LinePage, WAITERS_READ } from './turns.ts'
 
 /** How long a place is reserved for a waiter whose run has been woken. */
 const OFFER_MS = 3_000
+/** A run may be deleted while it waits, so its reservations do not last. */
+const RESERVATION_MS = 30_000
 /** It begins when a lease is found expired, so that workers can renew after an outage. */
 const GRACE_MS = 5_000
 const IDLE_KEPT_MS = 60_000
@@ -42,6 +49,8 @@ interface Permit {
 
 interface Offer extends LimitWaiter {
   readonly untilMs: number
+  /** Set if the step waits for another limit, which will wake it. */
+  readonly isReservation?: true
 }
 
 /** It is stored as JSON. Times are Unix milliseconds on the clock of the storage. */
@@ -126,6 +135,7 @@ export class LimitRound {
     this.#expirePermits()
     this.#expireOffers()
     this.#serve()
+    this.#wound()
     const dueMs = this.#dueMs()
     return {
       limit: this.#limit,
@@ -170,13 +180,21 @@ export class LimitRound {
   #apply(request: RoundRequest): void {
     switch (request.to) {
       case 'take': {
-        const { permit, queue, run, ticket } = request
+        const { holdsOthers, permit, queue, run, ticket } = request
+        const waiter = { ticket, queue, run, ...(holdsOthers && { holdsOthers: true }) }
         if (this.#permits.has(permit)) break
         if (this.#offers.delete(ticket)) this.#accepted.push(ticket)
         this.left.delete(ticket)
         this.#queues.add(queue)
-        if (!this.#line.has(ticket)) this.joined.set(ticket, { ticket, queue, run })
-        this.#line.set(ticket, { ticket, queue, run, permit })
+        if (!this.#line.has(ticket)) this.joined.set(ticket, waiter)
+        this.#line.set(ticket, { ...waiter, permit })
+        break
+      }
+      case 'reserve': {
+        const { permit, queue, run, ticket } = request
+        const untilMs = this.#nowMs + RESERVATION_MS
+        if (this.#permits.delete(permit))
+          this.#offers.set(ticket, { ticket, queue, run, untilMs, isReservation: true })
         break
       }
       case 'renew': {
@@ -235,9 +253,10 @@ export class LimitRound {
    * others, its next waiters are woken without an offer. Each gets its place back when it asks.
    */
   #expireOffers(): void {
-    const expired = [...this.#offers.values()].filter(({ untilMs }) => untilMs <= this.#nowMs)
+    const over = [...this.#offers.values()].filter(({ untilMs }) => untilMs <= this.#nowMs)
+    const expired = over.filter(({ isReservation }) => !isReservation)
     const queues = new Set(expired.map(({ queue }) => queue))
-    for (const { ticket } of expired) this.#offers.delete(ticket)
+    for (const { ticket } of over) this.#offers.delete(ticket)
     // The first signal may have been lost with its node.
     this.called.push(...expired)
     if (this.#queues.size < 2) return
@@ -259,6 +278,22 @@ export class LimitRound {
       this.#admit(ticket)
       this.#cursor = endOfLane(ticket)
       this.#resumed++
+    }
+  }
+
+  #wound(): void {
+    const reservations = [...this.#offers.values()]
+      .filter(({ isReservation }) => isReservation)
+      .sort(oldestFirst)
+    if (reservations.length === 0) return
+    for (const waiter of [...this.#line.values()]
+      .filter((one) => one.holdsOthers)
+      .sort(oldestFirst)) {
+      const youngest = reservations.pop()
+      if (youngest === undefined || oldestFirst(youngest, waiter) < 0 || this.#turnsLeft() === 0)
+        return
+      this.#offers.delete(youngest.ticket)
+      if (this.#free() > 0) this.#admit(waiter.ticket)
     }
   }
 
@@ -309,6 +344,11 @@ export class LimitRound {
       hasTurns ? Number.POSITIVE_INFINITY : (this.#slowStart as SlowStart).nextMs,
     )
   }
+}
+
+/** In a ticket, the time at which the step began to wait follows the lane. */
+function oldestFirst(a: LimitWaiter, b: LimitWaiter): number {
+  return a.ticket.slice(LANE_CHARACTERS) < b.ticket.slice(LANE_CHARACTERS) ? -1 : 1
 }
 
 function isCleanup(ticket: string): boolean {

@@ -21,7 +21,11 @@ export function limitOperations(access: QueueAccess, limits: NodeLimits): Operat
       if (problem !== undefined)
         throw new JobArgumentError(LIMITS_QUEUE, 'limit', `valid, but ${problem}`)
       if (!isRequest(request))
-        throw new JobArgumentError(LIMITS_QUEUE, 'request', 'a take, renew, release or leave')
+        throw new JobArgumentError(
+          LIMITS_QUEUE,
+          'request',
+          'a take, reserve, renew, release or leave',
+        )
       const kwargs = () => ({ limit, request })
       const ask = () =>
         access.at(LIMITS_QUEUE, isLocal, call, kwargs, () => limits.ask(limit, request), cluster)
@@ -66,6 +70,7 @@ async function unlessUnused(otherwise: unknown, ask: () => unknown): Promise<unk
 
 function isRequest(request: LimitRequest): boolean {
   switch (request.to) {
+    case 'reserve':
     case 'take': {
       const { permit, queue, run, ticket } = request
       const isQueue = typeof queue === 'string' && queue.length <= 255
