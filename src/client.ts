@@ -157,12 +157,12 @@ export type {
   SqlTransaction,
 } from './jobs/client/transaction-forms.ts'
 export type {
+  EventEffect,
   ForkPlan,
   JobAttempt,
   JobDetails,
   JobPage,
   JobQuery,
-  EventEffect,
   JobSignal,
   JobStep,
   ListedJob,

@@ -1,5 +1,5 @@
 /** Maps a URL to any page other than the overview. page.tsx loads this module on demand. */
-import { Events } from './pages/events.tsx'
+
 import type { ComponentChildren, FunctionComponent } from 'preact'
 import { systems } from './data/fabric.ts'
 import { ENTRIES } from './frame.tsx'
@@ -11,6 +11,7 @@ import { Clients } from './pages/clients.tsx'
 import { Clusters } from './pages/clusters.tsx'
 import { ComparedSettings } from './pages/compared-settings.tsx'
 import { Dependencies } from './pages/dependencies.tsx'
+import { Events } from './pages/events.tsx'
 import { Functions } from './pages/functions.tsx'
 import { Jobs } from './pages/jobs.tsx'
 import { Missing } from './pages/missing.tsx'

@@ -3,7 +3,6 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
-import type { WorkerLease } from '../workflows/worker-lease.ts'
 import { type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import type { CallOptions } from '../../core/client/options.ts'
@@ -28,6 +27,7 @@ import { checkWorkflow } from '../workflows/check-workflow-options.ts'
 import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import { Worker } from '../workflows/worker.ts'
+import type { WorkerLease } from '../workflows/worker-lease.ts'
 import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
 import { resolveWorkflow } from '../workflows/workflow-defaults.ts'
 import { type ProgramOptions, SendingClient } from './sending-client.ts'

@@ -2,7 +2,7 @@
  * The queue operations that hand work over and follow it. They are apart from those of consumers
  * and workers, so that the client that has only the database does not load that code.
  */
-import { ClientEvents } from '../workflows/events.ts'
+
 import {
   currentScope,
   type DefaultFlags,
@@ -25,6 +25,7 @@ import { createQueueManagement } from '../client/management.ts'
 import type { QueueManagement } from '../client/management-api.ts'
 import { IS_RUN, QueueSender, type SendOptions, type SendToQueue } from '../client/queue-sender.ts'
 import { withPinnedTransaction } from '../client/transactional-send.ts'
+import { ClientEvents } from '../workflows/events.ts'
 import { ClientWorkflows } from '../workflows/workflows.ts'
 
 export type ProgramOptions = Pick<

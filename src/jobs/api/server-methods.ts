@@ -1,5 +1,5 @@
-import type { Events } from '../workflows/event-api.ts'
 import type { Erasing } from '../client/erase.ts'
+import type { Events } from '../workflows/event-api.ts'
 import type { RunListing } from '../workflows/start-api.ts'
 
 /**

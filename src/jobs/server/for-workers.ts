@@ -3,10 +3,6 @@
  * the background work of a node, but no fabric.
  */
 
-import { triggerOperation } from './service/trigger-operation.ts'
-import { eventOperation } from './service/event-operation.ts'
-import { TriggerLeases } from './events/trigger-leases.ts'
-import { EVENTS_CONFIG, EventDispatcher } from './events/event-dispatcher.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
@@ -14,6 +10,8 @@ import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../s
 import { EVENTS_QUEUE, LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
 import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
+import { EVENTS_CONFIG, EventDispatcher } from './events/event-dispatcher.ts'
+import { TriggerLeases } from './events/trigger-leases.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
@@ -26,9 +24,11 @@ import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { consumerOperations } from './service/consumer-operations.ts'
+import { eventOperation } from './service/event-operation.ts'
 import { JobService } from './service/job-service.ts'
 import { limitOperations } from './service/limit-operations.ts'
 import { operation } from './service/operation.ts'
+import { triggerOperation } from './service/trigger-operation.ts'
 
 export interface WorkerQueuesInit {
   readonly env: Env

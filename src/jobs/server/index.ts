@@ -8,6 +8,7 @@
 
 export type { QueueNodeFacts } from './diagnosis/doctor.ts'
 export type { QueueFault } from './diagnosis/faults.ts'
+export { type EventsQuery, reportEvents } from './events/events-report.ts'
 export { deliveriesMax, isMessageId } from './front/config.ts'
 export type { KnownConsumer } from './front/counts/known-consumer.ts'
 export type { OpenGroup } from './front/counts/open-groups.ts'
@@ -35,4 +36,3 @@ export type { DirectCall } from './service/direct-values.ts'
 export type { QueueSystemSnapshot } from './serving/metrics.ts'
 export type { QueueApi } from './serving/queue-api.ts'
 export { queueSystem } from './system.ts'
-export { type EventsQuery, reportEvents } from './events/events-report.ts'

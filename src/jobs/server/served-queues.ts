@@ -3,7 +3,6 @@
  * loaded only for the first such node of a process, so that other nodes start faster.
  */
 
-import type { EventDispatcher } from './events/event-dispatcher.ts'
 import type { SystemFunction, SystemHost, SystemMeter } from '../../cluster/contract/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
@@ -19,6 +18,7 @@ import { queueLevels } from './diagnosis/open-levels.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { createCatalog, isShared } from './engine-choice.ts'
 import type { Erasures } from './erasure/erasures.ts'
+import type { EventDispatcher } from './events/event-dispatcher.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
 import { createQueueMeter } from './front/counts/observer.ts'

@@ -1,6 +1,7 @@
 /** The part of this module that also runs in browsers, because it needs no validators. */
 
 export { type Erased, ErasureIncompleteError } from './erasure.ts'
+export * from './events.ts'
 export {
   OUTPUT_BATCH_CHARACTERS,
   OUTPUT_BYTES_MAX,
@@ -95,5 +96,4 @@ export {
 } from './step-limits.ts'
 export { storedOriginOf } from './stored-origin.ts'
 export { STARTER_HEADER, TAGS_HEADER, type Tags, tagsIn } from './tags.ts'
-export * from './events.ts'
 export * from './triggers.ts'

@@ -1,5 +1,5 @@
 /** The operations that send events, and that declare the triggers of workflows. */
-import type { LeaseAnswer } from './triggers.ts'
+
 import type { EventsAnswer, OutgoingEvent } from './events.ts'
 import { EVENTS_QUEUE } from './events.ts'
 import {
@@ -10,6 +10,7 @@ import {
   queue_name,
   required,
 } from './queue-parameters.ts'
+import type { LeaseAnswer } from './triggers.ts'
 
 export const EVENT_OPERATIONS = {
   queue_event_send: {

@@ -5,6 +5,7 @@
 
 export * from './ciphertext.ts'
 export * from './erasure.ts'
+export * from './events.ts'
 export * from './job-output.ts'
 export * from './job-steps.ts'
 export * from './jobs.ts'
@@ -35,5 +36,4 @@ export * from './step-limits.ts'
 export * from './stored-origin.ts'
 export * from './tag-rules.ts'
 export * from './tags.ts'
-export * from './events.ts'
 export * from './triggers.ts'

@@ -4,9 +4,9 @@
  * queue` command, the operator's action and the entry in the audit log. Clients import only types.
  */
 
-import { EVENT_OPERATIONS } from './event-operations.ts'
 import type { CreationRefusal } from '../../core/wire/systems/queue-refusals.ts'
 import { ERASURE_OPERATIONS } from './erasure-operations.ts'
+import { EVENT_OPERATIONS } from './event-operations.ts'
 import type { QueueConfig, QueueCounts, QueueInfo, RouteStrategy } from './queue.ts'
 import type { QueueMessageGuarantee } from './queue-guarantees.ts'
 import { JOB_OPERATIONS } from './queue-job-operations.ts'

@@ -1,5 +1,5 @@
 /** Implements `run.answer` with the steps of request-step.ts. */
-import { requestSchemas } from '../../core/client/contract/run-requests.ts'
+
 import {
   optionRules as is,
   isThenable,
@@ -8,6 +8,7 @@ import {
   optionProblem,
 } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
+import { requestSchemas } from '../../core/client/contract/run-requests.ts'
 import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_NAME_CHARACTERS_MAX, type StepKind } from '../wire/browser.ts'
 import type { Execution } from './execution.ts'

@@ -3,9 +3,9 @@
  * kind of client, and through the restart or the move of a queue.
  */
 
-import { requestInput } from '../../core/client/contract/run-requests.ts'
 import { type Env, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
+import { requestInput } from '../../core/client/contract/run-requests.ts'
 import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { copyValue, thrownClassOf } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'

@@ -1,5 +1,5 @@
 /** Sends events, at once or in the application's transaction. */
-import { currentChain } from './event-chain.ts'
+
 import { type Env, optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import { checkByRules, checkName } from '../../core/client/check-options.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
@@ -19,6 +19,7 @@ import {
   type OutgoingEvent,
 } from '../wire/browser.ts'
 import type { EventOptions, Events, NamedEvent, SentEvent } from './event-api.ts'
+import { currentChain } from './event-chain.ts'
 import type { WorkflowsClient } from './workflows.ts'
 
 export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'job'> {

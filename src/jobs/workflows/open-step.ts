@@ -1,19 +1,18 @@
 /** What all kinds of step have in common while the function waits for them. */
-import type { StepLimits } from './workflow-api.ts'
-import type { NamedEvent, SentEvent } from './event-api.ts'
-import type { EventChain } from '../wire/browser.ts'
+
 import type { DefaultFlags, Env, WorkScope } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
 import type { Job, SubmitOptions } from '../client/job-api.ts'
-import type { RunWait, StepKind, StepRecord } from '../wire/browser.ts'
+import type { EventChain, RunWait, StepKind, StepRecord } from '../wire/browser.ts'
 import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
+import type { NamedEvent, SentEvent } from './event-api.ts'
 import type { PlacedRecord } from './history.ts'
 import type { RunStore } from './run-store.ts'
 import type { RunningAttempt, RunningStepAttempts } from './running-attempts.ts'
-import type { StepOptions } from './workflow-api.ts'
+import type { StepLimits, StepOptions } from './workflow-api.ts'
 import { StepFailedError } from './workflow-errors.ts'
 
 /** What steps need of their client. */

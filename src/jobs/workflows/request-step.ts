@@ -3,8 +3,9 @@
  * one stores the answer. A request that gets no answer is ended by a note, so that no step follows
  * a failure and stands in the way of a retry. See jobs/wire/run-answers.ts.
  */
-import { requestSchemas } from '../../core/client/contract/run-requests.ts'
+
 import { describeThrown, isThenable } from '../../core/base/index.ts'
+import { requestSchemas } from '../../core/client/contract/run-requests.ts'
 import { conformReceived, copyValue, SchemaError, workflowQueue } from '../../core/wire/browser.ts'
 import { REQUEST_SIGNAL_PREFIX, type RequestSignal, type StepRecord } from '../wire/browser.ts'
 import type { History, PlacedSignal } from './history.ts'

@@ -3,7 +3,7 @@
  * a new attempt reads it, so checkpoints add nothing to the history or to a replay. Compare the
  * heartbeat details of Temporal.
  */
-import type { StepLimits } from './workflow-api.ts'
+
 import { describeThrown } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import {
@@ -19,7 +19,7 @@ import { CodeStep } from './code-step.ts'
 import type { GateOptions } from './limit-gate.ts'
 import type { StepHost, StepInit } from './open-step.ts'
 import { tooOldFor } from './run-requests.ts'
-import type { Step, StepOptions } from './workflow-api.ts'
+import type { Step, StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 type Work = (step: Step) => unknown

@@ -1,8 +1,5 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import type { StepLimits } from './workflow-api.ts'
-import { eventStep } from './event-step.ts'
-import type { EventOptions } from './event-api.ts'
 import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
@@ -20,6 +17,8 @@ import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
 import { CodeStep } from './code-step.ts'
+import type { EventOptions } from './event-api.ts'
+import { eventStep } from './event-step.ts'
 import type { Execution } from './execution.ts'
 import { ChildJobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
@@ -36,6 +35,7 @@ import type {
   SleepTime,
   Step,
   StepJobOptions,
+  StepLimits,
   StepOptions,
   WaitOptions,
 } from './workflow-api.ts'

@@ -1,6 +1,5 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
 
-import type { StepLimits } from './workflow-api.ts'
 import { backoffMs, describeThrown } from '../../core/base/index.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
@@ -9,7 +8,7 @@ import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import type { RunDeps } from './open-step.ts'
-import type { StepOptions } from './workflow-api.ts'
+import type { StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 const RETRIES = 3

@@ -1,10 +1,10 @@
 /** Tells the queue of a workflow which triggers this worker has, for as long as it runs. */
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
-import { isFinalRefusal } from './final-refusal.ts'
-import { lacksJobs } from '../client/job-followers.ts'
 import type { Consumer } from '../client/consumer-api.ts'
+import { lacksJobs } from '../client/job-followers.ts'
 import { type LeaseAnswer, NO_TRIGGERS, TRIGGER_RENEWAL_MS } from '../wire/browser.ts'
+import { isFinalRefusal } from './final-refusal.ts'
 import type { RunClient } from './open-step.ts'
 
 const RETRY_MS_MIN = 50

@@ -1,9 +1,5 @@
 /** Declares and consumes the queue of one workflow. A {@link RunDriver} handles the deliveries. */
 
-import type { TriggerOptions } from './event-api.ts'
-import { triggersOf } from './triggers.ts'
-import { WorkerLease } from './worker-lease.ts'
-import type { StoredTrigger } from '../wire/browser.ts'
 import { backOff, isTransientError, loggedMessage } from '../../core/base/index.ts'
 import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
@@ -13,10 +9,14 @@ import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../client/spare-receives.ts'
+import type { StoredTrigger } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
+import type { TriggerOptions } from './event-api.ts'
 import { Execution } from './execution.ts'
 import type { RunClient } from './open-step.ts'
 import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
+import { triggersOf } from './triggers.ts'
+import { WorkerLease } from './worker-lease.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
 
 export interface WorkerClient extends RunClient {

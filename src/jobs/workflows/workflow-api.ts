@@ -7,7 +7,7 @@
  * calls. open-step.ts and its subclasses define the kinds of step, branches.ts the tree that they
  * form, and run-store.ts stores them.
  */
-import type { EventOptions, TriggerOptions } from './event-api.ts'
+
 import type { User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import type { Callable } from '../../core/client/callable.ts'
@@ -40,11 +40,14 @@ import type { JobError } from '../client/job-errors.ts'
 import type { QueueOptions } from '../client/management-api.ts'
 import type { OutputWriter } from '../client/output/output-api.ts'
 import type { StepLimit, Tags } from '../wire/browser.ts'
+import type { EventOptions, TriggerOptions } from './event-api.ts'
 import type { StartOptions, WorkflowClient } from './start-api.ts'
 
 export type { Workflows } from './start-api.ts'
 
-/** One limit, or up to four. List the narrowest first, such as the tenant's before the provider's. */
+/**
+ * One limit, or up to four. List the narrowest first, such as the tenant's before the provider's.
+ */
 export type StepLimits = StepLimit | readonly StepLimit[]
 
 /** @template Limit Steps take {@link StepLimits} for it. */

@@ -7,10 +7,9 @@
  * operation that waits for a result (`start`, `stop`, `call`).
  */
 
-import { InvalidOptionError } from '../../core/wire/index.ts'
 import { defined, type Env, type Random } from '../../core/base/index.ts'
 import type { FunctionOptions } from '../../core/rpc/index.ts'
-import { copyValue, type Problem } from '../../core/wire/index.ts'
+import { copyValue, InvalidOptionError, type Problem } from '../../core/wire/index.ts'
 import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import {
   createNode,

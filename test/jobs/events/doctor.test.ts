@@ -6,9 +6,7 @@ async function monitored() {
   const send = (name: string, data: unknown = {}) => fabric.settle(node.events.send(name, data))
   async function problems() {
     await fabric.advance(90_000)
-    return fabric
-      .problems(0)
-      .map(({ summary }) => summary)
+    return fabric.problems(0).map(({ summary }) => summary)
   }
   return { fabric, node, problems, send }
 }

@@ -1,6 +1,5 @@
 /** Tests the guarantees of workflows, for every kind of queue storage. */
 
-import { eventPromises } from '../events/promises.ts'
 import { describe, expect, it } from 'vitest'
 import {
   JobCancelledError,
@@ -11,6 +10,7 @@ import {
   WorkflowNotFoundError,
   type WorkflowRun,
 } from '../../../src/index.ts'
+import { eventPromises } from '../events/promises.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
 import { completionPromises } from './completion-promises.ts'
 import { deadlinePromises } from './deadline-promises.ts'

@@ -51,10 +51,10 @@ it('warns of a timestamp in place of a duration, but not of a deliberate century
   expect((await begin((run) => run.sleep('due', 876_000 * HOUR_MS))).log).not.toContain('decades')
 })
 
-it('says how a step gets two limits', async () => {
-  const limit = [{ name: 'a' }, { name: 'b' }] as never
+it('refuses a step that lists one limit twice', async () => {
+  const limit = [{ name: 'a' }, { name: 'a' }]
   const { status } = await begin((run) => run.step('ask', () => 1, { limit }))
-  expect((await status()).error).toContain('run one step inside another')
+  expect((await status()).error).toContain('with different names')
 })
 
 it('prints the TypeError of a step in a test fabric once, and no other error', async () => {

@@ -2,11 +2,12 @@
  * Finds out what the application uses, so that the menu and the overview can leave out the rest.
  * What has been seen once stays in use, because work that has stopped must not disappear.
  */
-import { EVENTS_QUEUE } from '../../../src/jobs/wire/events.ts'
+
 import { signal } from '@preact/signals'
 import { useEffect } from 'preact/hooks'
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
 import type { WorkKind } from '../../../src/core/wire/monitoring/work-kinds.ts'
+import { EVENTS_QUEUE } from '../../../src/jobs/wire/events.ts'
 import { hasRuns } from '../parts/job-parts.tsx'
 import { useAnswer } from './answer.ts'
 import { ask } from './api.ts'

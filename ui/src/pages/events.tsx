@@ -1,5 +1,5 @@
 /** What does each event trigger, and what have the latest events done? */
-import type { EventsReport } from '../../../src/core/wire/monitoring/management-events.ts'
+import type { EventsReport } from '../../../src/core/wire/monitoring/management-triggers.ts'
 import { EVENTS_QUEUE } from '../../../src/jobs/wire/events.ts'
 import { link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'

@@ -1,5 +1,5 @@
 /** Maps each path under `/mgmt/v1` to the schema of its response body. */
-import { eventsReport } from './management-events.ts'
+
 import type { TSchema } from 'typebox'
 import { linkStateBody } from './link-state.ts'
 import {
@@ -19,6 +19,7 @@ import {
 } from './management.ts'
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
+import { eventsReport } from './management-triggers.ts'
 import { healthOf } from './management-health.ts'
 import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'

@@ -50,7 +50,7 @@ function eventOf(
   if (!eventName.holds(name)) throw new Error(`an event needs ${eventName.wanted}`)
   try {
     return { name, id, data: parseJson(input.data ?? 'null') }
-  } catch {
-    throw new Error('data must be JSON, such as {"userId":"ada"}')
+  } catch (cause) {
+    throw new Error('data must be JSON, such as {"userId":"ada"}', { cause })
   }
 }

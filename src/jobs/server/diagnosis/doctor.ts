@@ -6,7 +6,6 @@
  * (encryption-doctor.ts), and events that go nowhere or in a circle (event-doctor.ts).
  */
 
-import { type EventFacts, eventFacts, eventRules } from './event-doctor.ts'
 import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
@@ -14,6 +13,7 @@ import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocke
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
 import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
+import { type EventFacts, eventFacts, eventRules } from './event-doctor.ts'
 import { type FailingHookFacts, failingHookFacts, hookFailing } from './failing-hooks.ts'
 import { type LimitFacts, limitFacts, limitPaused, limitStalled } from './limit-doctor.ts'
 import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'

@@ -11,7 +11,7 @@ import {
 import { workflowQueue } from '../../../core/wire/index.ts'
 import { EVENTS_QUEUE } from '../../wire/index.ts'
 
-const { count, listOf, optional, record, text, time } = factsOf
+const { listOf, number: count, optional, record, text, time } = factsOf
 
 const untaken = record({ event: text, keyless: optional(text), count, since: time })
 const loop = record({ event: text, workflows: listOf(text), count, since: time })

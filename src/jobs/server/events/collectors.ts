@@ -10,14 +10,14 @@ import {
   EVENT_KEY_TAG,
   type EventEffect,
   isOpenJob,
-  JOB_STEPS_MAX,
   JOB_PLACE_MAX,
+  JOB_STEPS_MAX,
   type Tags,
 } from '../../wire/index.ts'
-import type { StepClaim } from '../front/jobs/step-store.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
+import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { listJobs } from '../jobs/job-inspection.ts'

@@ -1,7 +1,7 @@
 /** Consumes the queue of events, in every node and worker that has it. */
-import { EventWatch } from './event-watch.ts'
-import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+
 import { backOff, type Env } from '../../../core/base/index.ts'
+import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
@@ -23,6 +23,7 @@ import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { Collectors } from './collectors.ts'
 import { type DeliveryParts, deliverEvent } from './event-delivery.ts'
 import { type EventPayload, TOPICS } from './event-jobs.ts'
+import { EventWatch } from './event-watch.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
 
 export interface EventDispatcherDeps {

@@ -2,8 +2,7 @@
  * Finds, starts, signals and cancels the runs of one workflow and key, wherever its queue is. Each
  * change has an id that follows from its event, so repeating it changes nothing.
  */
-import type { SubmitAnswer } from '../jobs/node-jobs.ts'
-import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
+
 import { backoffMs, type Env } from '../../../core/base/index.ts'
 import { MpregError, type QueueRefusalCode, workflowQueue } from '../../../core/wire/index.ts'
 import {
@@ -21,6 +20,8 @@ import {
   type QueueOutput,
   type Tags,
 } from '../../wire/index.ts'
+import type { SubmitAnswer } from '../jobs/node-jobs.ts'
+import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
 
 /** An event on its way to one workflow. */

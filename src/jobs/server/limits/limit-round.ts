@@ -8,9 +8,9 @@
  * A pause and the slow start after it hold back all lanes but that of cleanups. The rate and the
  * concurrency apply to every lane at all times.
  *
- * A step with several limits reserves its place in each while it waits for the next. Steps that list
- * them in different orders could wait for each other, so an older one takes the reservation of a
- * younger one. This is the wound-wait rule of databases.
+ * A step with several limits reserves its place in each while it waits for the next. Steps that
+ * list them in different orders could wait for each other, so an older one takes the reservation of
+ * a younger one. This is the wound-wait rule of databases.
  */
 import { LIMIT_PAUSE_MS_MAX } from '../../../core/wire/index.ts'
 import {

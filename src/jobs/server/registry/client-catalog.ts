@@ -3,7 +3,6 @@
  * needs it, and leaves all upkeep to the nodes: it polls nothing, and sends no scheduled messages.
  */
 
-import type { QueueTriggers } from './queue-catalog.ts'
 import type { Env } from '../../../core/base/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { Keyring } from '../../encryption/index.ts'
@@ -13,7 +12,7 @@ import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, storedConfig } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues } from './open-queues.ts'
-import type { FoundSchedule, QueueCatalog } from './queue-catalog.ts'
+import type { FoundSchedule, QueueCatalog, QueueTriggers } from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 
 export interface ClientCatalogDeps {

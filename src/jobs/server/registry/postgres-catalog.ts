@@ -3,7 +3,6 @@
  * of queues, and keeps one object for each. It sees its own changes immediately.
  */
 
-import type { QueueTriggers } from './queue-catalog.ts'
 import { type Cancel, DutyCycle, type LogScope } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
@@ -24,7 +23,13 @@ import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
 import { PendingQueueLookups } from './pending-queue-lookups.ts'
 import { PostgresSchedules } from './postgres-schedules.ts'
 import { publicationId } from './publication-key.ts'
-import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type {
+  FoundSchedule,
+  OptionsToSet,
+  QueueCatalog,
+  QueueTriggers,
+  RouteInit,
+} from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 
 export interface PostgresCatalogDeps extends QueuesDeps {

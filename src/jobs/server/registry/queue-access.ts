@@ -3,7 +3,6 @@
  * that a process without a fabric needs. A node uses the subclass in serving/fabric-access.ts.
  */
 
-import type { QueueTriggers } from './queue-catalog.ts'
 import {
   type DefaultFlags,
   type DefaultsRelease,
@@ -23,6 +22,7 @@ import { checkMessageId } from '../front/config.ts'
 import { missingQueueHint } from '../front/errors.ts'
 import { roomWithin } from '../front/frame-room.ts'
 import type { Queue } from '../front/queue.ts'
+import type { QueueTriggers } from './queue-catalog.ts'
 import type { QueueRegistry } from './queue-registry.ts'
 
 /** The node, worker or client that runs the job service. */

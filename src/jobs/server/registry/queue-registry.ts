@@ -3,7 +3,7 @@
  * the same on every storage, because a {@link QueueCatalog} stores the definitions. The only case
  * in which it creates a queue implicitly is a send to an unknown name, if the preset allows that.
  */
-import type { QueueTriggers } from './queue-catalog.ts'
+
 import { copyValue, errorLine } from '../../../core/wire/index.ts'
 import type {
   QueueConfig,
@@ -19,7 +19,13 @@ import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { Enqueue, OpenQueues, QueuesObserver } from './open-queues.ts'
-import type { FoundSchedule, OptionsToSet, QueueCatalog, RouteInit } from './queue-catalog.ts'
+import type {
+  FoundSchedule,
+  OptionsToSet,
+  QueueCatalog,
+  QueueTriggers,
+  RouteInit,
+} from './queue-catalog.ts'
 import type { ScheduleInit } from './schedules.ts'
 
 /** Each change resolves once it is stored, and rejects with `StorageError` if that fails. */

@@ -1,5 +1,5 @@
 /** The operation with which an application sends events. */
-import { isMessageId } from '../front/config.ts'
+
 import { optionRules as is, type OptionRules, optionProblem } from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import {
@@ -31,6 +31,7 @@ import {
   storeEvents,
 } from '../events/store-events.ts'
 import type { TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
+import { isMessageId } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'

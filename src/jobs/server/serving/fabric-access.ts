@@ -3,7 +3,6 @@
  * Otherwise the call goes to the node that has it.
  */
 
-import type { QueueTriggers } from '../registry/queue-catalog.ts'
 import type { SystemHost } from '../../../cluster/contract/index.ts'
 import type { Call } from '../../../core/rpc/index.ts'
 import { commands, JUDGES_ROUTES_LABEL, nearestName } from '../../../core/telemetry/index.ts'
@@ -29,6 +28,7 @@ import {
   queueNotFound,
   type SendInit,
 } from '../registry/queue-access.ts'
+import type { QueueTriggers } from '../registry/queue-catalog.ts'
 import type { FabricQueues } from '../remote/fabric-queues.ts'
 import { queueOf } from '../remote/listing.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'

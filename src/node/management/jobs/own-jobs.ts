@@ -11,11 +11,11 @@ import {
   describeJob,
   type EventsQuery,
   hasOutput,
-  reportEvents,
   listJobs,
   type Queue,
   type QueueApi,
   queueSystem,
+  reportEvents,
 } from '../../../jobs/server/index.ts'
 import type { FoundJobs, JobPage, JobQuery } from '../../../jobs/wire/index.ts'
 import { shownJob, shownRow } from '../../../jobs/wire/index.ts'
@@ -109,16 +109,7 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
     jobs: list,
     // Release 0.6.0 would ignore the tags, so they come under a name that it does not answer.
     taggedJobs: list,
-    /** Only the nodes of this cluster get an answer, and only from a node that has queues. */
-    async searchJobs(query: JobQuery, cluster = settings.clusterId) {
-      const { api } = systems.of(queueSystem)
-      return api && cluster === settings.clusterId ? search(api, query) : undefined
-    },
-    /** The same nodes answer this. */
-    async workflowEvents(query: EventsQuery, cluster = settings.clusterId) {
-      const { api } = systems.of(queueSystem)
-      return api && cluster === settings.clusterId ? explainEvents(api, query) : undefined
-    },
+    ...clusterAnswers(host),
     jobCounts: (name: string, cluster = settings.clusterId) =>
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
         countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster), forms),
@@ -149,6 +140,20 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
           return withData ? detail : readersJob(detail, forms)
         },
       ),
+  }
+}
+
+/** Only the nodes of this cluster get these answers, and only from a node that has queues. */
+function clusterAnswers({ settings, systems }: RunningFabric['host']) {
+  return {
+    async searchJobs(query: JobQuery, cluster = settings.clusterId) {
+      const { api } = systems.of(queueSystem)
+      return api && cluster === settings.clusterId ? search(api, query) : undefined
+    },
+    async workflowEvents(query: EventsQuery, cluster = settings.clusterId) {
+      const { api } = systems.of(queueSystem)
+      return api && cluster === settings.clusterId ? explainEvents(api, query) : undefined
+    },
   }
 }
 

@@ -60,9 +60,7 @@ export function decideOnJobs(
     const decide = (known: readonly unknown[]) => readingDecision(request, command, known)
     return hidden instanceof Promise ? hidden.then(decide) : decide(hidden)
   }
-  if (queue === EVENTS_QUEUE) throw forbidden('a user may not send events')
-  if (!login.rights.maySubmit(queue))
-    throw userRefusal(`submit or cancel jobs of ${queue}`, 'submit')
+  demandSubmitRight(queue, login)
   if (fun === 'queue_job_cancel') {
     demandOwn(kwargs.job_id, login)
     if (kwargs.force !== undefined) throw forbidden('a user may not skip the cleanup of a run')
@@ -77,6 +75,11 @@ export function decideOnJobs(
     kwargs: { ...withTags(kwargs, login), job_id: userJobId(login.user.id, given) },
   }
   return { request: { ...request, cmds: [owned] }, fun }
+}
+
+function demandSubmitRight(queue: string, { rights }: AdmittedLogin): void {
+  if (queue === EVENTS_QUEUE) throw forbidden('a user may not send events')
+  if (!rights.maySubmit(queue)) throw userRefusal(`submit or cancel jobs of ${queue}`, 'submit')
 }
 
 /**
