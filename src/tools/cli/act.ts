@@ -33,6 +33,8 @@ export interface ActFlags {
 }
 
 const FORBIDDEN = 403
+/** A script takes the success of these actions as proof that the data is gone. */
+const ERASURE_PATH = /\/(?:job-)?erase$/
 
 /** An action, as listed by `GET /mgmt/v1/actions`. */
 export type Offered = unknown
@@ -224,7 +226,8 @@ export async function plannedOrder(
 }
 
 /**
- * Runs a planned action.
+ * Runs a planned action. The node answers `accepted` to a slow one after some seconds. An erasure
+ * is then requested again with the same key, which waits for the outcome of the first request.
  * @param key The idempotency key. An action that already ran with the same key is not run again.
  * @throws {AnswerFailure} If the node answers with an error.
  */
@@ -233,9 +236,11 @@ export async function carryOut(
   { body, confirm, path }: PlannedOrder,
   key: string = randomUUID(),
 ): Promise<JsonAnswer> {
-  const done = await client.postJson(path, { ...body, confirm }, { 'idempotency-key': key })
-  if (done.status !== 200) throw answerFailure(done)
-  return done
+  for (;;) {
+    const done = await client.postJson(path, { ...body, confirm }, { 'idempotency-key': key })
+    if (done.status !== 200) throw answerFailure(done)
+    if (textAt(done.body, 'status') !== 'accepted' || !ERASURE_PATH.test(path)) return done
+  }
 }
 
 /**

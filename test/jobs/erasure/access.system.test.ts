@@ -74,6 +74,24 @@ it('is an action with a preview and a confirmation, also on a node without queue
   expect((await run('audit list')).match(/was erased: 1 job/g)).toHaveLength(2)
 })
 
+it('keeps the command waiting until the data is gone, also through a slow cleanup', async () => {
+  const { node, stop, url } = await startManaged('ada', { defaults: '0.7' })
+  onTestFinished(stop)
+  await node.workflow('order', async (run) => {
+    try {
+      await run.waitFor('paid')
+    } finally {
+      await run.waitFor('refunded')
+    }
+  }).ready
+  const run = await node.workflows.start('order', null, { tags })
+  await expect.poll(() => stateOf(run), WAIT).toBe('suspended')
+  const env = { MPREG_MONITORING_URL: url, MPREG_MONITORING_TOKEN: OPERATOR }
+  const { stdout } = await mpreg(['act', 'tags', 'erase', 'customer=c-17', '--yes'], env)
+  expect(stdout).toContain('was erased: 1 run; 1 cleanup did not finish')
+  expect(await stateOf(run)).toBe('unknown')
+})
+
 it('reaches the queues of other nodes from a node without any', async () => {
   const ada = await startNode(current, { enableDefaultQueue: true })
   const bob = await startNode(current, { peers: [ada.url] })

@@ -186,7 +186,7 @@ export class ActionRunner {
     const cancel = this.#deps.env.timers.after(ANSWER_MS, () =>
       resolve({
         status: 'accepted',
-        summary: `${order.action} of ${whatOf(order)} goes on: its record says when it is done`,
+        summary: `${order.action} of ${whatOf(order)} has not finished yet: the audit log will show its outcome`,
         details: {},
         undo: null,
         audit_id: order.id,

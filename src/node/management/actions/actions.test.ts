@@ -282,7 +282,10 @@ describe('an action', () => {
     const answer = ask(ADD, { id: 'visits' })
     await env.advance(10_000)
     const { audit_id } = await answer
-    expect(await answer).toMatchObject({ status: 'accepted' })
+    expect(await answer).toMatchObject({
+      status: 'accepted',
+      summary: expect.stringContaining('audit log'),
+    })
     expect(oak.records).toEqual([])
     end()
     await env.advance(1)
