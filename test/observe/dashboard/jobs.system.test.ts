@@ -136,9 +136,12 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
       await page.getByRole('button', { name: /^Erase/ }).click()
       const dialog = page.getByRole('dialog')
       await dialog.getByText('deletes 1 job').waitFor()
+      if (messageId === 'one')
+        expect(await dialog.getByRole('heading').innerText()).toBe('Erase: one')
       await dialog.getByLabel('To confirm').fill(name)
       await dialog.getByRole('button', { name: /^Erase/ }).click()
       await expect.poll(() => job.status(), { timeout: 30_000 }).toMatchObject({ state: 'unknown' })
+      if (messageId === 'one') await page.getByText('It never existed, was erased').waitFor()
     }
   })
 

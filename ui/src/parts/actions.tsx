@@ -234,7 +234,7 @@ function ActionDialog({ action, close, preset, reverts, target }: DialogProps) {
       <form onSubmit={submit}>
         <h2 id={title}>
           {`${visible(action.title)}: `}
-          <bdi>{named(target.name)}</bdi>
+          <bdi>{named(typeof preset.job_id === 'string' ? preset.job_id : target.name)}</bdi>
         </h2>
         <p class="quiet">{asSentence(action.description)}</p>
         {fields.map((field) => (

@@ -108,7 +108,7 @@ async function findJob<T>(
   if (missing !== null) throw new RequestRefusal(503, `job ${jobId} was not found. ${missing}`)
   throw new RequestRefusal(
     404,
-    `queue ${queue.name} has no job ${jobId}. It never existed, or it ended so long ago that the queue no longer keeps it`,
+    `queue ${queue.name} has no job ${jobId}. It never existed, was erased, or ended so long ago that the queue no longer keeps it`,
   )
 }
 
