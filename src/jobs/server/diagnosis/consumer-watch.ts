@@ -265,14 +265,19 @@ export class ConsumerWatch {
     const nodeId = this.#deps.nodeId()
     if (queue.shared?.services().some(({ node }) => node !== nodeId) === true) return undefined
     const { acknowledged, beganMs, errors, latestMs, messages } = streak
+    const counts = new Map<string, number>()
+    for (const { count, error } of errors) {
+      const shown = this.#shown(queue, error)
+      counts.set(shown, count + (counts.get(shown) ?? 0))
+    }
     return {
       seconds: (nowMs - beganMs) / 1000,
       latest_seconds: (nowMs - latestMs) / 1000,
       messages,
       acknowledged,
-      errors: errors
-        .slice(0, ERRORS_MAX)
-        .map(({ count, error }) => ({ error: this.#shown(queue, error), count })),
+      errors: Array.from(counts, ([error, count]) => ({ error, count }))
+        .sort((a, b) => b.count - a.count)
+        .slice(0, ERRORS_MAX),
     }
   }
 }
