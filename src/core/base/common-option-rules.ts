@@ -56,7 +56,7 @@ export const textsByName: OptionRule = {
     object.holds(value) &&
     !(Symbol.toStringTag in (value as object)) &&
     Object.values(value as object).every(isText),
-  wanted: 'an object of non-empty strings',
+  wanted: 'an object whose values are all non-empty strings',
 }
 export const anything: OptionRule = { holds: () => true, wanted: 'anything' }
 export const list: OptionRule = { holds: Array.isArray, wanted: 'a list' }

@@ -72,6 +72,11 @@ export async function erase(
 
 /** A mix of the forms is refused, because ignoring one member would erase more than was meant. */
 function argumentsOf(target: EraseTarget): object {
+  const misplaced = Object.keys(OPTIONS).find((name) => Object.hasOwn(target ?? {}, name))
+  if (misplaced !== undefined)
+    throw new InvalidOptionError(
+      `'${misplaced}' belongs in the second argument: write erase(target, { ${misplaced} })`,
+    )
   checkByRules('erase', target ?? {}, TARGET)
   const { user, ...given } = { ...target } as {
     tags: Tags
@@ -87,6 +92,6 @@ function argumentsOf(target: EraseTarget): object {
   if ((form === 'id,queue' || form === 'id,workflow') && id && queue)
     return { job: { queue_name: queue, job_id: user === undefined ? id : userJobId(user, id) } }
   throw new InvalidOptionError(
-    "erase needs at least one tag, as in { tags: { customer: 'c-17' } }, or else { workflow, id } or { queue, id }",
+    "erase takes exactly one of { workflow, id }, { queue, id }, and { tags } with at least one tag, as in { tags: { customer: 'c-17' } }",
   )
 }

@@ -135,7 +135,11 @@ export function queryIn(queue: string, given: object | null): JobQuery {
   const filters = Object.entries(given ?? {}).filter(([, value]) => (value ?? null) !== null)
   for (const [filter, value] of filters) {
     if (!Object.hasOwn(FILTERS, filter))
-      throw new JobArgumentError(queue, filter, `one of ${Object.keys(FILTERS).join(', ')}`)
+      throw new JobArgumentError(
+        queue,
+        `the name of the filter '${filter}'`,
+        `one of ${Object.keys(FILTERS).join(', ')}`,
+      )
     const [holds, wanted] = FILTERS[filter as keyof JobQuery]
     if (!holds(value)) throw new JobArgumentError(queue, filter, wanted)
   }
