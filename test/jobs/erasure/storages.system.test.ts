@@ -17,6 +17,7 @@ import {
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { dumpOf, filesIn } from './stored.ts'
+import { successorPromises } from './successors.ts'
 
 async function start(settings: SettingsInput): Promise<Node> {
   const node = await createNode({
@@ -47,6 +48,7 @@ describe('an erasure in memory', () => {
     return () => node.stop()
   })
   erasurePromises(() => site)
+  successorPromises(() => site)
 })
 
 describe('an erasure in SQLite, by a client of another node', () => {
@@ -64,6 +66,7 @@ describe('an erasure in SQLite, by a client of another node', () => {
     }
   })
   erasurePromises(() => site)
+  successorPromises(() => site)
 
   it('does not rewrite the file again while a backup reads it', async () => {
     const { node, stored } = site
@@ -118,28 +121,13 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     }
   })
   erasurePromises(() => site)
+  successorPromises(() => site)
 
   function openPool(): Pool {
     const pool = new Pool({ connectionString: server.url })
     onTestFinished(() => pool.end())
     return pool
   }
-
-  it('tells the late ticks of a schedule from other messages', async () => {
-    const { node } = site
-    const tags = { customer: 'returns' }
-    await node.declareQueue('ticks')
-    await node.send('ticks', 'new', { tags })
-    await node.queues?.schedule('ticks', 'often', { cron: '* * * * * *', payload: 'tick', tags })
-    const peek = () => node.queues?.peek('ticks')
-    await expect.poll(async () => (await peek())?.length, WAIT).toBeGreaterThan(1)
-    const request = { target: { tags }, cleanupMs: 0, isDryRun: false, actor: 'Ada', address: '' }
-    await openPool().query("INSERT INTO mpreg.pair VALUES ('shop/@/queue.erasures', 'a', $1)", [
-      { request, savedMs: 0, untilMs: 0, stage: { is: 'waiting' } },
-    ])
-    await startForTest({ databaseUrl: server.url })
-    await expect.poll(peek, WAIT).toMatchObject([{ payload: 'new' }])
-  })
 
   it('refuses the late release of a blocked job', async () => {
     const { node } = site

@@ -54,7 +54,7 @@ export class Erasures {
   start(): void {
     this.#stage = 'started'
     // A node with a storage of its own must first learn of the other nodes' queues.
-    void this.#sweep({ resumes: this.host.isShared })
+    void this.sweep({ resumes: this.host.isShared })
   }
 
   get isResuming(): boolean {
@@ -156,12 +156,12 @@ export class Erasures {
     if (this.#stage !== 'started') return
     this.#cancelSweep ??= this.#deps.env.timers.after(SWEEP_MS, () => {
       this.#cancelSweep = undefined
-      void this.#sweep({ resumes: true })
+      void this.sweep({ resumes: true })
     })
   }
 
   /** It never rejects. Two processes may continue the same order, which does no harm. */
-  async #sweep({ resumes }: { readonly resumes: boolean }): Promise<void> {
+  async sweep({ resumes }: { readonly resumes: boolean }): Promise<void> {
     try {
       const keys = this.host.keys()
       const next = async (after: string) => (await keys.page(ORDERS, after, 1, 0))[0]

@@ -62,6 +62,10 @@ describe('the sources', () => {
     }))
     expect(placesOf(SEARCHES_TEXT, others)).toEqual(['older-rows.ts', 'older-writers.ts'])
   })
+
+  it('search the message of a blocked job only in the triggers for older releases', () => {
+    expect(placesOf(/afterMember/, sources)).toEqual(['older-writers.ts'])
+  })
 })
 
 describe.runIf(isPostgresNeeded)(

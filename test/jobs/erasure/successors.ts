@@ -1,0 +1,155 @@
+/** What keeps the work of an erased customer apart from later work with the same id or tags. */
+import { randomUUID } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
+import { expect, it, onTestFinished } from 'vitest'
+import type { Node } from '../../../src/index.ts'
+import type { Queue } from '../../../src/jobs/server/front/queue.ts'
+import type { QueueApi } from '../../../src/jobs/server/serving/queue-api.ts'
+import { queueSystem } from '../../../src/jobs/server/system.ts'
+import { JOB_RELAY_HEADER } from '../../../src/jobs/wire/index.ts'
+import { suspended } from '../workflows/flows.ts'
+import { NOTHING, type Site, stateOf, WAIT } from './promises.ts'
+
+export function successorPromises(site: () => Site): void {
+  function setUp() {
+    const { eraser, node } = site()
+    const name = `n${randomUUID().slice(0, 8)}`
+    const api = node.system(queueSystem) as QueueApi
+    const [ada, bob] = [{ customer: `ada-${name}` }, { customer: `bob-${name}` }]
+    const define: Node['workflow'] = (...given) => {
+      const worker = node.workflow(...given)
+      onTestFinished(() => worker.stop())
+      return worker
+    }
+    const begin = (tags: typeof ada) =>
+      node.workflows.startOrSignal(name, tags === ada, { id: 'desk', signal: 'go', value: 0, tags })
+    return { ada, api, begin, bob, define, eraser, name, node }
+  }
+
+  it.each([true, false])('does not cancel a successor, with force %s', async (force) => {
+    const { ada, api, begin, bob, define, name } = setUp()
+    define(name, (run) => run.waitFor('end'), { cancellation: 'unwind' })
+    const first = await begin(ada)
+    await suspended(first)
+    const queue = api.get(first.queue) as Queue
+    const current = queue.erasure.current.bind(queue.erasure)
+    const { beganMs = 0 } = (await current('desk')) ?? {}
+    let next: ReturnType<typeof begin> | undefined
+    queue.erasure.current = async (id) => {
+      const read = await current(id)
+      await first.signal('end', 0)
+      await first.result()
+      next = begin(bob)
+      // A local queue lets the successor wait.
+      await Promise.race([next, setTimeout(200)])
+      return read
+    }
+    await api.erasures.steps.cancel(queue, { force, instances: [{ id: 'desk', beganMs }] })
+    const run = await next
+    await run?.signal('end', 'kept')
+    expect(await run?.result()).toBe('kept')
+  })
+
+  async function replacedParent() {
+    const all = setUp()
+    const { ada, begin, bob, define, name, node } = all
+    await node.declareQueue(name)
+    define(name, (run, isFirst) =>
+      isFirst ? run.job('job', name, 0, { messageId: 'job', detached: true }) : run.waitFor('end'),
+    )
+    const first = await begin(ada)
+    await suspended(first)
+    const history = JSON.stringify(await node.call('queue_job_history', first.queue, 'desk'))
+    const relay = node.job(first.queue, /mpreg-relay\/\w+/.exec(history)?.[0] as string)
+    await first.cancel()
+    await suspended(await begin(bob))
+    return { ...all, relay }
+  }
+
+  it('does not give a successor the job of a late relay', async () => {
+    const { api, bob, eraser, name, node, relay } = await replacedParent()
+    await api.get(relay.queue)?.jobs.steps.dropRelay(relay.id)
+    await node.submit(relay.queue, null, {
+      after: [node.job(name, 'job')],
+      messageId: relay.id,
+      headers: { [JOB_RELAY_HEADER]: 'desk' },
+    })
+    expect(await eraser.erase({ tags: bob })).toEqual({ ...NOTHING, runs: 1 })
+  })
+
+  it('does not store the result of an earlier job in a successor', async () => {
+    const { name, node, relay } = await replacedParent()
+    await using _ = node.consume(name, () => 'a private result')
+    await expect.poll(() => stateOf(relay), WAIT).toBe('unknown')
+    const history = await node.call('queue_job_history', relay.queue, 'desk')
+    expect(JSON.stringify(history)).not.toContain('a private result')
+  })
+
+  it('does not give a successor a late fork', async () => {
+    const { ada, api, begin, bob, define, eraser, name, node } = setUp()
+    define(name, (run) => run.step('last', () => 0))
+    const first = await begin(ada)
+    await first.result()
+    const { jobs } = api.get(first.queue) as Queue
+    const block = jobs.block.bind(jobs)
+    jobs.block = (...given) => begin(bob).then(() => block(...given))
+    await (await node.workflows.fork(name, 'desk', { from: 'last' })).result()
+    expect(await eraser.erase({ tags: bob })).toEqual({ ...NOTHING, runs: 1 })
+  })
+
+  it('follows a run to a child of another user, in an earlier generation', async () => {
+    const { define, eraser, name, node } = setUp()
+    define(`${name}-child`, () => 0)
+    define(name, async (run, isLast) => {
+      if (isLast) return
+      await run.child('child', `${name}-child`, 0, { user: 'ada' })
+      return run.continueAsNew(true)
+    })
+    const run = await node.workflows.start(name, false)
+    await run.result()
+    expect(await eraser.erase({ workflow: name, id: run.id })).toEqual({ ...NOTHING, runs: 2 })
+  })
+
+  it('is continued with the earlier schedules and their ticks, and spares all later work', async () => {
+    const { ada: tags, api, define, name, node } = setUp()
+    await node.declareQueue(name)
+    await define(name, (_, input) => input).ready
+    const schedule = async (text: string, id = text) => {
+      const often = { cron: '* * * * * *', tags }
+      await node.anywhere.queues.schedule(name, id, { ...often, payload: text })
+      await node.workflows.schedule(name, id, { ...often, input: text })
+    }
+    const found = async () => {
+      const { runs } = await node.workflows.list({ workflow: name, state: 'completed' })
+      const results = runs.map(({ id }) => node.workflows.get(name, id).result())
+      const messages = await node.anywhere.queues.peek(name, { limit: 100 })
+      const all = [await Promise.all(results), messages.map(({ payload }) => payload)]
+      return all.map((texts) => [...new Set(texts)].sort().join())
+    }
+    const expectFound = (texts: string) => expect.poll(found, WAIT).toEqual([texts, texts])
+    await schedule('old')
+    await schedule('replaced')
+    const untilMs = await setTimeout(50).then(Date.now)
+    await setTimeout(50)
+    await node.send(name, 'hex', { tags, messageId: 'a'.repeat(64) })
+    await node.workflows.start(name, 'hex', { tags, id: 'a'.repeat(64) })
+    await expectFound('hex,old,replaced')
+    await schedule('new', 'replaced')
+
+    const request = { target: { tags }, cleanupMs: 0, actor: 'Ada', address: '' }
+    const order = { request, savedMs: 0, untilMs, stage: { is: 'running' } }
+    const keys = api.erasures.host.keys()
+    await keys.put('queue.erasures', name, JSON.stringify(order), null)
+    await api.erasures.sweep({ resumes: true })
+    await expectFound('hex,new')
+    expect(await node.erase({ tags })).toMatchObject({ schedules: 2 })
+  })
+
+  it('counts large messages in a dry run', async () => {
+    const { ada: tags, eraser, name, node } = setUp()
+    await node.declareQueue(name)
+    for (let sent = 0; sent < 7; sent++) await node.send(name, 'x'.repeat(900_000), { tags })
+    for (const dryRun of [true, false])
+      expect(await eraser.erase({ tags }, { dryRun })).toEqual({ ...NOTHING, messages: 7 })
+  })
+}
