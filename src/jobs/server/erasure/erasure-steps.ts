@@ -104,12 +104,12 @@ export class ErasureSteps {
   /** Returns the ids of the runs whose cleanup `force` has cut short. */
   async cancel({ config, erasure }: Queue, { force, instances }: Instances & { force: boolean }) {
     const ended = await Promise.all(
-      instances.map(async ({ beganMs, id }) => {
+      instances.map(({ beganMs, id }) => erasure.withInstance({ beganMs, id }, async (jobs) => {
         const job = await erasure.current(id)
         if (job === undefined || job.beganMs > beganMs || !isOpenJob(job.state as JobState))
           return []
-        return (await cancelJob({ config, jobs: erasure.jobs }, id, REASON, { force })) ? [id] : []
-      }),
+        return (await cancelJob({ config, jobs }, id, REASON, { force })) ? [id] : []
+      })),
     )
     return force && config.unwind_cancelled_jobs ? ended.flat() : []
   }

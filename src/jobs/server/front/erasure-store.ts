@@ -1,6 +1,6 @@
 /** What an erasure needs from the engine of a queue. No method reads a value of the application. */
 import type { Erased, Tags } from '../../wire/index.ts'
-import type { JobStore, StoredJob } from './jobs/job-store.ts'
+import type { CancellingStore, JobStore, StoredJob } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { Tombstones } from './tombstones.ts'
 
@@ -13,6 +13,11 @@ export interface ErasureStore {
   readonly tombstones?: Tombstones | undefined
   /** Returns the job that has this id now. */
   current(id: string): Promise<(StoredJob & JobInstance) | undefined>
+  /**
+   * Calls `cancel`, which must check that the instance is current. Its changes then cannot reach a
+   * job that takes the id after that check.
+   */
+  withInstance<T>(instance: JobInstance, cancel: (jobs: CancellingStore) => Promise<T>): Promise<T>
   /**
    * From now on, the queue refuses these relays, and the jobs that announce one as their waiter.
    */

@@ -3,6 +3,7 @@
  * end: it gets a signal, cleans up, and its worker then calls `queue_job_unwound`.
  */
 
+import { type CancellingStore } from '../front/jobs/job-store.ts'
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
@@ -23,7 +24,7 @@ import type { Queue } from '../front/queue.ts'
  * @returns False if the job had ended, or is unknown.
  */
 export async function cancelJob(
-  { config, jobs }: Pick<Queue, 'config' | 'jobs'>,
+  { config, jobs }: Pick<Queue, 'config'> & { readonly jobs: CancellingStore },
   id: string,
   reason: string,
   { force = false }: { readonly force?: boolean | undefined } = {},

@@ -5,7 +5,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
 
 export interface NewJobSignal {
   /** A job takes one signal under each key, so a sender can repeat it. */
@@ -17,7 +17,7 @@ export interface NewJobSignal {
   readonly start?: string | undefined
 }
 
-interface Signalling extends NewJobSignal {
+interface Signalling extends NewJobSignal, OneInstance {
   readonly queue: number
   readonly id: string
 }
@@ -48,6 +48,12 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
+
+const signalInstance = statement<Signalling & Rules, Signalled>(`
+  WITH locked AS MATERIALIZED (
+    SELECT name FROM mpreg.job WHERE queue = @queue AND name = @id AND ${IS_INSTANCE} FOR NO KEY UPDATE)
+  SELECT added.*
+  FROM locked, mpreg.add_signal(@queue, locked.name COLLATE "default", @key, @name, @value, @start, @origin, @max) added`)
 
 const BEGIN_JOB = `
   SELECT CASE
@@ -81,7 +87,9 @@ export class PostgresJobSignals {
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
-    return (await addSignal(this.#query, { ...stored(signal), ...rules }))[0] as Signalled
+    const add = signal.beganMs === undefined ? addSignal : signalInstance
+    const [row] = await add(this.#query, { ...stored(signal), ...rules })
+    return row ?? { outcome: 'refused', state: 'unknown', wait: null }
   }
 
   /** Returns false unless the id is free, or still belongs to the job that the run replaces. */

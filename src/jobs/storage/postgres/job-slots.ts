@@ -1,5 +1,6 @@
 /** The statements about the slots of runs. Their functions are in `functions/slots.ts`. */
 
+import { IS_INSTANCE, type OneInstance } from './job-statements.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
@@ -33,6 +34,15 @@ const lendSlots = statement<{ queue: number; id: string; relay: string; lenders:
 
 const expediteJob = statement<{ queue: number; id: string }>(`
   SELECT mpreg.expedite_job(@queue, @id)::text`)
+
+/** The count makes the statement lock the message before its job, as all statements do. */
+const expediteInstance = statement<{ queue: number; id: string } & OneInstance>(`
+  WITH message AS MATERIALIZED (SELECT FROM mpreg.message WHERE queue = @queue AND name = @id FOR UPDATE),
+  locked AS MATERIALIZED (
+    SELECT FROM mpreg.job
+    WHERE (SELECT count(*) FROM message) >= 0 AND queue = @queue AND name = @id AND ${IS_INSTANCE}
+    FOR NO KEY UPDATE)
+  SELECT mpreg.expedite_job(@queue, @id)::text FROM locked`)
 
 const rivals = (queue: string, key: string) =>
   `mpreg.job WHERE queue * 1 = ${queue} AND slot_rivals = ${key} AND ${HAS_TICKET}`
@@ -179,8 +189,9 @@ export class PostgresJobSlots {
     await lendSlots(this.#query, { queue, id, relay, lenders })
   }
 
-  async expedite(queue: number, id: string): Promise<void> {
-    await expediteJob(this.#query, { queue, id })
+  async expedite(queue: number, id: string, beganMs?: number): Promise<void> {
+    if (beganMs === undefined)    await expediteJob(this.#query, { queue, id })
+ else await expediteInstance(this.#query, { queue, id, beganMs })
   }
 
   /** Returns the line of each new run. It counts at most `max` held runs for each. */

@@ -65,7 +65,12 @@ export interface PostgresJobCounts {
   readonly hasFailedParents: boolean
 }
 
-export interface JobEnding {
+export interface OneInstance {
+  /** If set, a job with the id that was submitted after this time is left alone. */
+  readonly beganMs?: number | undefined
+}
+
+export interface JobEnding extends OneInstance {
   readonly state: 'cancelled' | 'failed'
   readonly error: string
   readonly cause: string | null
@@ -97,6 +102,8 @@ const milliseconds = (time: string) =>
   `(round(extract(epoch FROM ${time}) * 1000000)::bigint * 0.001)`
 export const timeAt = (ms: string) =>
   `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
+/** The condition of {@link OneInstance}. */
+export const IS_INSTANCE = `(job.submitted > ${timeAt('@beganMs')}) IS NOT TRUE`
 const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
   j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
   ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs", j.tags::text AS tags`
@@ -288,7 +295,7 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
  * delivery is in flight.
  */
 export const cancelQueued = statement<
-  OneJob & Partial<PostgresClaim> & { reason: string; isReported: boolean }
+  OneJob & Partial<PostgresClaim> & OneInstance & { reason: string; isReported: boolean }
 >(`
   WITH m AS MATERIALIZED (
     SELECT *, mpreg.is_delivered(consumers)
@@ -297,7 +304,8 @@ export const cancelQueued = statement<
     FROM mpreg.message m
     WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
       AND (@consumer::text IS NULL OR ${isClaimed('@consumer', '@attempt::integer', '@token::text')})
-      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
+      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued'
+        AND ${IS_INSTANCE})
     FOR UPDATE),
   deleted AS (
     DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key) AND ${APPLIES_EVENTS}),
@@ -361,7 +369,7 @@ const NO_MESSAGE = `NULL::integer AS attempt, NULL::text[] AS consumers, NULL::t
 export const cancelBlocked = statement<OneJob & JobEnding>(`
   WITH chosen AS (
     SELECT ${ONE_JOB}, ${NO_MESSAGE}, @error::text AS error, @isReported::boolean AS is_reported)
-  ${EVENTS.cancel('chosen', WITHOUT_MESSAGE)}
+  ${EVENTS.cancel('chosen', WITHOUT_MESSAGE)} AND ${IS_INSTANCE}
   RETURNING job.name`)
 
 export const removeBlocked = statement<{ queue: number }>(`

@@ -154,11 +154,11 @@ export class PostgresJobTables {
   async cancelQueued(
     queue: number,
     id: string,
-    { error, isReported }: sql.JobEnding,
+    { beganMs, error, isReported }: sql.JobEnding,
     claim?: PostgresClaim,
   ): Promise<boolean> {
     const reason = storableText(error)
-    return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported }))
+    return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported, beganMs }))
   }
 
   // --- blocked jobs ---

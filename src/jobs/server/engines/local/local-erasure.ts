@@ -66,7 +66,16 @@ export class LocalErasure implements ErasureStore {
     return job && { ...job, beganMs: Number(replaced?.value ?? job.submittedMs) }
   }
 
-  async eraseJobs(instances: readonly JobInstance[]): Promise<string[]> {
+  withInstance<T>({ id }: JobInstance, cancel: (jobs: LocalJobs) => Promise<T>): Promise<T> {
+    return this.#state.jobs.archive.pin([id], () => cancel(this.jobs))
+  }
+
+  eraseJobs(instances: readonly JobInstance[]): Promise<string[]> {
+    const ids = instances.map(({ id }) => id)
+    return this.#state.jobs.archive.pin(ids, () => this.#erasePinned(instances))
+  }
+
+  async #erasePinned(instances: readonly JobInstance[]): Promise<string[]> {
     const { jobs: records, journal } = this.#state
     const read = await Promise.all(
       instances.map(async (one) => ({ ...one, job: await this.current(one.id) })),

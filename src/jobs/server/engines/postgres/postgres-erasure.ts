@@ -1,6 +1,6 @@
 /** Erases jobs and messages from a queue that nodes share in PostgreSQL. */
+import { type PostgresJobs } from './postgres-jobs.ts'
 import {
-  ERASED_REFUSAL,
   hasTags,
   type QueueSendOptions,
   type Tags,
@@ -12,16 +12,16 @@ import type {
   JobInstance,
   TagSelection,
 } from '../../front/erasure-store.ts'
-import type { BlockAnswer, JobStore } from '../../front/jobs/job-store.ts'
+import type { CancellingStore } from '../../front/jobs/job-store.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 
 export class PostgresErasure implements ErasureStore {
-  readonly jobs: JobStore
+  readonly jobs: PostgresJobs
   readonly operations: MessageOperations
   readonly #rows: PostgresRows
 
-  constructor(rows: PostgresRows, jobs: JobStore, operations: MessageOperations) {
+  constructor(rows: PostgresRows, jobs: PostgresJobs, operations: MessageOperations) {
     this.jobs = jobs
     this.operations = operations
     this.#rows = rows
@@ -34,6 +34,18 @@ export class PostgresErasure implements ErasureStore {
   async current(id: string) {
     const job = await this.jobs.stored(id)
     return job && { ...job, beganMs: job.submittedMs }
+  }
+
+  withInstance<T>({ beganMs }: JobInstance, cancel: (jobs: CancellingStore) => Promise<T>) {
+    const { jobs } = this
+    return cancel({
+      stored: (id) => jobs.stored(id),
+      reports: (ids) => jobs.reports(ids),
+      partSizes: (id, prefix) => jobs.partSizes(id, prefix),
+      cancel: (id, reason, claim) => jobs.cancel(id, reason, claim, beganMs),
+      signals: { add: (id, signal, origin) => jobs.signals.add(id, { ...signal, beganMs }, origin) },
+      slots: { expedite: (id) => this.#rows.slots.expedite(id, beganMs) },
+    })
   }
 
   async eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]> {
@@ -58,15 +70,5 @@ export class PostgresErasure implements ErasureStore {
       const { options } = JSON.parse(body) as { readonly options?: QueueSendOptions }
       return hasTags(tagsIn(options?.headers ?? undefined), tags) ? name : []
     })
-  }
-}
-
-/** Turns the error with which the database refuses an erased job into an answer. */
-export async function unlessErased(blocking: Promise<boolean>): Promise<BlockAnswer> {
-  try {
-    return { isNew: await blocking }
-  } catch (error) {
-    if (!String(error).includes(ERASED_REFUSAL)) throw error
-    return { isNew: false, problem: ERASED_REFUSAL }
   }
 }

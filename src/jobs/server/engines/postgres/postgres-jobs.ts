@@ -49,7 +49,7 @@ import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { unlessErased } from './postgres-erasure.ts'
+import { unlessErased } from './postgres-blocking.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
@@ -152,10 +152,11 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return isCompleted
   }
 
-  async cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean> {
+  /** @param beganMs If given, a job that was submitted later is left alone. */
+  async cancel(id: string, reason: string, claim?: StepClaim, beganMs?: number): Promise<boolean> {
     const { number } = this.#queue
     const isReported = this.#state.config.report_cancelled_jobs === true
-    const ending = { state: 'cancelled', error: reason, cause: null, isReported } as const
+    const ending = { state: 'cancelled', error: reason, cause: null, isReported, beganMs } as const
     // A job that is released or suspended between two statements is found by the next one.
     const cancel = async () =>
       (await this.#store.endBlocked(number, id, ending)) ||
@@ -164,7 +165,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
       claim === undefined
         ? (await cancel()) || (await cancel())
         : await this.#store.cancelQueued(number, id, ending, claim)
-    if (claim === undefined) this.#setBlocked(id, false)
+    if (claim === undefined && (isCancelled || beganMs === undefined)) this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
     if (isCancelled) await this.measureEnd(id, 'cancelled', undefined)
     return isCancelled

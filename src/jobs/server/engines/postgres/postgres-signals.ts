@@ -12,7 +12,7 @@ import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { unlessErased } from './postgres-erasure.ts'
+import { unlessErased } from './postgres-blocking.ts'
 import type { PostgresStepsQueue } from './postgres-steps.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
@@ -46,7 +46,7 @@ export class PostgresSignals implements SignalStore {
 
   async add(
     id: string,
-    signal: NewJobSignal,
+    signal: NewJobSignal & { readonly beganMs?: number },
     origin: SignalOrigin,
     caller?: string,
   ): Promise<Signalled> {

@@ -58,8 +58,8 @@ export class PostgresSlots implements SlotStore {
     return this.#store.admit(this.#queue.number, id)
   }
 
-  async expedite(id: string): Promise<void> {
-    await this.#store.expedite(this.#queue.number, id)
+  async expedite(id: string, beganMs?: number): Promise<void> {
+    await this.#store.expedite(this.#queue.number, id, beganMs)
     this.hasCancelling = true
     this.#queue.changed()
   }

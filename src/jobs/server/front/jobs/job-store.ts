@@ -155,6 +155,13 @@ export interface JobStore {
   summary(): JobsSummary
 }
 
+/** What a cancellation needs. */
+export interface CancellingStore
+  extends Pick<JobStore, 'cancel' | 'partSizes' | 'reports' | 'stored'> {
+  readonly signals: Pick<SignalStore, 'add'>
+  readonly slots: Pick<SlotStore, 'expedite'>
+}
+
 export type BlockedListener = (id: string, isBlocked: boolean) => void
 
 export type JobWatcher = (report?: JobReport) => void

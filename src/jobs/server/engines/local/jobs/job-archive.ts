@@ -52,6 +52,7 @@ export class JobArchive {
   dropped = 0
   #isPruning = false
   #needsCount = false
+  readonly #pins = new Set<{ readonly ids: readonly string[] }>()
 
   constructor(init: JobArchiveInit) {
     const { place } = init
@@ -118,6 +119,24 @@ export class JobArchive {
     return `there never was such a job, or its outcome is no longer kept. The queue has dropped ${this.dropped} outcomes to make room; read results sooner, or raise ${limits}`
   }
 
+  /**
+   * Keeps other jobs from taking these ids until `work` has ended. It must be brief, because nothing
+   * is pruned meanwhile, and `startOrSignal` has to ask again.
+   */
+  async pin<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
+    const pin = { ids }
+    this.#pins.add(pin)
+    try {
+      return await work()
+    } finally {
+      this.#pins.delete(pin)
+    }
+  }
+
+  isPinned(id: string): boolean {
+    return this.#pins.values().some(({ ids }) => ids.includes(id))
+  }
+
   /** Notes that a job has ended. */
   countEnded(): void {
     const { countMax } = this.#init.limits()
@@ -132,6 +151,7 @@ export class JobArchive {
   }
 
   #prune(): void {
+    if (this.#pins.size > 0) return
     if (this.#memory !== undefined) this.pruneNow()
     else if (!this.#isPruning) void this.#pruneStored()
   }
@@ -149,6 +169,7 @@ export class JobArchive {
     try {
       for (let isMore = true; isMore; ) {
         await this.#init.journal?.flushed()
+        if (this.#pins.size > 0) break
         const before = this.kept
         const pruned = await this.table.pruneJobs(name, this.#limits())
         this.#count(pruned, this.kept - before)

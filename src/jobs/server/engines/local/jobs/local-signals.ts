@@ -104,7 +104,9 @@ export class LocalSignals implements SignalStore {
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
       const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
       const isRepeated = keys.some((key) => key.name === keyPart(signal))
-      if (!isSame || isRepeated || messages.get(id) !== undefined || deadLetters.isReserved(id))
+      const isInUse =
+        messages.get(id) !== undefined || deadLetters.isReserved(id) || records.archive.isPinned(id)
+      if (!isSame || isRepeated || isInUse)
         return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
