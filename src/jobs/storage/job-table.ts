@@ -167,7 +167,7 @@ export type JobChange =
   /** Writes a job's row. A null row deletes the job with its parts. */
   | readonly ['job', id: string, part: '', row: JobRow | null]
   /** Writes a part of a job, or deletes it if the value is null. */
-  | readonly ['jobPart', id: string, part: string, value: string | null]
+  | readonly ['jobPart', id: string, part: string, value: string | null, only?: 'existing']
 
 /** The names of parts, or the prefixes of their names. */
 export const JOB_PARTS = {

@@ -8,7 +8,6 @@ import { ERASED_ID_SECONDS, ERASED_RELAY_SECONDS, type Tags } from '../../wire/i
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
-import { afterMember } from './older-rows.ts'
 
 interface Jobs {
   readonly queue: number
@@ -56,15 +55,15 @@ const fence = <Input extends Jobs>(ids: string, tombstones: string) =>
 
 const fenceRelays = fence<Jobs>('@ids::text[]', `('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
 
-/** The third row stops a node that has read a blocked job, and is about to release it. */
 const fenceJobs = fence<Instances>(
   MEANT,
   `
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
-    ('id ' || id, id, ${ERASED_ID_SECONDS}),
-    ((SELECT 'id ' || substring(${afterMember('job', 'repeatKey')} FROM '^"([0-9A-Z]{26})"')
-      FROM mpreg.job WHERE queue = @queue AND name = id AND children IS NOT NULL), '', ${ERASED_RELAY_SECONDS})`,
+    ('id ' || id, id, ${ERASED_ID_SECONDS})`,
 )
+
+/** These tombstones stop a node that has read a blocked job, and is about to release it. */
+const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${ERASED_RELAY_SECONDS})`)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
@@ -86,6 +85,9 @@ const FORGET = `
 /** Each row is found by its own lookup, so that no plan scans the queue. */
 const rowsOf = (table: string): string =>
   `unnest(${MEANT}) wanted, LATERAL (SELECT * FROM mpreg.${table} WHERE queue = @queue AND name = wanted OFFSET 0) found`
+
+const readOnceBlocked = statement<Instances, { readonly message: string }>(`
+  SELECT message FROM ${rowsOf('job')} WHERE children IS NOT NULL AND message IS NOT NULL`)
 
 /** The count makes the statement lock the messages before their jobs, as all statements do. */
 const deleteJobs = statement<Instances, { readonly name: string }>(`
@@ -156,6 +158,11 @@ export class PostgresErasureTables {
       beganMs: instances.map(({ beganMs }) => beganMs),
     }
     await fenceJobs(this.#query, jobs)
+    // A job that has been released has the body of its message instead of this object.
+    const repeatKeys = (await readOnceBlocked(this.#query, jobs)).flatMap(({ message }) =>
+      message.startsWith('{') ? (JSON.parse(message) as { repeatKey: string }).repeatKey : [],
+    )
+    if (repeatKeys.length > 0) await fenceReleases(this.#query, { queue, ids: repeatKeys })
     const rows = await deleteJobs(this.#query, jobs)
     await deleteLeftovers(this.#query, jobs)
     return rows.map(({ name }) => name)

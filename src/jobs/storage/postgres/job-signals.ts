@@ -1,4 +1,5 @@
 /** The statements that signal jobs. Their functions are in `functions/signals.ts`. */
+import { APPLIES_EVENTS } from './life-cycle.ts'
 import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
@@ -61,7 +62,8 @@ const BEGIN_JOB = `
       @key, @name, @value, @start, @inherited::text[]) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
-  END AS "isBegun"`
+  END AS "isBegun"
+  WHERE ${APPLIES_EVENTS}`
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(BEGIN_JOB)
 

@@ -1,7 +1,7 @@
 /** The statements that read and change jobs. Changes of state come from `life-cycle.ts`. */
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
+import { JOB_HOLD_SECONDS, JOB_PARTS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
 import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import { isJob } from './older-rows.ts'
@@ -324,19 +324,39 @@ export interface PostgresBlockedJob {
 
 const ONE_JOB = '@queue::integer AS queue, @id::text AS name'
 const BLOCKED_JOB = `${ONE_JOB}, @message::text AS message, @after::text AS after`
-const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags`
+const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags,
+      @parent::text AS parent`
 
-export const insertBlocked = statement<
-  OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'tags' | 'traceId'>
->(`
-  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order)`)}
-  RETURNING name`)
+export interface NewBlockedJob extends PostgresBlockedJob, Pick<ScannedJob, 'key' | 'tags' | 'traceId'> {
+  /** The reference to the job that will wait for this one. */
+  readonly parent?: string | undefined
+  /** The run of a relay, or the original of a fork. See `descendantPart`. */
+  readonly ancestor?: string | undefined
+}
+
+const INSERT_BLOCKED = `
+  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order WHERE ${APPLIES_EVENTS})`)}
+  RETURNING name`
+
+export const insertBlocked = statement<OneJob & NewBlockedJob>(INSERT_BLOCKED)
+
+const LINK = `'${JOB_PARTS.descendant}' || @id::text`
+const IS_LINK = `queue = @queue AND job = @ancestor AND name = ${LINK}`
+
+/** The plan is rewritten only if the job has got another id, which saves most relays a write. */
+export const insertRelay = statement<OneJob & NewBlockedJob>(`
+  WITH relay AS (${INSERT_BLOCKED}),
+  corrected AS (
+    UPDATE mpreg.job_part SET value = @after
+    WHERE EXISTS (SELECT FROM relay) AND ${IS_LINK} AND NOT starts_with(value, left(@after, -2)))
+  SELECT name, CASE WHEN NOT EXISTS (SELECT FROM mpreg.job_part WHERE ${IS_LINK})
+    THEN mpreg.link_older_plan(@queue, @ancestor, @id, @after)::text END
+  FROM relay`)
 
 /** Like `begin_job`, it draws the run's place in the line for a slot. */
 export const insertFork = statement<
   OneJob &
-    PostgresBlockedJob &
-    Pick<ScannedJob, 'key' | 'tags' | 'traceId'> & {
+NewBlockedJob & {
       signalCount: number
       names: string[]
       values: string[]
@@ -344,12 +364,20 @@ export const insertFork = statement<
 >(`
   WITH job AS (
     ${EVENTS.block(`(
-      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order)`)}
+      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order
+      WHERE ${APPLIES_EVENTS})`)}
     RETURNING queue, name
   ), parts AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)
     SELECT job.queue, job.name, part.name, part.value
     FROM job, unnest(@names::text[], @values::text[]) AS part (name, value)
+  ), link AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT queue, name, ${LINK}, @after FROM mpreg.job original
+    WHERE EXISTS (SELECT FROM job) AND queue = @queue AND name = @ancestor
+      AND (tags IS NULL OR tags <@ @tags::jsonb)
+    FOR SHARE
+    ON CONFLICT DO NOTHING
   )
   SELECT name FROM job`)
 

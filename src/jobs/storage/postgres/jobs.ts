@@ -13,7 +13,6 @@ import {
   type JobPartSize,
   type JobScan,
   PART_CHARACTERS_MAX,
-  type ScannedJob,
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { PostgresJobSignals } from './job-signals.ts'
@@ -167,11 +166,12 @@ export class PostgresJobTables {
   async block(
     queue: number,
     id: string,
-    job: sql.PostgresBlockedJob & Pick<ScannedJob, 'key' | 'tags' | 'traceId'>,
+    job: sql.NewBlockedJob,
     history?: { readonly parts: readonly JobPart[]; readonly signalCount: number },
   ): Promise<boolean> {
     const row = { ...job, queue, id, key: storableText(job.key) }
-    if (history === undefined) return isOne(await sql.insertBlocked(this.#query, row))
+    const insert = job.ancestor === undefined ? sql.insertBlocked : sql.insertRelay
+    if (history === undefined) return isOne(await insert(this.#query, row))
     const { parts, signalCount } = history
     const [names, values] = [parts.map(({ name }) => name), parts.map(({ value }) => value)]
     return isOne(await sql.insertFork(this.#query, { ...row, signalCount, names, values }))

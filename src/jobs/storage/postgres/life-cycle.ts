@@ -55,8 +55,8 @@ type Ids = 'new' | 'any'
 
 export const EVENTS = {
   block: (rows: string) => `
-    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order, tags)
-    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order, e.tags
+    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order, tags, parent)
+    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order, e.tags, e.parent
     FROM ${rows} e
     ON CONFLICT DO NOTHING`,
 

@@ -45,13 +45,6 @@ export const DELAY_SECONDS = `coalesce(delay_seconds, substring(
 export const IS_WAIT_FOR_JOB = `coalesce((envelope->'wait'->'isForJob')::boolean,
         envelope->'wait'->>'reason' ~ '${JOB_WAIT_PATTERN.replaceAll("'", "''")}')`
 
-/**
- * The text after a member's name in the message of the blocked job `j`, or an empty text. Release
- * 0.6.0 stores no facts for a blocked job, so this one way serves the rows of every release.
- */
-export const afterMember = (j: string, name: string): string =>
-  `split_part(${j}.message, '"${name}":', 2)`
-
 /** The token of a fetch begins with this if its node recognises encrypted messages. */
 export const KNOWS_ENCRYPTION = '='
 

@@ -176,6 +176,7 @@ const STATEMENTS = {
   firstDropped: `SELECT name FROM ${PARTS} ORDER BY name DESC LIMIT 1 OFFSET ${JOB_ATTEMPTS_KEPT}`,
   writePart: `INSERT OR REPLACE INTO job_part
     SELECT queue, id, ?, ? FROM job WHERE queue = ? AND id = ?`,
+  updatePart: 'UPDATE job_part SET value = ? WHERE queue = ? AND id = ? AND name = ?',
   removePart: 'DELETE FROM job_part WHERE queue = ? AND id = ? AND name = ?',
   // The body of a job starts with "[ ", then its id as a JSON string, and a line break ends its
   // head.
@@ -334,7 +335,8 @@ export class SqliteJobTables implements JobTable {
 
   change(queue: number, change: JobChange): void {
     const [, id] = change
-    if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
+    if (change[0] === 'jobPart' && change[4] === 'existing') this.#sql.updatePart.run(change[3], queue, id, change[2])
+ else    if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
     else if (change[3] === null) this.#sql.remove.run(queue, id)
     else this.#setRow(queue, change[3])
   }

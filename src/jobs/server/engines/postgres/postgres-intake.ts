@@ -1,5 +1,6 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
+import { parentOf } from './postgres-tombstones.ts'
 import { storableText } from '../../../../core/storage/index.ts'
 import {
   encodeJson,
@@ -12,7 +13,6 @@ import type { PostgresJobFacts, PostgresMessage } from '../../../storage/index.t
 import {
   type ConcreteQueueOptions,
   EncryptionError,
-  JOB_WAITER_HEADER,
   type QueueMessage,
   type QueueMessageGuarantee,
   type QueueSendOptions,
@@ -340,12 +340,11 @@ const REPLACES_CHARACTERS_MAX = 2_300
  */
 function jobFactsOf(message: QueueMessage): PostgresJobFacts {
   const { message_id: id, options } = message
-  const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
   const beforeTime = headStart(message)
   return {
     trace: traceIdOf(options) ?? undefined,
-    parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
-    rivals: rivalsOf(id, replaces),
+    parent: parentOf(options),
+    rivals: rivalsOf(id, options.headers[RUN_REPLACES_HEADER]),
     timeoutMs: timeoutMsOf(options),
     // How the database counts other characters depends on its encoding.
     timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,

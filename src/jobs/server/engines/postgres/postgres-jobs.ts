@@ -2,6 +2,8 @@
  * The jobs of a queue that nodes share in PostgreSQL. A node
  * checks the watched jobs twice a second, and whenever it gets a wake-up for the queue.
  */
+import { isMessageId } from '../../front/config.ts'
+import { descendantPart } from '../../front/jobs/descendant-parts.ts'
 import type { Cancel } from '../../../../core/base/index.ts'
 import type {
   Completion,
@@ -49,7 +51,7 @@ import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { unlessErased } from './postgres-blocking.ts'
+import { parentOf, unlessErased } from './postgres-tombstones.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
@@ -178,8 +180,17 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
-    const tags = tagsIn(job.options.headers ?? undefined)
-    const row = { ...textsOf(job), tags, key: keyOf(job.options), traceId: traceIdOf(job.options) }
+    const { options } = job
+    const ancestor = descendantPart(id, job, history)?.id
+    const row = {
+      ...textsOf(job),
+      tags: tagsIn(options.headers ?? undefined),
+      key: keyOf(options),
+      traceId: traceIdOf(options),
+      parent: parentOf(options),
+      // Any sender can write the header that names it.
+      ancestor: isMessageId(ancestor) ? ancestor : undefined,
+    }
     const answer = await unlessErased(this.#store.block(this.#queue.number, id, row, history))
     if (answer.isNew) this.#setBlocked(id, true)
     return answer

@@ -3,6 +3,7 @@
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
   JOB_PARTS,
+type JobChange,
   type JobPart,
   type JobPartSize,
   type JobRow,
@@ -17,7 +18,7 @@ import {
   type JobsSummary,
   referenceText,
   type Tags,
-  tagsOfTerms,
+  tagsOfTerms,hasTags, tagsIn,
 } from '../../../../wire/index.ts'
 import { descendantPart } from '../../../front/jobs/descendant-parts.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
@@ -200,7 +201,19 @@ export class LocalJobs implements JobStore, JobMessages {
     if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
-  async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
+  block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
+    const link = descendantPart(id, job, history)
+    if (link === undefined) return this.#block(id, job, history)
+    const change = ['jobPart', link.id, link.name, link.value] as const
+    if (history === undefined) return this.#block(id, job, history, [...change, 'existing'])
+    return this.#records.archive.pin([link.id], async () => {
+      const { tags = {} } = (await this.stored(link.id)) ?? {}
+      const isOwn = hasTags(tagsIn(job.options.headers ?? undefined), tags)
+      return this.#block(id, job, history, isOwn ? change : undefined)
+    })
+  }
+
+  async #block(id: string, job: BlockedJob, history: CopiedHistory | undefined, link?: JobChange): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {
@@ -216,8 +229,7 @@ export class LocalJobs implements JobStore, JobMessages {
       row,
       parts: [...blockedParts(job), ...tagParts(job.options), ...(history ? partsOf(history) : [])],
     })
-    const link = descendantPart(id, job, history)
-    if (link !== undefined) records.archive.writeParts(link.id, [link])
+    if (link !== undefined) records.archive.write(link)
     try {
       await this.#state.journal?.written()
     } catch (error) {
