@@ -1,6 +1,8 @@
 /** Release 0.6.0 cannot erase. It must neither pass for having done so, nor bring a run back. */
+
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
+import { queueSystem } from '../../src/jobs/server/system.ts'
 import { jobWaiterHeaders } from '../../src/jobs/wire/index.ts'
 import { stateOf, WAIT } from '../jobs/erasure/promises.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
@@ -19,6 +21,20 @@ it('an erasure is incomplete while a node of release 0.6.0 has a queue', async (
     code: 'erasure_incomplete',
     message: expect.stringContaining('upgrade'),
   })
+})
+
+it.runIf(isPostgresNeeded)('the ticks of release 0.6.0 are as old as their schedule', async () => {
+  const storage = await inPostgres()
+  const node = await startNode(current, storage)
+  await node.workflow('report', () => 0).ready
+  await node.workflows.schedule('report', 'rare', { cron: '0 0 29 2 *', input: 0, tags })
+  const old = await startNode(release, storage)
+  const untilMs = Date.now()
+  const tick = await old.call('queue_schedule_trigger', 'workflow.report', 'rare')
+  const run = node.workflows.get('report', (tick as { job_id: string }).job_id)
+  await run.result()
+  const job = await node.system(queueSystem)?.get(run.queue)?.erasure.current(run.id)
+  expect(job?.givenMs).toBeLessThan(untilMs)
 })
 
 it.runIf(isPostgresNeeded)(

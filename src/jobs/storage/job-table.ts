@@ -182,6 +182,11 @@ export const JOB_PARTS = {
    * queues need it, because their row keeps the time of its first submission.
    */
   replaced: 'replaced',
+  /**
+   * The `SCHEDULED_HEADER` of a tick in a local queue. Unlike the message, it outlasts the job's
+   * end.
+   */
+  scheduled: 'scheduled',
   /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */
   tag: 'tag/',
   /**

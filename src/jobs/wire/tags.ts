@@ -13,6 +13,9 @@ export const TAGS_HEADER = 'x-mpreg-tags'
  */
 export const STARTER_HEADER = 'x-mpreg-starter'
 
+/** When a schedule with tags was set, in Unix milliseconds. Its ticks have the header too. */
+export const SCHEDULED_HEADER = 'x-mpreg-scheduled'
+
 /** Returns the tags of a message. A sender can set the header, so it may contain anything. */
 export function tagsIn(headers: Readonly<Record<string, string>> | undefined): Tags | undefined {
   const text = headers?.[TAGS_HEADER]

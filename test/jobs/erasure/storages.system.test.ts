@@ -88,6 +88,19 @@ describe('an erasure in SQLite, by a client of another node', () => {
     expect((await stored?.())?.includes('a text in the backup')).toBe(false)
   })
 
+  it('shares the rewrites of the file among erasures at the same time', async () => {
+    const { node } = site
+    await node.declareQueue('shared')
+    const files = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
+    const wal = join(dataDir, files.find((name) => name.endsWith('-wal')) as string)
+    using reader = new DatabaseSync(wal.slice(0, -'-wal'.length), { readOnly: true })
+    // Each VACUUM raises this number.
+    const version = () => Number(reader.prepare('PRAGMA schema_version').get()?.schema_version)
+    const before = version()
+    await Promise.all([...'abcdefghij'].map((customer) => node.erase({ tags: { customer } })))
+    expect(version() - before).toBeOneOf([1, 2, 3])
+  })
+
   it('deletes more than a page of jobs, and the rows that were freed earlier', async () => {
     const { eraser, node, stored } = site
     const tags = { tenant: 'large' }

@@ -55,7 +55,7 @@ export function successorPromises(site: () => Site): void {
     const { ada, begin, bob, define, name, node } = all
     await node.declareQueue(name)
     define(name, (run, isFirst) =>
-      isFirst ? run.job('job', name, 0, { messageId: 'job', detached: true }) : run.waitFor('end'),
+      isFirst ? run.job('job', name, 0, { id: 'job', detached: true }) : run.waitFor('end'),
     )
     const first = await begin(ada)
     await suspended(first)

@@ -66,9 +66,9 @@ export class ErasureAttempt {
   }
 
   async #eraseTagged(tags: Tags): Promise<void> {
-    await this.#unschedule(tags)
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       const before = this.#order.total
+      await this.#unschedule(tags)
       for await (const roots of this.#pagesOf(tags)) await this.#eraseFamily(roots)
       for (const queue of this.#queues.all) await this.#eraseMessages(queue, tags)
       if (this.#order.request.isDryRun || this.#order.total === before) return
@@ -78,17 +78,14 @@ export class ErasureAttempt {
   }
 
   async #unschedule(tags: Tags): Promise<void> {
-    const order = this.#order
-    for (const queue of this.#queues.all.filter(({ name }) => order.mayHaveSchedules(name))) {
-      const schedules = await this.#queues.ask(queue, 'unschedule', {
-        tags,
-        isDryRun: order.request.isDryRun,
-      })
-      if (!schedules) continue
-      order.noteTicking(queue.name)
-      await order.count({ schedules })
+    const {
+      request: { isDryRun },
+      untilMs,
+    } = this.#order
+    for (const queue of this.#queues.all) {
+      const schedules = await this.#queues.ask(queue, 'unschedule', { tags, isDryRun, untilMs })
+      if (schedules) await this.#order.count({ schedules })
     }
-    order.noteUnscheduled([...this.#queues.problems.keys()])
   }
 
   /** Each page has jobs of all queues, so that a run and its children are cancelled in order. */
@@ -106,7 +103,7 @@ export class ErasureAttempt {
             queue_name: queue.name,
             job_id: id,
             tags,
-            ...this.#order.limitsIn(queue.name),
+            untilMs: this.#order.untilMs,
           })
         if (next) positions.set(queue, next)
         else positions.delete(queue)
@@ -121,7 +118,7 @@ export class ErasureAttempt {
       const erased = await this.#queues.ask(queue, 'deleteMessages', {
         tags,
         isDryRun,
-        ...this.#order.limitsIn(queue.name),
+        untilMs: this.#order.untilMs,
       })
       if (erased === undefined || erased.messages + erased.deadLetters === 0) return
       await this.#order.count(erased)

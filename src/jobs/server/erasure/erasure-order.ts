@@ -40,12 +40,8 @@ export interface StoredOrder {
    * customer who returns.
    */
   readonly untilMs: number
-  /** The queues whose schedules have yet to be searched, or null for all. */
-  readonly scheduled: readonly string[] | null
   /** The queues in which it has looked for the members of a family. */
   readonly touched: readonly string[]
-  /** For each queue from which it has removed a schedule, until when that may have sent ticks. */
-  readonly ticking: readonly (readonly [queue: string, untilMs: number])[]
   /** The queues outside the shared database that a node has seen. */
   readonly outside: readonly string[]
 }
@@ -65,12 +61,10 @@ export class ErasureOrder {
   #untilMs: number
   #stage: OrderStage = { is: 'running' }
   #outside: readonly string[]
-  readonly #ticking: Map<string, number>
   readonly #clock: Clock
   readonly #keys: Promised<KeyValueStore>
   readonly #erased: Record<keyof Erased, number>
   readonly #touched: Set<string>
-  #scheduled: StoredOrder['scheduled']
   /** The writes keep their order, so that none follows the removal. */
   #written: Promise<unknown> = Promise.resolve()
 
@@ -84,13 +78,11 @@ export class ErasureOrder {
     this.id = id
     this.request = stored.request
     this.#outside = stored.outside ?? []
-    this.#ticking = new Map(stored.ticking)
     this.#untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
     this.#clock = clock
     this.#keys = keys
     this.#erased = { ...NOTHING, ...stored.erased }
     this.#touched = new Set(stored.touched ?? ('tags' in target ? [] : [target.queue_name]))
-    this.#scheduled = stored.scheduled ?? null
   }
 
   /** What was submitted after this time is erased only if it descends from something older. */
@@ -122,24 +114,6 @@ export class ErasureOrder {
 
   touches(queue: string): boolean {
     return this.#touched.has(queue)
-  }
-
-  mayHaveSchedules(queue: string): boolean {
-    return this.#scheduled?.includes(queue) ?? true
-  }
-
-  noteUnscheduled(except: readonly string[]): void {
-    this.#scheduled = except
-  }
-
-  /** A schedule of this queue has sent ticks until now, which may be long after the order. */
-  noteTicking(queue: string): void {
-    this.#ticking.set(queue, Number.MAX_SAFE_INTEGER)
-  }
-
-  limitsIn(queue: string): { untilMs: number; ticksUntilMs: number } {
-    const { untilMs } = this
-    return { untilMs, ticksUntilMs: Math.max(untilMs, this.#ticking.get(queue) ?? 0) }
   }
 
   /**
@@ -181,16 +155,13 @@ export class ErasureOrder {
 
   save(): Promise<void> {
     const savedMs = Math.ceil(this.#clock.wall() * 1000)
-    const limited = (ms: number) => (ms === Number.MAX_SAFE_INTEGER ? savedMs : ms)
     const stored: StoredOrder = {
       request: this.request,
       erased: this.erased,
       savedMs,
-      untilMs: limited(this.#untilMs),
+      untilMs: this.#untilMs === Number.MAX_SAFE_INTEGER ? savedMs : this.#untilMs,
       stage: this.#stage,
-      ticking: [...this.#ticking].map(([queue, ms]) => [queue, limited(ms)]),
       outside: this.#outside,
-      scheduled: this.#scheduled,
       touched: [...this.#touched],
     }
     return this.#write(() => this.#keys.put(ORDERS, this.id, JSON.stringify(stored), null))

@@ -1,4 +1,5 @@
 /** The steps of an erasure in one queue. They run on the queue's node, and each can be repeated. */
+
 import type { JobScan } from '../../storage/index.ts'
 import {
   hasTags,
@@ -8,8 +9,9 @@ import {
   type Tags,
   tagsIn,
 } from '../../wire/index.ts'
-import type { JobInstance, TagSelection } from '../front/erasure-store.ts'
+import type { JobInstance, NamedOptions, TagSelection } from '../front/erasure-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { scheduledMsOf } from '../front/ticks.ts'
 import { cancelJob } from '../jobs/cancel-job.ts'
 import { LATEST, STORED_STATES } from '../jobs/job-inspection.ts'
 import type { NodeOutputs } from '../output/node-outputs.ts'
@@ -66,10 +68,15 @@ export class ErasureSteps {
   }
 
   /** Removes the schedules with these tags, and returns their number. */
-  async unschedule(queue: Queue, { isDryRun, tags }: Pick<TagSelection, 'isDryRun' | 'tags'>) {
-    const names = await (queue.erasure.taggedSchedules?.(tags) ?? this.#ownSchedules(queue, tags))
-    if (!isDryRun) for (const name of names) await this.#queues.unschedule(queue.name, name)
-    return names.length
+  async unschedule(queue: Queue, { isDryRun, tags, untilMs }: TagSelection) {
+    const all = await (queue.erasure.schedules?.() ?? this.#ownSchedules(queue))
+    const meant = all.filter(
+      ({ options }) =>
+        hasTags(tagsIn(options.headers ?? undefined), tags) &&
+        (scheduledMsOf(options) ?? 0) <= untilMs,
+    )
+    if (!isDryRun) for (const { name } of meant) await this.#queues.unschedule(queue.name, name)
+    return meant.length
   }
 
   /** Returns a page of the jobs with these tags, and the position of the next page. */
@@ -104,12 +111,14 @@ export class ErasureSteps {
   /** Returns the ids of the runs whose cleanup `force` has cut short. */
   async cancel({ config, erasure }: Queue, { force, instances }: Instances & { force: boolean }) {
     const ended = await Promise.all(
-      instances.map(({ beganMs, id }) => erasure.withInstance({ beganMs, id }, async (jobs) => {
-        const job = await erasure.current(id)
-        if (job === undefined || job.beganMs > beganMs || !isOpenJob(job.state as JobState))
-          return []
-        return (await cancelJob({ config, jobs }, id, REASON, { force })) ? [id] : []
-      })),
+      instances.map(({ beganMs, id }) =>
+        erasure.withInstance({ beganMs, id }, async (jobs) => {
+          const job = await erasure.current(id)
+          if (job === undefined || job.beganMs > beganMs || !isOpenJob(job.state as JobState))
+            return []
+          return (await cancelJob({ config, jobs }, id, REASON, { force })) ? [id] : []
+        }),
+      ),
     )
     return force && config.unwind_cancelled_jobs ? ended.flat() : []
   }
@@ -171,12 +180,12 @@ export class ErasureSteps {
     return true
   }
 
-  async #ownSchedules({ name: queue }: Queue, tags: Tags): Promise<string[]> {
-    const names: string[] = []
+  async #ownSchedules({ name: queue }: Queue): Promise<NamedOptions[]> {
+    const all: NamedOptions[] = []
     for (const { name } of this.#queues.info(queue)?.schedules ?? []) {
       const found = await this.#queues.findSchedule(queue, name)
-      if (hasTags(tagsIn(found?.schedule.options?.headers ?? undefined), tags)) names.push(name)
+      if (found !== undefined) all.push(found.schedule)
     }
-    return names
+    return all
   }
 }

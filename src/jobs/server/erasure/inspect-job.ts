@@ -16,7 +16,7 @@ import { descendantIn, originalIn, relayIn } from '../front/jobs/descendant-part
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
-import { isTick } from '../front/ticks.ts'
+import { givenMsOf, scheduledMsOf } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'
 
 /**
@@ -28,10 +28,8 @@ export interface Candidate extends JobReference {
   readonly relay?: string | undefined
   /** The job must be a fork of the run with this id. */
   readonly original?: string | undefined
-  /** The job must have been submitted by this time, in Unix milliseconds. */
+  /** The job's data must have been given by this time, in Unix milliseconds. */
   readonly untilMs?: number | undefined
-  /** This time applies instead if a schedule has sent the job. */
-  readonly ticksUntilMs?: number | undefined
   /** The job must have these tags. */
   readonly tags?: Tags | undefined
 }
@@ -55,7 +53,7 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
   const job = await queue.erasure.current(id)
   if (job === undefined) return inspectLetter(queue, candidate)
   const { beganMs } = job
-  if (beganMs > untilMsOf(candidate, job.message) || !hasTags(job.tags, tags)) return null
+  if (isTooNew(candidate, beganMs, job.givenMs) || !hasTags(job.tags, tags)) return null
   if (id.startsWith(JOB_RELAY_PREFIX)) return { ...LEAF, beganMs }
   if (relay !== undefined) {
     const waiter =
@@ -87,17 +85,16 @@ async function inspectLetter(queue: Queue, candidate: Candidate): Promise<Inspec
   if (letter === undefined) return null
   const { headers } = letter.message.options
   const beganMs = letter.message.created_at * 1000
-  if (beganMs > untilMsOf(candidate, letter.message) || !hasTags(tagsIn(headers), tags)) return null
+  const givenMs = givenMsOf(beganMs, scheduledMsOf({ headers }))
+  if (isTooNew(candidate, beganMs, givenMs) || !hasTags(tagsIn(headers), tags)) return null
   const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = headers
   if ((relay && relayIn(waiter) !== relay) || (original && fork !== id)) return null
   return { ...LEAF, beganMs }
 }
 
-function untilMsOf(
-  { job_id: id, untilMs = Number.POSITIVE_INFINITY, ticksUntilMs = untilMs }: Candidate,
-  message: Parameters<typeof isTick>[1],
-): number {
-  return isTick(id, message) ? ticksUntilMs : untilMs
+/** Only an erasure by tags removes schedules, and with them their later ticks. */
+function isTooNew({ tags, untilMs }: Candidate, beganMs: number, givenMs: number): boolean {
+  return untilMs !== undefined && (tags === undefined ? beganMs : givenMs) > untilMs
 }
 
 export function distinct(candidates: readonly Candidate[]): Candidate[] {

@@ -1,5 +1,5 @@
 /** What an erasure needs from the engine of a queue. No method reads a value of the application. */
-import type { Erased, Tags } from '../../wire/index.ts'
+import type { Erased, QueueSendOptions, Tags } from '../../wire/index.ts'
 import type { CancellingStore, JobStore, StoredJob } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { Tombstones } from './tombstones.ts'
@@ -12,7 +12,7 @@ export interface ErasureStore {
   /** Set only by the engine that keeps them in memory. */
   readonly tombstones?: Tombstones | undefined
   /** Returns the job that has this id now. */
-  current(id: string): Promise<(StoredJob & JobInstance) | undefined>
+  current(id: string): Promise<CurrentJob | undefined>
   /**
    * Calls `cancel`, which must check that the instance is current. Its changes then cannot reach a
    * job that takes the id after that check.
@@ -29,8 +29,13 @@ export interface ErasureStore {
   eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]>
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
   eraseMessages(selection: TagSelection): Promise<ErasedMessages>
-  /** Returns the schedules with these tags. Only a queue that other nodes change too has it. */
-  readonly taggedSchedules?: ((tags: Tags) => Promise<readonly string[]>) | undefined
+  /** Only a queue whose schedules other nodes change too has it. */
+  readonly schedules?: (() => Promise<readonly NamedOptions[]>) | undefined
+}
+
+export interface NamedOptions {
+  readonly name: string
+  readonly options: QueueSendOptions
 }
 
 /** One of the jobs that have had an id. A retry or a new generation is the same instance. */
@@ -40,12 +45,15 @@ export interface JobInstance {
   readonly beganMs: number
 }
 
+export interface CurrentJob extends StoredJob, JobInstance {
+  /** See `givenMsOf`. */
+  readonly givenMs: number
+}
+
 export interface TagSelection {
   readonly tags: Tags
-  /** What was sent after this time, in Unix milliseconds, is left alone. */
+  /** What the application gave after this time, in Unix milliseconds, is left alone. */
   readonly untilMs: number
-  /** The same limit for what a schedule has sent. It is never the earlier one. */
-  readonly ticksUntilMs: number
   readonly isDryRun: boolean
 }
 

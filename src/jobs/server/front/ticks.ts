@@ -1,15 +1,22 @@
-/** Tells what a schedule has sent from other jobs and messages. */
-import type { QueueSendOptions } from '../../wire/index.ts'
+/**
+ * A tick holds the data that its schedule was set with. An erasure therefore judges both by that
+ * time, however late the tick was sent.
+ */
+import { type QueueSendOptions, SCHEDULED_HEADER, TAGS_HEADER } from '../../wire/index.ts'
 
-/** The two forms that `tickId` returns. */
-const TICK_ID = /^[0-9a-f]{64}$|\/[0-9a-f]{26}$/
+/** Notes when a schedule is set, if it has tags. Nodes of every release copy that to its ticks. */
+export function withScheduledMs(options: QueueSendOptions, nowMs: number): QueueSendOptions {
+  const { headers } = options
+  if (headers?.[TAGS_HEADER] === undefined) return options
+  return { ...options, headers: { ...headers, [SCHEDULED_HEADER]: String(Math.floor(nowMs)) } }
+}
 
-/** A completed job has no message any more, so only the form of its id is left to go by. */
-export function isTick(
-  id: string,
-  message: { readonly options: QueueSendOptions } | undefined,
-): boolean {
-  if (message === undefined) return TICK_ID.test(id)
-  const { due_at: dueAt, schedule } = message.options.headers ?? {}
-  return dueAt !== undefined && schedule !== undefined
+export function scheduledMsOf({ headers }: QueueSendOptions): number | undefined {
+  const text = headers?.[SCHEDULED_HEADER]
+  return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined
+}
+
+/** Returns when the application gave the data of a job or a message, in Unix milliseconds. */
+export function givenMsOf(sentMs: number, scheduledMs: number | null | undefined): number {
+  return Math.min(sentMs, scheduledMs ?? sentMs)
 }

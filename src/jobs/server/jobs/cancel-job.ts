@@ -3,7 +3,6 @@
  * end: it gets a signal, cleans up, and its worker then calls `queue_job_unwound`.
  */
 
-import { type CancellingStore } from '../front/jobs/job-store.ts'
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
@@ -16,6 +15,7 @@ import {
   RUN_INSTANCE_HEADER,
   RUN_TIMED_OUT,
 } from '../../wire/index.ts'
+import type { CancellingStore } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 

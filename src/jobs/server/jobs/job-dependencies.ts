@@ -7,7 +7,7 @@
  * Every step is idempotent. Nodes that share a queue all perform the steps, and the queue accepts
  * the message only once.
  */
-import { hasChangedHands } from '../front/jobs/descendant-parts.ts'
+
 import {
   backOff,
   type Cancel,
@@ -28,6 +28,7 @@ import {
   type JobReference,
   type JobReport,
 } from '../../wire/index.ts'
+import { hasChangedHands } from '../front/jobs/descendant-parts.ts'
 import {
   dependencyPart,
   type InheritedError,

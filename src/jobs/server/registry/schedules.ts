@@ -8,6 +8,7 @@
  *
  * Due times follow the wall clock, even when the clock is changed. See {@link dueAfterSetBack}.
  */
+
 import { type Cancel, type Env, isThenable, type LogScope } from '../../../core/base/index.ts'
 import { errorLine, type QueueRefusalCode } from '../../../core/wire/index.ts'
 import type {
@@ -17,6 +18,7 @@ import type {
   QueueSendResult,
 } from '../../wire/index.ts'
 import { sendResult } from '../front/send-result.ts'
+import { withScheduledMs } from '../front/ticks.ts'
 import { type CronTimes, nextDue, placeOfAbbreviation, withRangedSteps } from './cron-times.ts'
 import { QueueScheduleError } from './schedule-errors.ts'
 import { type OwnedOptions, tickId } from './scheduled-owner.ts'
@@ -162,7 +164,8 @@ export class Schedules {
       )
     }
     const { idsSinceMs = init.idsSinceMs, isPaused, salt = init.salt, setBacks } = known ?? {}
-    const added = { ...init, dueMs, setBacks, salt, idsSinceMs, isPaused }
+    const options = withScheduledMs(init.options, this.nowMs())
+    const added = { ...init, options, dueMs, setBacks, salt, idsSinceMs, isPaused }
     this.#replace(queue, next.set(name, added))
     this.#logAbbreviation(init)
     return this.#shown(added)

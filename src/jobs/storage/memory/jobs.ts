@@ -195,7 +195,8 @@ export class MemoryJobs implements JobTable {
 
   change(queue: string, change: JobChange): void {
     if (change[0] === 'job') this.#setRow(queue, change[1], change[3])
-    else if (change[4] !== 'existing' || this.#of(queue).all.get(change[1])?.parts.has(change[2])) this.#setPart(queue, change[1], change[2], change[3])
+    else if (change[4] !== 'existing' || this.#of(queue).all.get(change[1])?.parts.has(change[2]))
+      this.#setPart(queue, change[1], change[2], change[3])
   }
 
   drop(queue: string): void {

@@ -24,7 +24,8 @@ interface Selection {
   /** JSON text. */
   readonly tags: string
   readonly untilMs: number
-  readonly ticksUntilMs: number
+  /** The rows that are meant although they were sent later. */
+  readonly ticks: readonly number[]
 }
 
 interface Counts {
@@ -33,6 +34,7 @@ interface Counts {
 }
 
 const ERASED_AT_ONCE = 10_000
+const READ_AT_ONCE = 100
 
 /** When the job that is meant by this id was submitted. */
 const began = (id: string) =>
@@ -109,14 +111,21 @@ const deleteLeftovers = statement<Instances>(`
   WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (${MEANT}))
   DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (${MEANT})`)
 
-/** The tick of a schedule has a hash as its id. */
+const IS_EARLIER = "1000 * date_part('epoch', sent) <= @untilMs::float8"
 const TAGGED = `mpreg.tagged_messages(@queue, @tags) m
-  WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= CASE
-      WHEN @ticksUntilMs::float8 > @untilMs::float8 AND name ~ '^[0-9a-f]{64}$'
-      THEN @ticksUntilMs ELSE @untilMs END
+  WHERE (${IS_EARLIER} OR id IN (SELECT unnest(@ticks::bigint[])))
     AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
 const COUNTS =
   '(count(*) - count(died))::integer AS messages, count(died)::integer AS "deadLetters"'
+
+const findLater = statement<Omit<Selection, 'ticks'>, { readonly id: number }>(`
+  SELECT id FROM mpreg.tagged_messages(@queue, @tags) WHERE NOT ${IS_EARLIER}`)
+
+const readBodies = statement<
+  { ids: readonly number[] },
+  { readonly id: number; readonly body: string }
+>(`
+  SELECT id, body FROM mpreg.message WHERE id = ANY (@ids::bigint[])`)
 
 const countMessages = statement<Selection, Counts>(`SELECT ${COUNTS} FROM ${TAGGED}`)
 
@@ -174,10 +183,19 @@ export class PostgresErasureTables {
       isDryRun,
       tags,
       ...limits
-    }: { tags: Tags; untilMs: number; ticksUntilMs: number; isDryRun: boolean },
+    }: { tags: Tags; untilMs: number; ticks: readonly number[]; isDryRun: boolean },
   ): Promise<Counts> {
     const run = isDryRun ? countMessages : deleteMessages
     return (await run(this.#query, { queue, tags: JSON.stringify(tags), ...limits }))[0] as Counts
+  }
+
+  /** Yields the messages and dead letters with these tags that were sent after a time. */
+  async *sentLater(queue: number, tags: Tags, untilMs: number) {
+    const rows = await findLater(this.#query, { queue, tags: JSON.stringify(tags), untilMs })
+    for (let at = 0; at < rows.length; at += READ_AT_ONCE)
+      yield* await readBodies(this.#query, {
+        ids: rows.slice(at, at + READ_AT_ONCE).map(({ id }) => id),
+      })
   }
 
   schedules(queue: number) {

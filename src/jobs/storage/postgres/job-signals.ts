@@ -1,5 +1,5 @@
 /** The statements that signal jobs. Their functions are in `functions/signals.ts`. */
-import { APPLIES_EVENTS } from './life-cycle.ts'
+
 import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
@@ -7,6 +7,7 @@ import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
 import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { APPLIES_EVENTS } from './life-cycle.ts'
 
 export interface NewJobSignal {
   /** A job takes one signal under each key, so a sender can repeat it. */

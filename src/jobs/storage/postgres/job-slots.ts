@@ -1,11 +1,11 @@
 /** The statements about the slots of runs. Their functions are in `functions/slots.ts`. */
 
-import { IS_INSTANCE, type OneInstance } from './job-statements.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Lender } from '../../wire/index.ts'
 import { HAS_TICKET } from './functions/fragments.ts'
+import { IS_INSTANCE, type OneInstance } from './job-statements.ts'
 import { IS_WAIT_FOR_JOB } from './older-rows.ts'
 
 /**
@@ -190,8 +190,8 @@ export class PostgresJobSlots {
   }
 
   async expedite(queue: number, id: string, beganMs?: number): Promise<void> {
-    if (beganMs === undefined)    await expediteJob(this.#query, { queue, id })
- else await expediteInstance(this.#query, { queue, id, beganMs })
+    if (beganMs === undefined) await expediteJob(this.#query, { queue, id })
+    else await expediteInstance(this.#query, { queue, id, beganMs })
   }
 
   /** Returns the line of each new run. It counts at most `max` held runs for each. */

@@ -1,7 +1,13 @@
 /** The statements that read and change jobs. Changes of state come from `life-cycle.ts`. */
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { JOB_HOLD_SECONDS, JOB_PARTS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
+import {
+  JOB_HOLD_SECONDS,
+  JOB_PARTS,
+  type JobPart,
+  type JobPartSize,
+  type ScannedJob,
+} from '../job-table.ts'
 import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import { isJob } from './older-rows.ts'
@@ -52,6 +58,8 @@ export interface PostgresStoredJob extends PostgresScannedJob {
   readonly isFailureLeased: boolean | null
   /** What a suspended job waits for, if its worker has said so. */
   readonly waitReason: string | null
+  /** See `PostgresJobFacts`. */
+  readonly scheduledMs: number | null
 }
 
 export interface PostgresJobCounts {
@@ -142,7 +150,7 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
-  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
+  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
          coalesce(j.message, (
@@ -327,7 +335,9 @@ const BLOCKED_JOB = `${ONE_JOB}, @message::text AS message, @after::text AS afte
 const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags,
       @parent::text AS parent`
 
-export interface NewBlockedJob extends PostgresBlockedJob, Pick<ScannedJob, 'key' | 'tags' | 'traceId'> {
+export interface NewBlockedJob
+  extends PostgresBlockedJob,
+    Pick<ScannedJob, 'key' | 'tags' | 'traceId'> {
   /** The reference to the job that will wait for this one. */
   readonly parent?: string | undefined
   /** The run of a relay, or the original of a fork. See `descendantPart`. */
@@ -356,7 +366,7 @@ export const insertRelay = statement<OneJob & NewBlockedJob>(`
 /** Like `begin_job`, it draws the run's place in the line for a slot. */
 export const insertFork = statement<
   OneJob &
-NewBlockedJob & {
+    NewBlockedJob & {
       signalCount: number
       names: string[]
       values: string[]

@@ -157,7 +157,9 @@ export class PostgresJobTables {
     claim?: PostgresClaim,
   ): Promise<boolean> {
     const reason = storableText(error)
-    return isOne(await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported, beganMs }))
+    return isOne(
+      await sql.cancelQueued(this.#query, { ...claim, queue, id, reason, isReported, beganMs }),
+    )
   }
 
   // --- blocked jobs ---

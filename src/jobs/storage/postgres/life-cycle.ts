@@ -62,9 +62,9 @@ export const EVENTS = {
 
   /** Callers use it through {@link enqueueAdded} or {@link enqueueRedriven}. */
   enqueue: (rows: string, ids: Ids) => `
-    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, deadline)
+    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, scheduled_ms, deadline)
     SELECT e.queue, e.name, 'queued', coalesce(e.key, nullif(e.fair_key, ''), e.replace_key),
-      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags,
+      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags, (e.facts->'scheduledMs')::float8,
       clock_timestamp() + (e.facts->>'timeoutMs')::float8 * interval '1 ms'
     FROM ${rows} e ${ids === 'new' ? '' : enqueueAgain(rows)}`,
 
@@ -177,7 +177,7 @@ export const EVENTS = {
         trace = excluded.trace, signals = excluded.signals, slot_order = excluded.slot_order,
         slot_stage = NULL, slot_key = NULL, slot_id = NULL, slot_depth = 0, submitted = now(),
         attempt_log = '[]', started = NULL, result = NULL, results = '{}', children = NULL,
-        parent = NULL, tags = NULL, is_closed = false, ${FORGET_OUTCOME}
+        parent = NULL, tags = NULL, scheduled_ms = NULL, is_closed = false, ${FORGET_OUTCOME}
     WHERE job.ended = (SELECT e.ended FROM ${row} e)`,
 } as const
 

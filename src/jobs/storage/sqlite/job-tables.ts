@@ -335,8 +335,9 @@ export class SqliteJobTables implements JobTable {
 
   change(queue: number, change: JobChange): void {
     const [, id] = change
-    if (change[0] === 'jobPart' && change[4] === 'existing') this.#sql.updatePart.run(change[3], queue, id, change[2])
- else    if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
+    if (change[0] === 'jobPart' && change[4] === 'existing')
+      this.#sql.updatePart.run(change[3], queue, id, change[2])
+    else if (change[0] === 'jobPart') this.#setPart(queue, id, change[2], change[3])
     else if (change[3] === null) this.#sql.remove.run(queue, id)
     else this.#setRow(queue, change[3])
   }

@@ -131,6 +131,12 @@ export class LocalContents implements Contents {
     }))
   }
 
+  /** Yields all messages with these tags, in pages that fit in memory. */
+  async *taggedPages(tags: Tags): AsyncGenerator<TaggedMessage[]> {
+    if (this.#store === undefined) yield this.tagged(tags, Number.POSITIVE_INFINITY)
+    else yield* this.#store.taggedPages(tags)
+  }
+
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {
     let removed = this.#state.jobs.removeBlocked() + this.#removeAll(sentUntil)
     if (this.#store !== undefined) {

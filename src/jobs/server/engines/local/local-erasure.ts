@@ -16,16 +16,14 @@ import type {
   TagSelection,
 } from '../../front/erasure-store.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
-import type { MessageOperations } from '../../front/message-operations.ts'
-import { isTick } from '../../front/ticks.ts'
+import type { MessageOperations, TaggedMessage } from '../../front/message-operations.ts'
+import { givenMsOf, scheduledMsOf } from '../../front/ticks.ts'
 import type { LocalContents } from './contents.ts'
 import type { LocalJobs } from './jobs/local-jobs.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { Backlog } from './storage/backlog.ts'
 import type { QueuePlace } from './storage/journal.ts'
-
-const ERASED_AT_ONCE = 100_000
 
 interface EngineParts {
   readonly jobs: LocalJobs
@@ -59,11 +57,18 @@ export class LocalErasure implements ErasureStore {
   }
 
   async current(id: string) {
-    const [job, [replaced]] = await Promise.all([
+    const [job, [replaced], [scheduled]] = await Promise.all([
       this.jobs.stored(id),
       this.jobs.parts(id, JOB_PARTS.replaced, ''),
+      this.jobs.parts(id, JOB_PARTS.scheduled, ''),
     ])
-    return job && { ...job, beganMs: Number(replaced?.value ?? job.submittedMs) }
+    if (job === undefined) return undefined
+    const beganMs = Number(replaced?.value ?? job.submittedMs)
+    // Release 0.6.0 stores a tick without the part.
+    const scheduledMs = scheduled
+      ? Number(scheduled.value)
+      : scheduledMsOf(job.message?.options ?? {})
+    return { ...job, beganMs, givenMs: givenMsOf(beganMs, scheduledMs) }
   }
 
   withInstance<T>({ id }: JobInstance, cancel: (jobs: LocalJobs) => Promise<T>): Promise<T> {
@@ -109,21 +114,25 @@ export class LocalErasure implements ErasureStore {
   }
 
   async eraseMessages(selection: TagSelection): Promise<ErasedMessages> {
-    const { isDryRun, tags, ticksUntilMs, untilMs } = selection
+    const { isDryRun, tags, untilMs } = selection
     const { deadLetters, journal, messages, reserved } = this.#state
     const isMeant = ({ message }: { message: QueueMessage }) =>
-      message.created_at * 1000 <= (isTick(message.message_id, message) ? ticksUntilMs : untilMs)
-    const found = (await this.operations.taggedMessages(tags, ERASED_AT_ONCE)).filter(
-      (one) => isMeant(one) && !isJob(one.message),
-    )
+      givenMsOf(message.created_at * 1000, scheduledMsOf(message.options)) <= untilMs
+    let found: TaggedMessage[] = []
+    let count = 0
+    for await (const page of this.#parts.contents.taggedPages(tags)) {
+      found = page.filter((one) => isMeant(one) && !isJob(one.message))
+      count += found.length
+      if (count > 0 && !isDryRun) break
+    }
     const letters = deadLetters
-      .tagged(tags, ERASED_AT_ONCE)
+      .tagged(tags, Number.POSITIVE_INFINITY)
       .flatMap((id) => deadLetters.get(id) ?? [])
       .filter(
         (one) =>
           isMeant(one) && !(isJob(one.message) && this.#state.jobs.getNow(one.message.message_id)),
       )
-    const counts = { messages: found.length, deadLetters: letters.length }
+    const counts = { messages: count, deadLetters: letters.length }
     if (isDryRun) return counts
     const all = [...found, ...letters].map(({ message }) => message)
     const ids = all.map(({ message_id }) => message_id)

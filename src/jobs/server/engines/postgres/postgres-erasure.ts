@@ -1,19 +1,17 @@
 /** Erases jobs and messages from a queue that nodes share in PostgreSQL. */
-import { type PostgresJobs } from './postgres-jobs.ts'
-import {
-  hasTags,
-  type QueueSendOptions,
-  type Tags,
-  tagsIn,
-} from '../../../wire/index.ts'
+
 import type {
   ErasedMessages,
   ErasureStore,
   JobInstance,
+  NamedOptions,
   TagSelection,
 } from '../../front/erasure-store.ts'
 import type { CancellingStore } from '../../front/jobs/job-store.ts'
+import { messageIn } from '../../front/message-format.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
+import { givenMsOf, scheduledMsOf } from '../../front/ticks.ts'
+import type { PostgresJobs } from './postgres-jobs.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 
 export class PostgresErasure implements ErasureStore {
@@ -33,7 +31,13 @@ export class PostgresErasure implements ErasureStore {
 
   async current(id: string) {
     const job = await this.jobs.stored(id)
-    return job && { ...job, beganMs: job.submittedMs }
+    return (
+      job && {
+        ...job,
+        beganMs: job.submittedMs,
+        givenMs: givenMsOf(job.submittedMs, job.scheduledMs),
+      }
+    )
   }
 
   withInstance<T>({ beganMs }: JobInstance, cancel: (jobs: CancellingStore) => Promise<T>) {
@@ -43,7 +47,9 @@ export class PostgresErasure implements ErasureStore {
       reports: (ids) => jobs.reports(ids),
       partSizes: (id, prefix) => jobs.partSizes(id, prefix),
       cancel: (id, reason, claim) => jobs.cancel(id, reason, claim, beganMs),
-      signals: { add: (id, signal, origin) => jobs.signals.add(id, { ...signal, beganMs }, origin) },
+      signals: {
+        add: (id, signal, origin) => jobs.signals.add(id, { ...signal, beganMs }, origin),
+      },
       slots: { expedite: (id) => this.#rows.slots.expedite(id, beganMs) },
     })
   }
@@ -58,17 +64,27 @@ export class PostgresErasure implements ErasureStore {
 
   async eraseMessages(selection: TagSelection): Promise<ErasedMessages> {
     const { number, store, wakeUps } = this.#rows
-    const erased = await store.erasure.eraseMessages(number, selection)
+    const ticks = await this.#lateTicks(selection)
+    const erased = await store.erasure.eraseMessages(number, { ...selection, ticks })
     // An erased message may have held back others with its key.
     if (erased.messages > 0) wakeUps.wakeAllNodes()
     return erased
   }
 
-  async taggedSchedules(tags: Tags): Promise<string[]> {
+  async schedules(): Promise<NamedOptions[]> {
     const all = await this.#rows.store.erasure.schedules(this.#rows.number)
-    return all.flatMap(({ body, name }) => {
-      const { options } = JSON.parse(body) as { readonly options?: QueueSendOptions }
-      return hasTags(tagsIn(options?.headers ?? undefined), tags) ? name : []
-    })
+    return all.map(({ body, name }) => ({ name, options: JSON.parse(body).options ?? {} }))
+  }
+
+  /** Returns the rows that an earlier schedule has sent since an interrupted erasure began. */
+  async #lateTicks({ tags, untilMs }: TagSelection): Promise<number[]> {
+    const { number, state, store } = this.#rows
+    const ticks: number[] = []
+    if (untilMs === Number.MAX_SAFE_INTEGER) return ticks
+    for await (const { body, id } of store.erasure.sentLater(number, tags, untilMs)) {
+      const scheduledMs = scheduledMsOf(messageIn(body, state.defaults).options)
+      if (scheduledMs !== undefined && scheduledMs <= untilMs) ticks.push(id)
+    }
+    return ticks
   }
 }

@@ -1,6 +1,5 @@
 /** Adds the admitted messages of a queue to PostgreSQL, which recognises repeats and duplicates. */
 
-import { parentOf } from './postgres-tombstones.ts'
 import { storableText } from '../../../../core/storage/index.ts'
 import {
   encodeJson,
@@ -36,8 +35,10 @@ import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
+import { scheduledMsOf } from '../../front/ticks.ts'
 import type { PostgresDeliveries } from './postgres-deliveries.ts'
 import type { PostgresRows } from './postgres-rows.ts'
+import { parentOf } from './postgres-tombstones.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 
 export class PostgresIntake implements Intake {
@@ -346,6 +347,7 @@ function jobFactsOf(message: QueueMessage): PostgresJobFacts {
     parent: parentOf(options),
     rivals: rivalsOf(id, options.headers[RUN_REPLACES_HEADER]),
     timeoutMs: timeoutMsOf(options),
+    scheduledMs: scheduledMsOf(options),
     // How the database counts other characters depends on its encoding.
     timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,
     isNested: RUN_NESTED_HEADER in options.headers || undefined,

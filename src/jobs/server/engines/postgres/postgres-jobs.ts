@@ -2,8 +2,7 @@
  * The jobs of a queue that nodes share in PostgreSQL. A node
  * checks the watched jobs twice a second, and whenever it gets a wake-up for the queue.
  */
-import { isMessageId } from '../../front/config.ts'
-import { descendantPart } from '../../front/jobs/descendant-parts.ts'
+
 import type { Cancel } from '../../../../core/base/index.ts'
 import type {
   Completion,
@@ -28,8 +27,10 @@ import {
   referenceText,
   tagsIn,
 } from '../../../wire/index.ts'
+import { isMessageId } from '../../front/config.ts'
 import { workflowOfRun } from '../../front/counts/run-meters.ts'
 import { errorOf } from '../../front/dead-letters.ts'
+import { descendantPart } from '../../front/jobs/descendant-parts.ts'
 import { jobMessageIn, keyOf, traceIdOf, waitsOf } from '../../front/jobs/job-parts.ts'
 import {
   type BlockAnswer,
@@ -51,10 +52,10 @@ import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { parentOf, unlessErased } from './postgres-tombstones.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
+import { parentOf, unlessErased } from './postgres-tombstones.ts'
 
 /** What {@link PostgresJobs} needs from its queue. */
 export interface PostgresJobsQueue extends PostgresStepsQueue {
@@ -254,7 +255,9 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return this.#store.runningIds(this.#queue.number)
   }
 
-  async stored(id: string): Promise<StoredJob | undefined> {
+  async stored(
+    id: string,
+  ): Promise<(StoredJob & { readonly scheduledMs: number | null }) | undefined> {
     const job = await this.#store.stored(this.#queue.number, id)
     if (job === undefined) return undefined
     return {

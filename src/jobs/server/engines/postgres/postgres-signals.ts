@@ -12,8 +12,8 @@ import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { unlessErased } from './postgres-tombstones.ts'
 import type { PostgresStepsQueue } from './postgres-steps.ts'
+import { unlessErased } from './postgres-tombstones.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
 export interface SignalledJobs {

@@ -1,4 +1,6 @@
-/** What a new job needs, because the database refuses erased jobs and the children of erased runs. */
+/**
+ * What a new job needs, because the database refuses erased jobs and the children of erased runs.
+ */
 import { storableText } from '../../../../core/storage/index.ts'
 import { ERASED_REFUSAL, JOB_WAITER_HEADER, type QueueSendOptions } from '../../../wire/index.ts'
 import type { BlockAnswer } from '../../front/jobs/job-store.ts'

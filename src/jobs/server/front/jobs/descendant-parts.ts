@@ -3,22 +3,25 @@
  * generation. The name ends with the id of the relay or of the fork. The value is the `after` of
  * that job, so it is an empty list for a fork.
  */
-import { type JobStore } from './job-store.ts'
+
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import {
+  hasTags,
   JOB_RELAY_HEADER,
   JOB_RELAY_PREFIX,
   type JobReference,
-  type StepRecord,hasTags, tagsIn,
+  type StepRecord,
+  tagsIn,
 } from '../../../wire/index.ts'
+import type { JobStore } from './job-store.ts'
 import type { BlockedJob, CopiedHistory } from './stored-job.ts'
 
 const RELAY = /mpreg-relay\/\w+/
 
 /**
  * Returns the part that a new blocked job gives to its ancestor. Another customer's run may have
- * taken that id by now. A relay therefore only corrects a part from {@link plannedParts}, and a fork
- * is listed only if it has all tags of the run.
+ * taken that id by now. A relay therefore only corrects a part from {@link plannedParts}, and a
+ * fork is listed only if it has all tags of the run.
  */
 export function descendantPart(
   id: string,
@@ -48,7 +51,11 @@ export function plannedParts(records: readonly StepRecord[]): JobPart[] {
  * Returns whether a run with other tags has replaced the run of a relay. It must not get the
  * outcome, because an erasure of the earlier tags would not find it there.
  */
-export async function hasChangedHands(jobs: JobStore, run: string, { options }: BlockedJob): Promise<boolean> {
+export async function hasChangedHands(
+  jobs: JobStore,
+  run: string,
+  { options }: BlockedJob,
+): Promise<boolean> {
   const earlier = tagsIn(options.headers ?? undefined)
   if (earlier === undefined) return false
   const { tags = earlier } = (await jobs.stored(run)) ?? {}

@@ -16,6 +16,7 @@ import {
   termsOf,
 } from '../../../wire/index.ts'
 import { messageIn } from '../message-format.ts'
+import { scheduledMsOf } from '../ticks.ts'
 import type { JobHold, JobStore, StoredJobMessage } from './job-store.ts'
 
 /**
@@ -88,10 +89,14 @@ export function announcedHolds({ headers }: QueueSendOptions): JobPart[] {
   return waiter ? [{ name: JOB_PARTS.announcedHold, value: JOB_PARTS.parent + waiter }] : []
 }
 
-/** Returns the parts in which a local queue keeps the tags of a job. */
-export function tagParts({ headers }: QueueSendOptions): JobPart[] {
-  const terms = termsOf(tagsIn(headers ?? undefined))
-  return terms.map((term) => ({ name: JOB_PARTS.tag + term, value: '' }))
+/** Returns the parts in which a local queue keeps what an erasure selects a job by. */
+export function tagParts(options: QueueSendOptions): JobPart[] {
+  const terms = termsOf(tagsIn(options.headers ?? undefined))
+  const parts = terms.map((term) => ({ name: JOB_PARTS.tag + term, value: '' }))
+  const scheduledMs = scheduledMsOf(options)
+  if (scheduledMs !== undefined)
+    parts.push({ name: JOB_PARTS.scheduled, value: String(scheduledMs) })
+  return parts
 }
 
 /** Returns the dependencies for which no part with an outcome exists. */

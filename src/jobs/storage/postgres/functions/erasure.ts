@@ -3,10 +3,7 @@
  * The trigger runs only for blocked jobs and for the children of runs. Any other job with an id
  * meets its tombstone as a repeat key, which its insert checks anyway.
  */
-import {
-  ERASED_REFUSAL,
-  JOB_RELAY_PREFIX,
-} from '../../../wire/index.ts'
+import { ERASED_REFUSAL, JOB_RELAY_PREFIX } from '../../../wire/index.ts'
 import { APPLIES_EVENTS, IS_OLDER_WRITER } from '../life-cycle.ts'
 
 /** With this lock, either a new job sees its tombstone, or the erasure then sees the job. */

@@ -6,8 +6,14 @@
  */
 
 import { CIPHERTEXT_START } from '../../../../core/wire/index.ts'
+import {
+  JOB_RELAY_HEADER,
+  JOB_RELAY_PREFIX,
+  JOB_WAITER_HEADER,
+  SCHEDULED_HEADER,
+  TAGS_HEADER,
+} from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
-import { JOB_RELAY_HEADER, JOB_RELAY_PREFIX, JOB_WAITER_HEADER, TAGS_HEADER } from '../../../wire/index.ts'
 import {
   ENTERING_COLUMNS,
   EVENTS,
@@ -56,6 +62,7 @@ BEGIN
     'parent', nullif(regexp_replace(waiter, $re$\\(.)$re$, $re$\1$re$, 'g'), ''),
     'rivals', nullif(replaces, '') || ' ' || coalesce(substring(job_id FROM '^mpreg-user/([^/]+)/'), ''),
     'timeoutMs', substring(split_part(head, '"x-mpreg-run-timeout":"', 2) FROM '^([0-9]{1,13})"')::bigint,
+    'scheduledMs', substring(split_part(head, '"${SCHEDULED_HEADER}":"', 2) FROM '^([0-9]{1,15})"')::bigint,
     'timeOffset', length(substring(head FROM $re$^\[ (?:"(?:[^"\\]|\\.)*",){3}$re$)),
     'isNested', nullif(strpos(head, '"x-mpreg-run-nested":"') > 0, false)));
 END $$;
@@ -88,6 +95,8 @@ BEGIN
   NEW.is_job := ${isJob('NEW')};
   IF strpos(split_part(NEW.body, chr(10), 1), '"${TAGS_HEADER}":') > 0 THEN
     NEW.tags := mpreg.tags_in(split_part(NEW.body, chr(10), 1));
+    -- The facts of release 0.6.0 lack scheduledMs.
+    NEW.job_facts := mpreg.facts_in_headers(NEW.name, NEW.body) || NEW.job_facts;
   END IF;
   NEW.reason_code := ${codeOfReason('NEW.reason')};
   RETURN NEW;

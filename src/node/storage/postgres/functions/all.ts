@@ -13,7 +13,8 @@ import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
 import {
   ENCRYPTED_WORK_FUNCTIONS,
-OLDER_DESCENDANT_FUNCTIONS,  OLDER_WRITER_FUNCTIONS,
+  OLDER_DESCENDANT_FUNCTIONS,
+  OLDER_WRITER_FUNCTIONS,
 } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
@@ -32,7 +33,8 @@ export const FUNCTIONS: string = [
   TAG_FUNCTIONS,
   ERASURE_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
-OLDER_DESCENDANT_FUNCTIONS,  ENCRYPTED_WORK_FUNCTIONS,
+  OLDER_DESCENDANT_FUNCTIONS,
+  ENCRYPTED_WORK_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,
   EPOCH_FUNCTIONS,

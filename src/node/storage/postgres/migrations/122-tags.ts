@@ -12,7 +12,7 @@ export const tags: Migration = {
   locks: { message: 'ACCESS EXCLUSIVE', job: 'ACCESS EXCLUSIVE' },
   sql: `
 ALTER TABLE mpreg.message ADD COLUMN IF NOT EXISTS tags jsonb;
-ALTER TABLE mpreg.job ADD COLUMN IF NOT EXISTS tags jsonb;
+ALTER TABLE mpreg.job ADD COLUMN IF NOT EXISTS tags jsonb, ADD COLUMN IF NOT EXISTS scheduled_ms float8;
 
 CREATE INDEX IF NOT EXISTS message_tags ON mpreg.message USING gin (tags jsonb_path_ops)
   WITH (fastupdate = off) WHERE tags IS NOT NULL;

@@ -120,8 +120,8 @@ export class JobArchive {
   }
 
   /**
-   * Keeps other jobs from taking these ids until `work` has ended. It must be brief, because nothing
-   * is pruned meanwhile, and `startOrSignal` has to ask again.
+   * Keeps other jobs from taking these ids until `work` has ended. It must be brief, because
+   * nothing is pruned meanwhile, and `startOrSignal` has to ask again.
    */
   async pin<T>(ids: readonly string[], work: () => Promise<T>): Promise<T> {
     const pin = { ids }

@@ -3,7 +3,7 @@
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
   JOB_PARTS,
-type JobChange,
+  type JobChange,
   type JobPart,
   type JobPartSize,
   type JobRow,
@@ -12,13 +12,15 @@ type JobChange,
   waitOf,
 } from '../../../../storage/index.ts'
 import {
+  hasTags,
   type JobReference,
   type JobReport,
   type JobState,
   type JobsSummary,
   referenceText,
   type Tags,
-  tagsOfTerms,hasTags, tagsIn,
+  tagsIn,
+  tagsOfTerms,
 } from '../../../../wire/index.ts'
 import { descendantPart } from '../../../front/jobs/descendant-parts.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
@@ -213,7 +215,12 @@ export class LocalJobs implements JobStore, JobMessages {
     })
   }
 
-  async #block(id: string, job: BlockedJob, history: CopiedHistory | undefined, link?: JobChange): Promise<BlockAnswer> {
+  async #block(
+    id: string,
+    job: BlockedJob,
+    history: CopiedHistory | undefined,
+    link?: JobChange,
+  ): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {

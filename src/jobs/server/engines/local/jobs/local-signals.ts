@@ -106,8 +106,7 @@ export class LocalSignals implements SignalStore {
       const isRepeated = keys.some((key) => key.name === keyPart(signal))
       const isInUse =
         messages.get(id) !== undefined || deadLetters.isReserved(id) || records.archive.isPinned(id)
-      if (!isSame || isRepeated || isInUse)
-        return { isNew: false }
+      if (!isSame || isRepeated || isInUse) return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
       const kept = changesTags(ended?.job.tags, job)

@@ -296,23 +296,25 @@ export class MessageStore {
 
   /** Finds messages by their tags, in memory or not. Rejects with `StorageError`. */
   async tagged(tags: Tags, max: number, only?: 'waiting'): Promise<TaggedMessage[]> {
-    const { journal, name } = this.#state
-    await journal?.flushed()
     const found: TaggedMessage[] = []
     // The store does not know which messages are in flight, and its pages end at a size limit.
-    for (let afterId = 0; found.length < max; ) {
-      const rows = await this.#storage.queues.tagged(
-        name,
-        termsOf(tags),
-        max - found.length,
-        afterId,
-      )
-      const wanted = this.#taggedIn(rows).filter((one) => only === undefined || !one.isInFlight)
+    for await (const page of this.taggedPages(tags, max)) {
+      const wanted = page.filter((one) => only === undefined || !one.isInFlight)
       for (const one of wanted) found.push(one)
-      if (wanted.length === rows.length) break
+      if (found.length >= max || (page.length > 0 && wanted.length === page.length)) break
+    }
+    return found.slice(0, max)
+  }
+
+  async *taggedPages(tags: Tags, pageSize = 10_000): AsyncGenerator<TaggedMessage[]> {
+    const { journal, name } = this.#state
+    await journal?.flushed()
+    for (let afterId = 0; ; ) {
+      const rows = await this.#storage.queues.tagged(name, termsOf(tags), pageSize, afterId)
+      if (rows.length === 0) return
+      yield this.#taggedIn(rows)
       afterId = (rows.at(-1) as TaggedRow).id
     }
-    return found
   }
 
   #taggedIn(rows: readonly TaggedRow[]): TaggedMessage[] {
