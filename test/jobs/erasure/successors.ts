@@ -55,7 +55,7 @@ export function successorPromises(site: () => Site): void {
     const { ada, begin, bob, define, name, node } = all
     await node.declareQueue(name)
     define(name, (run, isFirst) =>
-      isFirst ? run.job('job', name, 0, { id: 'job', detached: true }) : run.waitFor('end'),
+      isFirst ? run.job('job', name, 0, { detached: true }) : run.waitFor('end'),
     )
     const first = await begin(ada)
     await suspended(first)
@@ -63,14 +63,15 @@ export function successorPromises(site: () => Site): void {
     const relay = node.job(first.queue, /mpreg-relay\/\w+/.exec(history)?.[0] as string)
     await first.cancel()
     await suspended(await begin(bob))
-    return { ...all, relay }
+    const job = node.job(name, (await node.jobs.list(name)).jobs[0]?.job_id as string)
+    return { ...all, job, relay }
   }
 
   it('does not give a successor the job of a late relay', async () => {
-    const { api, bob, eraser, name, node, relay } = await replacedParent()
+    const { api, bob, eraser, job, node, relay } = await replacedParent()
     await api.get(relay.queue)?.jobs.steps.dropRelay(relay.id)
     await node.submit(relay.queue, null, {
-      after: [node.job(name, 'job')],
+      after: [job],
       messageId: relay.id,
       headers: { [JOB_RELAY_HEADER]: 'desk' },
     })

@@ -75,7 +75,7 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
     now: calledStores(group.call.bind(group)),
     opened,
     status: () => group.ask('status') as Promise<StorageStatus>,
-    rewriteFiles: () => group.ask('rewrite') as Promise<void>,
+    rewriteFiles: sharedRewrites(group),
     async close() {
       // Close the journals first, because closing the database releases the directory lock.
       for (const journal of journals.values()) {
@@ -87,5 +87,23 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
       await group.close()
       await ended
     },
+  }
+}
+
+/**
+ * A rewrite holds up all other calls, so the requests that arrive during one share the next. The
+ * running one is of no use to them, because it may precede their deletions.
+ */
+function sharedRewrites(group: GroupCommit): () => Promise<void> {
+  let latest = Promise.resolve()
+  let hasBegun = true
+  const begin = async () => {
+    hasBegun = true
+    await group.ask('rewrite')
+  }
+  return () => {
+    if (hasBegun) latest = latest.then(begin, begin)
+    hasBegun = false
+    return latest
   }
 }
