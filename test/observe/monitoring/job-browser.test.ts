@@ -43,7 +43,7 @@ it("withholds data if the queue's node has no mgmt_enabled, and names that node"
 it('shows the jobs of another cluster as far as that cluster allows', async () => {
   const settings = bridgedTo('eu', ['us'])
   const securityPolicy = {
-    blockedFunctionsCrossFederation: ['queue_job_details', 'queue_job_cancel'],
+    blockedFunctionsCrossFederation: ['queue_job_details', 'queue_job_cancel', 'queue_erase'],
   }
   const federationConfig = { ...settings.federationConfig, securityPolicy }
   const ada = await start('ada', { ...settings, federationConfig })
@@ -58,6 +58,11 @@ it('shows the jobs of another cluster as far as that cluster allows', async () =
   const order = { method: 'POST', headers: { Authorization: `Bearer ${OPERATOR}` }, body: '{}' }
   const cancel = async () => (await bob.json('/mgmt/v1/tags/eu%2Fa=b/cancel', order)).body.error
   await expect.poll(async () => (await cancel()).message, WAIT).toContain('do no queue_job_cancel')
+  const { body } = await bob.json('/mgmt/v1/tags/eu%2Fa=b/erase', {
+    ...order,
+    body: '{"dry_run":true}',
+  })
+  expect(JSON.stringify(body)).toContain('do no queue_erase')
 })
 
 it('retries more jobs than one page of the search holds', async () => {

@@ -57,6 +57,7 @@ function erasing<Input>(targetOf: (order: ActionOrder<Input>) => ErasureRequest[
   }
   return {
     permission: 'administer',
+    calls: ['queue_erase'],
     confirm: true,
     // An erasure continues by itself after a crash, and then spares the runs that are newer.
     endsWithProcess: true,
