@@ -1,4 +1,5 @@
 /** Remembers which routes and schedules a moving queue has sent to its target. */
+import { SCHEDULED_HEADER } from '../../../wire/index.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
 
 export class SentSources {
@@ -28,5 +29,7 @@ export class SentSources {
 /** A schedule that has only ticked, or was declared again, has not changed. */
 function definitionOf(source: object): string {
   const ofIds = { salt: undefined, idsSinceMs: undefined, setBacks: undefined }
-  return JSON.stringify({ ...source, ...ofIds, dueMs: undefined })
+  return JSON.stringify({ ...source, ...ofIds, dueMs: undefined }, (name, value) =>
+    name === SCHEDULED_HEADER ? undefined : value,
+  )
 }
