@@ -23,10 +23,10 @@ export interface MessageOperations {
   /** Returns the ids of the oldest dead letters that have all these tags. */
   taggedLetters(tags: Tags, max: number): Promise<readonly string[]>
   /**
-   * Returns the oldest messages that have all these tags, by default also those in flight. It
+   * Returns the oldest waiting messages that have all these tags. It
    * returns fewer than `max` if they are large.
    */
-  taggedMessages(tags: Tags, max: number, only?: 'waiting'): Promise<readonly TaggedMessage[]>
+  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]>
   /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**
@@ -123,7 +123,6 @@ export interface TaggedMessage {
   readonly attempts: number
   /** When its delay ends, in Unix seconds, or null if it is not delayed. */
   readonly readyAt: number | null
-  readonly isInFlight: boolean
   /** The message's id in the store of a durable local queue. */
   readonly row: number | undefined
 }

@@ -8,7 +8,7 @@ export async function peekTagged(
   tags: Tags,
   limit: number,
 ): Promise<WaitingQueueMessage[]> {
-  const waiting = await operations.taggedMessages(tags, limit, 'waiting')
+  const waiting = await operations.taggedMessages(tags, limit)
   return waiting.map(({ attempts, message, readyAt }) => ({
     ...message,
     attempts,

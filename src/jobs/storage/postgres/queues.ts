@@ -56,7 +56,7 @@ import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
-import { findTaggedLetters, findTaggedMessages, type PostgresTagged } from './statements/tagged.ts'
+import { findTaggedLetters, findTaggedMessages } from './statements/tagged.ts'
 import type { Wakes } from './wakes.ts'
 
 /** Returns the name under which an operator's move reserves messages. */
@@ -461,14 +461,8 @@ export class PostgresQueueTables {
       .length
   }
 
-  taggedMessages(
-    queue: number,
-    tags: Tags,
-    max: number,
-    only?: 'waiting',
-  ): Promise<readonly PostgresTagged[]> {
-    const withInFlight = only === undefined
-    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max, withInFlight })
+  taggedMessages(queue: number, tags: Tags, max: number): Promise<readonly PostgresWaiting[]> {
+    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max })
   }
 
   /** Lists the waiting messages in the order of delivery, with the delayed ones last. */

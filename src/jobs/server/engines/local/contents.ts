@@ -115,25 +115,29 @@ export class LocalContents implements Contents {
     }
   }
 
-  async tagged(tags: Tags, max: number, only?: 'waiting'): Promise<TaggedMessage[]> {
-    if (this.#store !== undefined) return this.#store.tagged(tags, max, only)
-    const found = this.#state.messages.tagged(
-      tags,
-      max,
-      (one) => only === undefined || this.isWaiting(one),
-    )
+  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
+    if (this.#store !== undefined) return this.#store.tagged(tags, max)
+    return this.#taggedInMemory(tags, max, (one) => this.isWaiting(one))
+  }
+
+  #taggedInMemory(
+    tags: Tags,
+    max: number,
+    isWanted: (stored: StoredMessage) => boolean,
+  ): TaggedMessage[] {
+    const found = this.#state.messages.tagged(tags, max, isWanted)
     return found.map((stored) => ({
       message: stored.message,
       attempts: stored.attempt,
       readyAt: this.#shown(stored, stored.message).ready_at,
-      isInFlight: !this.isWaiting(stored),
       row: undefined,
     }))
   }
 
   /** Yields all messages with these tags, in pages that fit in memory. */
   async *taggedPages(tags: Tags): AsyncGenerator<TaggedMessage[]> {
-    if (this.#store === undefined) yield this.tagged(tags, Number.POSITIVE_INFINITY)
+    if (this.#store === undefined)
+      yield this.#taggedInMemory(tags, Number.POSITIVE_INFINITY, () => true)
     else yield* this.#store.taggedPages(tags)
   }
 

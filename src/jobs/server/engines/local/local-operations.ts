@@ -64,8 +64,8 @@ export class LocalOperations implements MessageOperations {
     return this.#state.deadLetters.tagged(tags, max)
   }
 
-  taggedMessages(tags: Tags, max: number, only?: 'waiting'): Promise<readonly TaggedMessage[]> {
-    return this.#contents.tagged(tags, max, only)
+  taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {
+    return this.#contents.tagged(tags, max)
   }
 
   async lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]> {

@@ -68,13 +68,9 @@ export class PostgresOperations implements MessageOperations {
     return this.#deps.store.taggedLetters(this.#deps.number, tags, max)
   }
 
-  async taggedMessages(
-    tags: Tags,
-    max: number,
-    only?: 'waiting',
-  ): Promise<readonly TaggedMessage[]> {
+  async taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {
     const { defaults, number, store } = this.#deps
-    return (await store.taggedMessages(number, tags, max, only)).map(({ body, ...delivery }) => ({
+    return (await store.taggedMessages(number, tags, max)).map(({ body, ...delivery }) => ({
       ...delivery,
       message: messageIn(body, defaults()),
       row: undefined,

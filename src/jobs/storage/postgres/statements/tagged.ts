@@ -10,10 +10,6 @@ interface Search {
   readonly max: number
 }
 
-export interface PostgresTagged extends PostgresWaiting {
-  readonly isInFlight: boolean
-}
-
 const BYTES_MAX = 4 * 2 ** 20
 const TAGGED = 'mpreg.tagged_messages(@queue, @tags)'
 
@@ -23,18 +19,15 @@ export const findTaggedLetters = statement<Search, { readonly name: string }>(`
   ORDER BY died, id
   LIMIT @max`)
 
-export const findTaggedMessages = statement<
-  Search & { readonly withInFlight: boolean },
-  PostgresTagged
->(`
-  SELECT body, attempt AS attempts, ${IN_FLIGHT} AS "isInFlight",
+export const findTaggedMessages = statement<Search, PostgresWaiting>(`
+  SELECT body, attempt AS attempts,
     CASE WHEN ${DELAYED} THEN extract(epoch FROM due)::float8 END AS "readyAt"
   FROM (
     SELECT *, sum(octet_length(body)) OVER (ORDER BY id) - octet_length(body) AS before
     FROM (
       SELECT * FROM (SELECT id FROM ${TAGGED} WHERE NOT ${DEAD} ORDER BY id) found,
         LATERAL (SELECT body, attempt, due, consumers FROM mpreg.message WHERE id = found.id LIMIT 1) m
-      WHERE @withInFlight::boolean OR NOT (${IN_FLIGHT})
+      WHERE NOT (${IN_FLIGHT})
       ORDER BY id LIMIT @max
     ) first
   ) counted

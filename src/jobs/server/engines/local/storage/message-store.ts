@@ -294,12 +294,15 @@ export class MessageStore {
     return removed
   }
 
-  /** Finds messages by their tags, in memory or not. Rejects with `StorageError`. */
-  async tagged(tags: Tags, max: number, only?: 'waiting'): Promise<TaggedMessage[]> {
+  /** Finds waiting messages by their tags, in memory or not. Rejects with `StorageError`. */
+  async tagged(tags: Tags, max: number): Promise<TaggedMessage[]> {
     const found: TaggedMessage[] = []
     // The store does not know which messages are in flight, and its pages end at a size limit.
     for await (const page of this.taggedPages(tags, max)) {
-      const wanted = page.filter((one) => only === undefined || !one.isInFlight)
+      const wanted = page.filter(({ message }) => {
+        const place = this.#state.messages.get(message.message_id)?.place
+        return place !== 'in_flight' && place !== 'recording'
+      })
       for (const one of wanted) found.push(one)
       if (found.length >= max || (page.length > 0 && wanted.length === page.length)) break
     }
@@ -330,7 +333,6 @@ export class MessageStore {
         message,
         attempts: held?.attempt ?? attempt,
         readyAt: delayMs > 0 ? env.clock.wall() + delayMs / 1000 : null,
-        isInFlight: held?.place === 'in_flight' || held?.place === 'recording',
         row: id,
       }
     })
