@@ -60,7 +60,7 @@ it('shows the jobs of another cluster as far as that cluster allows', async () =
   await expect.poll(async () => (await cancel()).message, WAIT).toContain('do no queue_job_cancel')
   const { body } = await bob.json('/mgmt/v1/tags/eu%2Fa=b/erase', {
     ...order,
-    body: '{"dry_run":true}',
+    body: '{"confirm":"a=b"}',
   })
   expect(JSON.stringify(body)).toContain('do no queue_erase')
 })
