@@ -72,6 +72,9 @@ it('is an action with a preview and a confirmation, also on a node without queue
   )
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['unknown', 'unknown'])
   expect((await run('audit list')).match(/was erased: 1 job/g)).toHaveLength(2)
+  expect(await run('act queue job-erase mails --input job_id=typo --yes')).toContain(
+    'job typo of mails was not found',
+  )
 })
 
 it('keeps the command waiting until the data is gone, also through a slow cleanup', async () => {

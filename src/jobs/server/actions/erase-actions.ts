@@ -57,6 +57,7 @@ function erasing<Input>(targetOf: (order: ActionOrder<Input>) => ErasureRequest[
   }
   return {
     permission: 'administer',
+    calls: ['queue_erase'],
     confirm: true,
     // An erasure continues by itself after a crash, and then spares the runs that are newer.
     endsWithProcess: true,
@@ -66,10 +67,10 @@ function erasing<Input>(targetOf: (order: ActionOrder<Input>) => ErasureRequest[
     },
     async run(queues: QueueApi, order: Order) {
       const erased = await erase(queues, order, { isDryRun: false })
-      return {
-        summary: `${targetText(targetOf(order))} was erased: ${erasedText(erased)}`,
-        details: erased,
-      }
+      const outcome = Object.values(erased).some((count) => count > 0)
+        ? `was erased: ${erasedText(erased)}`
+        : 'was not found, so nothing was erased'
+      return { summary: `${targetText(targetOf(order))} ${outcome}`, details: erased }
     },
   } as const
 }

@@ -1,7 +1,13 @@
 /** The statements that read and change jobs. Changes of state come from `life-cycle.ts`. */
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
+import {
+  JOB_HOLD_SECONDS,
+  JOB_PARTS,
+  type JobPart,
+  type JobPartSize,
+  type ScannedJob,
+} from '../job-table.ts'
 import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import { isJob } from './older-rows.ts'
@@ -52,6 +58,8 @@ export interface PostgresStoredJob extends PostgresScannedJob {
   readonly isFailureLeased: boolean | null
   /** What a suspended job waits for, if its worker has said so. */
   readonly waitReason: string | null
+  /** See `PostgresJobFacts`. */
+  readonly scheduledMs: number | null
 }
 
 export interface PostgresJobCounts {
@@ -65,7 +73,12 @@ export interface PostgresJobCounts {
   readonly hasFailedParents: boolean
 }
 
-export interface JobEnding {
+export interface OneInstance {
+  /** If set, a job with the id that was submitted after this time is left alone. */
+  readonly beganMs?: number | undefined
+}
+
+export interface JobEnding extends OneInstance {
   readonly state: 'cancelled' | 'failed'
   readonly error: string
   readonly cause: string | null
@@ -97,6 +110,8 @@ const milliseconds = (time: string) =>
   `(round(extract(epoch FROM ${time}) * 1000000)::bigint * 0.001)`
 export const timeAt = (ms: string) =>
   `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
+/** The condition of {@link OneInstance}. */
+export const IS_INSTANCE = `(job.submitted > ${timeAt('@beganMs')}) IS NOT TRUE`
 const SCANNED = `j.name AS id, ${STATE} AS state, j.key, j.trace AS "traceId", j.cause, j.error,
   j.reason, ${ATTEMPTS} AS attempts, ${milliseconds('j.submitted')} AS "submittedMs",
   ${milliseconds('coalesce(j.ended, j.submitted)')} AS "sinceMs", j.tags::text AS tags`
@@ -135,7 +150,7 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
-  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
+  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
          coalesce(j.message, (
@@ -288,7 +303,7 @@ export const offerResult = statement<OneJob & { attempt: number | undefined; res
  * delivery is in flight.
  */
 export const cancelQueued = statement<
-  OneJob & Partial<PostgresClaim> & { reason: string; isReported: boolean }
+  OneJob & Partial<PostgresClaim> & OneInstance & { reason: string; isReported: boolean }
 >(`
   WITH m AS MATERIALIZED (
     SELECT *, mpreg.is_delivered(consumers)
@@ -297,7 +312,8 @@ export const cancelQueued = statement<
     FROM mpreg.message m
     WHERE queue = @queue AND name = @id AND died IS NULL AND deliveries_max > 0
       AND (@consumer::text IS NULL OR ${isClaimed('@consumer', '@attempt::integer', '@token::text')})
-      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued')
+      AND EXISTS (SELECT FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'queued'
+        AND ${IS_INSTANCE})
     FOR UPDATE),
   deleted AS (
     DELETE FROM mpreg.message WHERE id = (SELECT id FROM m WHERE NOT holds_key) AND ${APPLIES_EVENTS}),
@@ -316,19 +332,41 @@ export interface PostgresBlockedJob {
 
 const ONE_JOB = '@queue::integer AS queue, @id::text AS name'
 const BLOCKED_JOB = `${ONE_JOB}, @message::text AS message, @after::text AS after`
-const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags`
+const NEW_JOB = `${BLOCKED_JOB}, @key::text AS key, @traceId::text AS trace, @tags::jsonb AS tags,
+      @parent::text AS parent`
 
-export const insertBlocked = statement<
-  OneJob & PostgresBlockedJob & Pick<ScannedJob, 'key' | 'tags' | 'traceId'>
->(`
-  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order)`)}
-  RETURNING name`)
+export interface NewBlockedJob
+  extends PostgresBlockedJob,
+    Pick<ScannedJob, 'key' | 'tags' | 'traceId'> {
+  /** The reference to the job that will wait for this one. */
+  readonly parent?: string | undefined
+  /** The run of a relay, or the original of a fork. See `descendantPart`. */
+  readonly ancestor?: string | undefined
+}
+
+const INSERT_BLOCKED = `
+  ${EVENTS.block(`(SELECT ${NEW_JOB}, 0 AS signals, NULL::bigint AS slot_order WHERE ${APPLIES_EVENTS})`)}
+  RETURNING name`
+
+export const insertBlocked = statement<OneJob & NewBlockedJob>(INSERT_BLOCKED)
+
+const LINK = `'${JOB_PARTS.descendant}' || @id::text`
+const IS_LINK = `queue = @queue AND job = @ancestor AND name = ${LINK}`
+
+/** The plan is rewritten only if the job has got another id, which saves most relays a write. */
+export const insertRelay = statement<OneJob & NewBlockedJob>(`
+  WITH relay AS (${INSERT_BLOCKED}),
+  corrected AS (
+    UPDATE mpreg.job_part SET value = @after
+    WHERE EXISTS (SELECT FROM relay) AND ${IS_LINK} AND NOT starts_with(value, left(@after, -2)))
+  SELECT name, CASE WHEN NOT EXISTS (SELECT FROM mpreg.job_part WHERE ${IS_LINK})
+    THEN mpreg.link_older_plan(@queue, @ancestor, @id, @after)::text END
+  FROM relay`)
 
 /** Like `begin_job`, it draws the run's place in the line for a slot. */
 export const insertFork = statement<
   OneJob &
-    PostgresBlockedJob &
-    Pick<ScannedJob, 'key' | 'tags' | 'traceId'> & {
+    NewBlockedJob & {
       signalCount: number
       names: string[]
       values: string[]
@@ -336,12 +374,20 @@ export const insertFork = statement<
 >(`
   WITH job AS (
     ${EVENTS.block(`(
-      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order)`)}
+      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order
+      WHERE ${APPLIES_EVENTS})`)}
     RETURNING queue, name
   ), parts AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)
     SELECT job.queue, job.name, part.name, part.value
     FROM job, unnest(@names::text[], @values::text[]) AS part (name, value)
+  ), link AS (
+    INSERT INTO mpreg.job_part (queue, job, name, value)
+    SELECT queue, name, ${LINK}, @after FROM mpreg.job original
+    WHERE EXISTS (SELECT FROM job) AND queue = @queue AND name = @ancestor
+      AND (tags IS NULL OR tags <@ @tags::jsonb)
+    FOR SHARE
+    ON CONFLICT DO NOTHING
   )
   SELECT name FROM job`)
 
@@ -361,7 +407,7 @@ const NO_MESSAGE = `NULL::integer AS attempt, NULL::text[] AS consumers, NULL::t
 export const cancelBlocked = statement<OneJob & JobEnding>(`
   WITH chosen AS (
     SELECT ${ONE_JOB}, ${NO_MESSAGE}, @error::text AS error, @isReported::boolean AS is_reported)
-  ${EVENTS.cancel('chosen', WITHOUT_MESSAGE)}
+  ${EVENTS.cancel('chosen', WITHOUT_MESSAGE)} AND ${IS_INSTANCE}
   RETURNING job.name`)
 
 export const removeBlocked = statement<{ queue: number }>(`

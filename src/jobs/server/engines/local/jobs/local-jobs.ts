@@ -3,6 +3,7 @@
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
   JOB_PARTS,
+  type JobChange,
   type JobPart,
   type JobPartSize,
   type JobRow,
@@ -11,12 +12,14 @@ import {
   waitOf,
 } from '../../../../storage/index.ts'
 import {
+  hasTags,
   type JobReference,
   type JobReport,
   type JobState,
   type JobsSummary,
   referenceText,
   type Tags,
+  tagsIn,
   tagsOfTerms,
 } from '../../../../wire/index.ts'
 import { descendantPart } from '../../../front/jobs/descendant-parts.ts'
@@ -200,7 +203,24 @@ export class LocalJobs implements JobStore, JobMessages {
     if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
-  async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
+  block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
+    const link = descendantPart(id, job, history)
+    if (link === undefined) return this.#block(id, job, history)
+    const change = ['jobPart', link.id, link.name, link.value] as const
+    if (history === undefined) return this.#block(id, job, history, [...change, 'existing'])
+    return this.#records.archive.pin([link.id], async () => {
+      const { tags = {} } = (await this.stored(link.id)) ?? {}
+      const isOwn = hasTags(tagsIn(job.options.headers ?? undefined), tags)
+      return this.#block(id, job, history, isOwn ? change : undefined)
+    })
+  }
+
+  async #block(
+    id: string,
+    job: BlockedJob,
+    history: CopiedHistory | undefined,
+    link?: JobChange,
+  ): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
     if (known !== undefined || records.peek(id)) {
@@ -216,8 +236,7 @@ export class LocalJobs implements JobStore, JobMessages {
       row,
       parts: [...blockedParts(job), ...tagParts(job.options), ...(history ? partsOf(history) : [])],
     })
-    const link = descendantPart(id, job, history)
-    if (link !== undefined) records.archive.writeParts(link.id, [link])
+    if (link !== undefined) records.archive.write(link)
     try {
       await this.#state.journal?.written()
     } catch (error) {
