@@ -72,6 +72,27 @@ it('is an action with a preview and a confirmation, also on a node without queue
   )
   expect(await Promise.all(jobs.map(stateOf))).toEqual(['unknown', 'unknown'])
   expect((await run('audit list')).match(/was erased: 1 job/g)).toHaveLength(2)
+  expect(await run('act queue job-erase mails --input job_id=typo --yes')).toContain(
+    'job typo of mails was not found',
+  )
+})
+
+it('keeps the command waiting until the data is gone, also through a slow cleanup', async () => {
+  const { node, stop, url } = await startManaged('ada', { defaults: '0.7' })
+  onTestFinished(stop)
+  await node.workflow('order', async (run) => {
+    try {
+      await run.waitFor('paid')
+    } finally {
+      await run.waitFor('refunded')
+    }
+  }).ready
+  const run = await node.workflows.start('order', null, { tags })
+  await expect.poll(() => stateOf(run), WAIT).toBe('suspended')
+  const env = { MPREG_MONITORING_URL: url, MPREG_MONITORING_TOKEN: OPERATOR }
+  const { stdout } = await mpreg(['act', 'tags', 'erase', 'customer=c-17', '--yes'], env)
+  expect(stdout).toContain('was erased: 1 run; 1 cleanup did not finish')
+  expect(await stateOf(run)).toBe('unknown')
 })
 
 it('reaches the queues of other nodes from a node without any', async () => {

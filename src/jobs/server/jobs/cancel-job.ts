@@ -15,6 +15,7 @@ import {
   RUN_INSTANCE_HEADER,
   RUN_TIMED_OUT,
 } from '../../wire/index.ts'
+import type { CancellingStore } from '../front/jobs/job-store.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 
@@ -23,7 +24,7 @@ import type { Queue } from '../front/queue.ts'
  * @returns False if the job had ended, or is unknown.
  */
 export async function cancelJob(
-  { config, jobs }: Pick<Queue, 'config' | 'jobs'>,
+  { config, jobs }: Pick<Queue, 'config'> & { readonly jobs: CancellingStore },
   id: string,
   reason: string,
   { force = false }: { readonly force?: boolean | undefined } = {},

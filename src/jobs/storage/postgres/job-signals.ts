@@ -1,11 +1,13 @@
 /** The statements that signal jobs. Their functions are in `functions/signals.ts`. */
+
 import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { APPLIES_EVENTS } from './life-cycle.ts'
 
 export interface NewJobSignal {
   /** A job takes one signal under each key, so a sender can repeat it. */
@@ -17,7 +19,7 @@ export interface NewJobSignal {
   readonly start?: string | undefined
 }
 
-interface Signalling extends NewJobSignal {
+interface Signalling extends NewJobSignal, OneInstance {
   readonly queue: number
   readonly id: string
 }
@@ -49,13 +51,20 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
+const signalInstance = statement<Signalling & Rules, Signalled>(`
+  WITH locked AS MATERIALIZED (
+    SELECT name FROM mpreg.job WHERE queue = @queue AND name = @id AND ${IS_INSTANCE} FOR NO KEY UPDATE)
+  SELECT added.*
+  FROM locked, mpreg.add_signal(@queue, locked.name COLLATE "default", @key, @name, @value, @start, @origin, @max) added`)
+
 const BEGIN_JOB = `
   SELECT CASE
     WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
       @key, @name, @value, @start, @inherited::text[]) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
-  END AS "isBegun"`
+  END AS "isBegun"
+  WHERE ${APPLIES_EVENTS}`
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(BEGIN_JOB)
 
@@ -81,7 +90,9 @@ export class PostgresJobSignals {
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
-    return (await addSignal(this.#query, { ...stored(signal), ...rules }))[0] as Signalled
+    const add = signal.beganMs === undefined ? addSignal : signalInstance
+    const [row] = await add(this.#query, { ...stored(signal), ...rules })
+    return row ?? { outcome: 'refused', state: 'unknown', wait: null }
   }
 
   /** Returns false unless the id is free, or still belongs to the job that the run replaces. */

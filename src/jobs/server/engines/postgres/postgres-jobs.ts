@@ -2,6 +2,7 @@
  * The jobs of a queue that nodes share in PostgreSQL. A node
  * checks the watched jobs twice a second, and whenever it gets a wake-up for the queue.
  */
+
 import type { Cancel } from '../../../../core/base/index.ts'
 import type {
   Completion,
@@ -26,8 +27,10 @@ import {
   referenceText,
   tagsIn,
 } from '../../../wire/index.ts'
+import { isMessageId } from '../../front/config.ts'
 import { workflowOfRun } from '../../front/counts/run-meters.ts'
 import { errorOf } from '../../front/dead-letters.ts'
+import { descendantPart } from '../../front/jobs/descendant-parts.ts'
 import { jobMessageIn, keyOf, traceIdOf, waitsOf } from '../../front/jobs/job-parts.ts'
 import {
   type BlockAnswer,
@@ -49,10 +52,10 @@ import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
-import { unlessErased } from './postgres-erasure.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
+import { parentOf, unlessErased } from './postgres-tombstones.ts'
 
 /** What {@link PostgresJobs} needs from its queue. */
 export interface PostgresJobsQueue extends PostgresStepsQueue {
@@ -152,10 +155,11 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return isCompleted
   }
 
-  async cancel(id: string, reason: string, claim?: StepClaim): Promise<boolean> {
+  /** @param beganMs If given, a job that was submitted later is left alone. */
+  async cancel(id: string, reason: string, claim?: StepClaim, beganMs?: number): Promise<boolean> {
     const { number } = this.#queue
     const isReported = this.#state.config.report_cancelled_jobs === true
-    const ending = { state: 'cancelled', error: reason, cause: null, isReported } as const
+    const ending = { state: 'cancelled', error: reason, cause: null, isReported, beganMs } as const
     // A job that is released or suspended between two statements is found by the next one.
     const cancel = async () =>
       (await this.#store.endBlocked(number, id, ending)) ||
@@ -164,7 +168,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
       claim === undefined
         ? (await cancel()) || (await cancel())
         : await this.#store.cancelQueued(number, id, ending, claim)
-    if (claim === undefined) this.#setBlocked(id, false)
+    if (claim === undefined && (isCancelled || beganMs === undefined)) this.#setBlocked(id, false)
     if (isCancelled) this.#queue.changed()
     if (isCancelled) await this.measureEnd(id, 'cancelled', undefined)
     return isCancelled
@@ -177,8 +181,17 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   async block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
-    const tags = tagsIn(job.options.headers ?? undefined)
-    const row = { ...textsOf(job), tags, key: keyOf(job.options), traceId: traceIdOf(job.options) }
+    const { options } = job
+    const ancestor = descendantPart(id, job, history)?.id
+    const row = {
+      ...textsOf(job),
+      tags: tagsIn(options.headers ?? undefined),
+      key: keyOf(options),
+      traceId: traceIdOf(options),
+      parent: parentOf(options),
+      // Any sender can write the header that names it.
+      ancestor: isMessageId(ancestor) ? ancestor : undefined,
+    }
     const answer = await unlessErased(this.#store.block(this.#queue.number, id, row, history))
     if (answer.isNew) this.#setBlocked(id, true)
     return answer
@@ -242,7 +255,9 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return this.#store.runningIds(this.#queue.number)
   }
 
-  async stored(id: string): Promise<StoredJob | undefined> {
+  async stored(
+    id: string,
+  ): Promise<(StoredJob & { readonly scheduledMs: number | null }) | undefined> {
     const job = await this.#store.stored(this.#queue.number, id)
     if (job === undefined) return undefined
     return {
