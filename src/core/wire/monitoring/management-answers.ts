@@ -19,7 +19,6 @@ import {
 } from './management.ts'
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
-import { eventsReport } from './management-triggers.ts'
 import { healthOf } from './management-health.ts'
 import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'
@@ -32,6 +31,7 @@ import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { systemPage } from './management-systems.ts'
 import { tokenRow } from './management-tokens.ts'
+import { eventsReport } from './management-triggers.ts'
 import { openWorkRow } from './management-waits.ts'
 import {
   listedChange,
