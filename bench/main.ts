@@ -3,6 +3,7 @@
  * It prints a table, followed by JSON on the last line. bench/README.md explains what each
  * contender does and how to read the numbers.
  */
+import { benchEvents } from './events.ts'
 import { parseArgs } from 'node:util'
 import { benchBalancing } from './balancing.ts'
 import { benchCache } from './cache.ts'
@@ -78,6 +79,10 @@ const benches: Readonly<Record<string, Bench>> = {
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
     run: benchWorkflows,
+  },
+  events: {
+    about: 'runs that events start beside workflows.start, and events among 100,000 open runs',
+    run: benchEvents,
   },
   runtimes: {
     about: 'steps in SQLite and PostgreSQL on Bun and Deno, beside Node.js',
@@ -176,7 +181,7 @@ ${Object.entries(benches)
   --monitoring-cost
                 adds MPREG without monitoring, for rpc, queue, postgres and workflows
   --beside DIR  the other checkout, for versions, queue, postgres, fabric, routes, drivers and coordination
-  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, streams, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, events, streams, cache, fabric, coordination and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({
