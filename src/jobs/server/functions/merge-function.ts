@@ -5,7 +5,7 @@
 
 import { forNodes } from '../../../core/rpc/index.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
-import type { MovingQuestion } from '../remote/merging/merging.ts'
+import type { MovingQuestion } from '../remote/merging/merge-sources.ts'
 import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
 import type { SetAsideRequest } from '../remote/merging/set-aside-jobs.ts'
@@ -36,7 +36,7 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
         merging?.asideJobs.noteReplaced(request.name, request.source, request.node)
         return 'done'
       }
-      return merging?.serve(request, payloads) ?? 'no_queue'
+      return merging?.receiver.serve(request, payloads) ?? 'no_queue'
     },
     {
       raw: true,
