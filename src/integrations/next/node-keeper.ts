@@ -1,10 +1,8 @@
 /** Owns the node of a process: starts it until that succeeds, reloads its code, and stops it. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { isDeepStrictEqual } from 'node:util'
-import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import {
-  createHandler,
   createNode,
   type Handler,
   hotNode,
@@ -13,15 +11,12 @@ import {
   type ScopeMethods,
   SettingsError,
   type SettingsInput,
-  settingsFromEnvironment,
 } from '../../node/app/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
 import { withoutFabric } from './fabric-members.ts'
-import type { NextNodeOptions } from './next-node-api.ts'
+import { handlerFor, type KeptOptions, settingsIn } from './kept-options.ts'
 import { stopWithNext } from './stop-with-next.ts'
 import { isNextBuild, isNextDev, refuseServerless, warnOfOldNext } from './surroundings.ts'
-
-export type KeptOptions = NextNodeOptions & { readonly contract?: Contract | undefined }
 
 type Outcome =
   | {
@@ -179,23 +174,8 @@ export class NodeKeeper {
   async #open(): Promise<Outcome> {
     if (this.#isStopping) return unavailable('the server is stopping')
     const options = this.#options
-    const {
-      contract,
-      databaseUrl,
-      encryption,
-      separateWorkers,
-      serverless,
-      settings: given,
-      setup,
-      ...login
-    } = options
-    const settings: SettingsInput = {
-      defaults: '0.6',
-      development: isNextDev(),
-      databaseUrl,
-      ...given,
-      ...settingsFromEnvironment(),
-    }
+    const { contract, encryption, separateWorkers, serverless, setup } = options
+    const settings: SettingsInput = { development: isNextDev(), ...settingsIn(options) }
     refuseServerless()
     const isSplit = separateWorkers === true && !settings.development
     if (isSplit && !settings.databaseUrl) throw new InvalidOptionError(SHARING)
@@ -211,9 +191,9 @@ export class NodeKeeper {
     if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
       node.stopOnSignals({ servers: [() => this.beginStop()] })
     // An application without a login may have no route, so only its requests get that error.
-    const handler = (): Handler => createHandler(node, login)
+    const handler = (): Handler => handlerFor(node, options)
     const handle =
-      (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
+      (options.authenticate ?? options.jwt) ? handler() : (request: Request) => handler()(request)
     const offered = serverless === undefined || this.#isWorker ? node : withoutFabric(node)
     const isSetUp = options === this.#options && (await this.#setUp(node, offered, setup))
     if (isSetUp) return { kind: 'ready', node: offered, handle }

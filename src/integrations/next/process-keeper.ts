@@ -2,7 +2,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import { type KeptOptions, NodeKeeper } from './node-keeper.ts'
+import type { KeptOptions } from './kept-options.ts'
+import { NodeKeeper } from './node-keeper.ts'
 import { ownServer, statusAt } from './own-server.ts'
 
 /** Next.js evaluates the application's module once for each bundle, and again after each edit. */

@@ -14,16 +14,11 @@ import {
   withTimeLimit,
 } from '../../core/base/index.ts'
 import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
-import {
-  createHandler,
-  type Handler,
-  type Node,
-  settingsFromEnvironment,
-} from '../../node/app/index.ts'
+import type { Handler, Node } from '../../node/app/index.ts'
 import { type PostgresWorker, TimeBudget, type WorkResult } from '../../node/worker/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
+import { handlerFor, type KeptOptions, settingsIn } from './kept-options.ts'
 import type { ServerlessOptions } from './next-node-api.ts'
-import type { KeptOptions } from './node-keeper.ts'
 import { createServerlessNode } from './serverless-node.ts'
 import { isNextBuild } from './surroundings.ts'
 
@@ -166,21 +161,9 @@ class ServerlessKeeper {
 
   async #create(): Promise<Opened> {
     if (isNextBuild()) throw new NodeUnavailableError(NO_NODE_IN_BUILD)
-    const {
-      contract,
-      databaseUrl,
-      encryption,
-      separateWorkers,
-      serverless,
-      settings,
-      setup,
-      ...login
-    } = this.#options
-    const { node, worker } = await createServerlessNode(
-      { defaults: '0.6', databaseUrl, ...settings, ...settingsFromEnvironment() },
-      contract,
-      encryption,
-    )
+    const options = this.#options
+    const { contract, encryption, serverless, setup } = options
+    const { node, worker } = await createServerlessNode(settingsIn(options), contract, encryption)
     try {
       await withTimeLimit(
         createLiteEnv({ log: consoleLogWith() }).timers,
@@ -201,7 +184,7 @@ class ServerlessKeeper {
     // An application without a login may use only the scheduler's route.
     let handler: Handler | undefined
     const handle = (request: Request) => {
-      handler ??= createHandler(node, login)
+      handler ??= handlerFor(node, options)
       return handler(request)
     }
     return { node, worker, handle }
