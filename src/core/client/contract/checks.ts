@@ -5,6 +5,7 @@
 import {
   type Clock,
   type Env,
+  InOrder,
   isThenable,
   type LogScope,
   loggedMessage,
@@ -22,7 +23,7 @@ import {
 } from '../../wire/browser.ts'
 import type { Message } from '../topics/subscription.ts'
 import type { ValueSite } from '../value-warnings.ts'
-import { InOrder } from './in-order.ts'
+import { checkInOrder } from './check-in-order.ts'
 import { checksOwnPayload } from './own-payload.ts'
 import { RichCalls } from './rich-calls.ts'
 import type { ContractSchemas, RequestSchemas } from './schemas.ts'
@@ -268,7 +269,8 @@ export class ContractChecks {
         const order = new InOrder()
         return async (given) => {
           const part = copyValue(given)
-          await order.run(
+          await checkInOrder(
+            order,
             () => (schema === undefined ? { value: part } : stripPart(schema, part, form)),
             ({ value }) => report(form.encode(value)),
           )
@@ -332,7 +334,7 @@ export class ContractChecks {
         this.skipped(message.publisher, error)
       }
       try {
-        const outcome = order.run(check, ({ value }) => {
+        const outcome = checkInOrder(order, check, ({ value }) => {
           isPassedOn = true
           return receive({ ...message, headers, payload: value })
         })
@@ -375,7 +377,7 @@ export class ContractChecks {
       const finish = ({ value: output }: Conforming) => strip(schema, kept, form, { json, output })
       return isThenable(checked) ? checked.then(finish) : finish(checked)
     }
-    return this.#outgoing.run(check, ({ value }) => pass(form.encode(value)))
+    return checkInOrder(this.#outgoing, check, ({ value }) => pass(form.encode(value)))
   }
 
   /** Strips and encodes a value. Returns a promise only if the schema is asynchronous. */

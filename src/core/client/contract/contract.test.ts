@@ -3,9 +3,10 @@ import { z } from 'zod'
 import { loggingEnv } from '../../../../test/support/scripted-client.ts'
 import type { QueuedMessage } from '../../../jobs/client/queued-message.ts'
 import type { StandardSchema } from '../../base/index.ts'
+import { InOrder } from '../../base/index.ts'
 import type { Message } from '../topics/subscription.ts'
+import { checkInOrder } from './check-in-order.ts'
 import { defineContract } from './contract.ts'
-import { InOrder } from './in-order.ts'
 import { strip, stripPart } from './strip.ts'
 
 const item = z.object({ id: z.number(), size: z.number().default(1) })
@@ -125,8 +126,8 @@ describe('a contract', () => {
   it('lets at most 10,000 messages wait for a schema', () => {
     const order = new InOrder()
     const never = new Promise<never>(() => {})
-    for (let i = 0; i < 10_000; i++) void order.run(() => never, same)
-    expect(() => order.run(() => never, same)).toThrow('10000 messages wait')
+    for (let i = 0; i < 10_000; i++) void checkInOrder(order, () => never, same)
+    expect(() => checkInOrder(order, () => never, same)).toThrow('10000 messages wait')
   })
 })
 

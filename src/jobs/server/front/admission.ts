@@ -14,7 +14,7 @@
  * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
  * behind it, so a burst gets the same results as the same sends made one after another.
  */
-import { isThenable, loggedError } from '../../../core/base/index.ts'
+import { InOrder, isThenable, loggedError } from '../../../core/base/index.ts'
 import {
   errorLine,
   type QueueRefusal,
@@ -27,7 +27,6 @@ import { andThen } from './and-then.ts'
 import { fingerprintOf } from './deduplication.ts'
 import { isEncrypted, withId } from './encryption/encrypted-content.ts'
 import { encryptSend } from './encryption/encrypted-sends.ts'
-import { InOrder } from './encryption/in-order.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
 import { isJob } from './jobs/job-store.ts'
 import { rawOf } from './message-format.ts'
@@ -98,7 +97,7 @@ export class Admission {
 
   send(send: Send): Answer {
     if (this.#state.cipher.keyring === undefined && !isEncrypted(send)) return this.#send(send)
-    return this.#order.pass('', this.#encrypted(send), (ready) =>
+    return this.#order.pass(this.#encrypted(send), (ready) =>
       ready instanceof EncryptionError ? this.#refuseWithoutKey(send, ready) : this.#send(ready),
     )
   }

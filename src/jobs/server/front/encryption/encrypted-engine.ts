@@ -2,6 +2,8 @@
  * Wraps an engine for a process that has keys. It covers everything but sends and deliveries, which
  * a process without keys must check too. Merges move ciphertexts as they are.
  */
+
+import { InOrder } from '../../../../core/base/index.ts'
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
@@ -11,7 +13,6 @@ import type { Rejection } from '../stored-message.ts'
 import { ciphertextOf, decryptContent, encryptContent, isEncrypted } from './encrypted-content.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
-import { InOrder } from './in-order.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
@@ -55,13 +56,13 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
     },
     noteProgress: (id, consumer, text, attempt, token) =>
       order.pass(
-        id,
         keys.encryptOrGiveBack({ id, consumer, attempt, token }, text, (job) =>
           job.text('progress', text),
         ),
         (stored) =>
           stored !== undefined &&
           inner.noteProgress(id, consumer, stored, attempt, storedToken(token)),
+        id,
       ),
   }
 }

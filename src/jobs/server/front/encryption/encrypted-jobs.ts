@@ -2,7 +2,7 @@
  * Wraps the jobs of an engine, so that the engine gets only ciphertexts, and the rest of the node
  * gets only values. **A new method of `JobStore` that takes or returns a value needs a case here.**
  */
-import { isThenable } from '../../../../core/base/index.ts'
+import { InOrder, isThenable } from '../../../../core/base/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal, needsNoInput, numberedPart } from '../../../storage/index.ts'
 import {
@@ -18,7 +18,6 @@ import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
 import { decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
-import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
@@ -176,8 +175,10 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   }
   return overriding(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(id, prepare(id, signal), (ready) =>
-        'outcome' in ready ? ready : signals.add(id, ready, ...others),
+      order.pass(
+        prepare(id, signal),
+        (ready) => ('outcome' in ready ? ready : signals.add(id, ready, ...others)),
+        id,
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),
     async start(id, given, signal, ended) {
