@@ -2,8 +2,6 @@
  * Wraps an engine for a process that has keys. It covers everything but sends and deliveries, which
  * a process without keys must check too. Merges move ciphertexts as they are.
  */
-
-import { InOrder } from '../../../../core/base/index.ts'
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
@@ -14,6 +12,7 @@ import { ciphertextOf, decryptContent, encryptContent, isEncrypted } from './enc
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
+import { OrderByJob } from './order-by-job.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
@@ -38,7 +37,7 @@ export function encryptedEngine(
 }
 
 function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
-  const order = new InOrder()
+  const order = new OrderByJob()
   return {
     acknowledge: (id, consumer, attempt, token) =>
       inner.acknowledge(id, consumer, attempt, storedToken(token)),
@@ -56,13 +55,13 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
     },
     noteProgress: (id, consumer, text, attempt, token) =>
       order.pass(
+        id,
         keys.encryptOrGiveBack({ id, consumer, attempt, token }, text, (job) =>
           job.text('progress', text),
         ),
         (stored) =>
           stored !== undefined &&
           inner.noteProgress(id, consumer, stored, attempt, storedToken(token)),
-        id,
       ),
   }
 }

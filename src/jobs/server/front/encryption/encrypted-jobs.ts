@@ -2,7 +2,7 @@
  * Wraps the jobs of an engine, so that the engine gets only ciphertexts, and the rest of the node
  * gets only values. **A new method of `JobStore` that takes or returns a value needs a case here.**
  */
-import { InOrder, isThenable } from '../../../../core/base/index.ts'
+import { isThenable } from '../../../../core/base/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal, needsNoInput, numberedPart } from '../../../storage/index.ts'
 import {
@@ -19,6 +19,7 @@ import type { StepStore } from '../jobs/step-store.ts'
 import { decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { OrderByJob } from './order-by-job.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
@@ -162,7 +163,7 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
 
 function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
   const { signals } = jobs
-  const order = new InOrder()
+  const order = new OrderByJob()
   /** If no job can take the signal, the engine is not asked: a new run may have another key. */
   async function prepare(id: string, signal: NewJobSignal): Promise<NewJobSignal | Signalled> {
     const job = await jobs.stored(id)
@@ -175,10 +176,8 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   }
   return overriding(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(
-        prepare(id, signal),
-        (ready) => ('outcome' in ready ? ready : signals.add(id, ready, ...others)),
-        id,
+      order.pass(id, prepare(id, signal), (ready) =>
+        'outcome' in ready ? ready : signals.add(id, ready, ...others),
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),
     async start(id, given, signal, ended) {
