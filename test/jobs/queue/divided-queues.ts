@@ -5,12 +5,12 @@ import { createTestFabric } from '../../../src/testing.ts'
 export const QUEUE = 'workflow.print'
 
 /** Each node declares the queue while it is alone. Later queues are merged into earlier ones. */
-export async function divided(nodes: number) {
+export async function divided(nodes: number, seed = 1) {
   const logged: string[] = []
   const fabric = await createTestFabric({
     log: (line) => void logged.push(line),
     nodes,
-    seed: 1,
+    seed,
     start: false,
     monitored: true,
     settings: { monitoringEnabled: false, persistenceConfig: { mode: 'memory' } },

@@ -7,8 +7,12 @@ import type { MessageTransfer } from '../../../src/jobs/server/front/message-tra
 import { divided, QUEUE, type World } from './divided-queues.ts'
 
 /** The job `slow` keeps the merge of node 1's queue from ending, and `x` ends during that merge. */
-async function setUp(ending: 'cancelled' | 'failed', beforeMerge?: (world: World) => unknown) {
-  const world = await divided(2)
+async function setUp(
+  ending: 'cancelled' | 'failed',
+  beforeMerge?: (world: World) => unknown,
+  seed?: number,
+) {
+  const world = await divided(2, seed)
   const { copyAt, fabric, job, leaves, merged, queue, running, stateAt } = world
   const [slow, x] = [await running(1, 'slow'), await running(1, 'x')]
   await beforeMerge?.(world)
@@ -142,28 +146,33 @@ describe('a retried job', () => {
     expect(await afterMerge()).toEqual(['waiting', 0])
   })
 
-  it('keeps its id if a handler of the cancelled copy still runs in the other queue', async () => {
-    let copy: PromiseWithResolvers<void> | undefined
-    const { afterMerge, fabric, job, leaves, logged } = await setUp(
-      'cancelled',
-      async ({ running }) => {
-        copy = await running(0, 'x')
-      },
-    )
-    fabric.partition([0], [1])
-    await fabric.advance(300_000)
-    expect(await fabric.settle(job(1).retry())).toBe(true)
-    fabric.heal()
-    await leaves(1)
-    logged.length = 0
-    await fabric.advance(300_000)
-    expect(logged.filter((line) => line.includes('is unreachable'))).toEqual([])
-    copy?.resolve()
-    expect(await afterMerge()).toEqual(['waiting', 0])
-    fabric.node(0).consume(QUEUE, () => 'printed')
-    await fabric.advance(5_000)
-    expect((await fabric.settle(job(0).status())).result).toBe('printed')
-  })
+  // The seed decides whether the two copies are cancelled in the same millisecond.
+  it.each([1, 4, 6])(
+    'keeps its id if a handler of the cancelled copy still runs in the other queue (seed %i)',
+    async (seed) => {
+      let copy: PromiseWithResolvers<void> | undefined
+      const { afterMerge, fabric, job, leaves, logged } = await setUp(
+        'cancelled',
+        async ({ running }) => {
+          copy = await running(0, 'x')
+        },
+        seed,
+      )
+      fabric.partition([0], [1])
+      await fabric.advance(300_000)
+      expect(await fabric.settle(job(1).retry())).toBe(true)
+      fabric.heal()
+      await leaves(1)
+      logged.length = 0
+      await fabric.advance(300_000)
+      expect(logged.filter((line) => line.includes('is unreachable'))).toEqual([])
+      copy?.resolve()
+      expect(await afterMerge()).toEqual(['waiting', 0])
+      fabric.node(0).consume(QUEUE, () => 'printed')
+      await fabric.advance(5_000)
+      expect((await fabric.settle(job(0).status())).result).toBe('printed')
+    },
+  )
 
   it('is not cancelled by the old outcome if that comes through a third queue', async () => {
     const { copyAt, fabric, job, leaves, merged, queue, running, stateAt } = await divided(4)

@@ -8,6 +8,9 @@ import { hasEnded, JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 /** The state of a job whose parts have come ahead of it. Callers see such a job as waiting. */
 export const ARRIVING = 'arriving'
 
+/** It follows the claim in the name of a part. See {@link SentCopies.twinParts}. */
+const TWIN = '/twin'
+
 /** What the rules need to know about one copy. */
 export interface JobCopy {
   /** The state of its row. */
@@ -65,13 +68,22 @@ export class SentCopies {
     return { name: JOB_PARTS.merged + source, value: textOf(job) }
   }
 
+  /**
+   * A cancellation during a merge ends both copies, each at its own time. This returns a part that
+   * notes the own copy as the twin of the arriving one, so that a retry there replaces it too.
+   */
+  twinParts(source: string, other: JobCopy, own: JobCopy | undefined): JobPart[] {
+    const isTwin = own?.state === 'cancelled' && other.state === own.state && !this.has(other)
+    return isTwin ? [SentCopies.partFor(source + TWIN, own)] : []
+  }
+
   get hasOutcome(): boolean {
     return this.#parts.some((part) => hasEnded({ state: stateIn(part) }))
   }
 
   /** Returns the state of the copy that the queue with this claim has sent last. */
   stateFrom(source: string): string | undefined {
-    const part = this.#parts.find(({ name }) => name === JOB_PARTS.merged + source)
+    const part = this.#partFrom(source)
     return part && stateIn(part)
   }
 
@@ -85,17 +97,28 @@ export class SentCopies {
   replaces(source: string, other: JobCopy, own: JobCopy | undefined): boolean {
     if (own === undefined || own.state === ARRIVING) return true
     if (this.has(other)) return false
-    const { name, value } = SentCopies.partFor(source, own)
-    const isFromSource = this.#parts.some((part) => part.name === name && part.value === value)
+    const last = this.#partFrom(source)
+    const isFromSource = [last, this.#partFrom(source + TWIN)].some(
+      (part) => part?.value === textOf(own),
+    )
     // A queue that was restored from a backup may send a copy from before that one. Both times
     // come from its clock, so they can be compared.
-    return (isFromSource && other.sinceMs >= own.sinceMs) || replaces(other, own)
+    const isLater = last !== undefined && other.sinceMs >= sinceMsIn(last)
+    return (isFromSource && isLater) || replaces(other, own)
+  }
+
+  #partFrom(source: string): JobPart | undefined {
+    return this.#parts.find(({ name }) => name === JOB_PARTS.merged + source)
   }
 }
 
 function textOf(job: JobCopy): string {
   const { signalCount, sinceMs, state } = job
   return JSON.stringify(waitsWithoutMessage(job) ? [state, sinceMs, signalCount] : [state, sinceMs])
+}
+
+function sinceMsIn({ value }: JobPart): number {
+  return (JSON.parse(value) as [state: string, sinceMs: number])[1]
 }
 
 function stateIn({ value }: JobPart): string {

@@ -65,7 +65,7 @@ export class ArrivingJobs {
     const ownCopy = own && records.copyNow(own)
     const sent = new SentCopies(ownCopy?.sent ?? [])
     if (!isStaged && (hasEnded(row) || waitsWithoutMessage(row)))
-      parts.push(SentCopies.partFor(source, other))
+      parts.push(SentCopies.partFor(source, other), ...sent.twinParts(source, other, ownCopy))
     if (!sent.replaces(source, other, ownCopy)) {
       // The attempts of an outcome that comes again may belong to an earlier run of this id.
       const isKept = (part: JobPart): boolean =>
