@@ -52,7 +52,7 @@ export class NodeKeeper {
   /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
   readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** The node that has started, even if `setup` has failed since. */
-  #running: { readonly node: Node; readonly settings: SettingsInput } | undefined
+  #running: { readonly node: Node; readonly createdWith: unknown } | undefined
   /** False if Next.js handles the signals, and ends the process. */
   #endsProcess = false
   #loggedFailure: string | undefined
@@ -179,13 +179,14 @@ export class NodeKeeper {
     refuseServerless()
     const isSplit = separateWorkers === true && !settings.development
     if (isSplit && !settings.databaseUrl) throw new InvalidOptionError(SHARING)
+    const createdWith = [settings, comparable(encryption)]
     const before = this.#running
-    if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
+    if (before !== undefined && !isDeepStrictEqual(before.createdWith, createdWith))
       await before.node.stop()
     const node = await hotNode(SCOPE, () => createDurableNode(settings, { contract, encryption }), {
       contract,
     })
-    this.#running = { node, settings }
+    this.#running = { node, createdWith }
     if (this.#isStopping) return unavailable('the server is stopping')
     if (isSplit && !this.#isWorker) lifecycleOf(node).stopConsumers()
     if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
@@ -222,6 +223,13 @@ export class NodeKeeper {
       throw error
     }
   }
+}
+
+/** Each reload creates new functions, so only their text shows an edit. */
+function comparable(encryption: KeptOptions['encryption']): unknown[] {
+  return Object.values(encryption ?? {}).map((one) =>
+    typeof one === 'function' ? String(one) : one,
+  )
 }
 
 async function createDurableNode(
