@@ -1,5 +1,5 @@
 /**
- * Encrypts with AES-256-GCM and random nonces. One key may do that only 2^32 times (NIST SP
+ * Encrypts with AES-256-GCM and pseudorandom nonces. One key may do that only 2^32 times (NIST SP
  * 800-38D, section 8.3), which a busy cluster reaches in days. So the secret only derives subkeys,
  * each from a random salt with HKDF (RFC 5869), and each ciphertext names its salt.
  */
@@ -42,6 +42,8 @@ export class DataKey {
   readonly #start: string
   readonly #subkeys = new Map<string, Subkey>()
   #own: Subkey | undefined
+  /** It is secret, so that a nonce cannot confirm a guess of its value. */
+  #seed = ''
   #uses = 0
   #ofDigests: Buffer | undefined
 
@@ -58,12 +60,14 @@ export class DataKey {
 
   /** @param place Where the value is stored. It can be decrypted only for the same place. */
   encrypt(text: string, place: string): string {
-    if (this.#own === undefined || ++this.#uses % USES_MAX === 0)
+    if (this.#own === undefined || ++this.#uses % USES_MAX === 0) {
       this.#own = this.#derive(this.#random.bytes(SALT_BYTES))
-    // Processes that were restored from one snapshot may draw the same random bytes. The hash still
-    // gives them different nonces for different values.
-    const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString('hex')
-    const nonce = hash('sha256', `${seed}${place}\0${text}`, 'buffer').subarray(0, NONCE_BYTES)
+      this.#seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString('hex')
+    }
+    // Processes that were restored from one snapshot have the same seed and count. The hash still
+    // gives them different nonces for different values. As a text, it needs no buffer of its own.
+    const digest = hash('sha256', `${this.#seed}${this.#uses} ${place}\0${text}`, 'binary')
+    const nonce = Buffer.from(digest.slice(0, NONCE_BYTES), 'binary')
     const cipher = createCipheriv(CIPHER, this.#own.key, nonce).setAAD(Buffer.from(place))
     const data = Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()])
     return `${this.#start}${this.#own.label}:${data.toString('base64url')}`
