@@ -26,7 +26,9 @@ export class QueueCipher {
   readonly faults: KeyFaults
   readonly queue: string
   /** The keys of work that cannot be looked up: plain messages, and runs in open transactions. */
-  readonly #recentKeys = new Map<string, string>()
+  #recentKeys = new Map<string, string>()
+  /** The previous generation of those keys. Some of that work is still going on. */
+  #olderKeys = new Map<string, string>()
   /** The lookups that the present call of {@link withKeys} has begun. */
   #lookups: Set<Promise<void>> | undefined
 
@@ -57,13 +59,16 @@ export class QueueCipher {
   }
 
   remember(id: string, keyId: string | undefined): void {
-    if (this.#recentKeys.size >= REMEMBERED_MAX) this.#recentKeys.clear()
+    if (this.#recentKeys.size >= REMEMBERED_MAX) {
+      this.#olderKeys = this.#recentKeys
+      this.#recentKeys = new Map()
+    }
     if (keyId !== undefined) this.#recentKeys.set(id, keyId)
   }
 
   /** Returns the remembered key of a message or a job, or else the current one. */
   recall(id: string): string | undefined {
-    return this.#recentKeys.get(id) ?? this.keyring?.current
+    return this.#recentKeys.get(id) ?? this.#olderKeys.get(id) ?? this.keyring?.current
   }
 
   /**

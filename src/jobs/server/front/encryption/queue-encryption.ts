@@ -2,6 +2,7 @@
  * Hands a queue's values to consumers and callers only if this process can read them. Work that it
  * cannot read goes back to the queue without using an attempt.
  */
+import { InOrder } from '../../../../core/base/index.ts'
 import { ciphertextIn, errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
 import {
   ENCRYPTED_JSON,
@@ -62,8 +63,11 @@ export class QueueEncryption {
 
   /** Wraps the handler of a subscriber. The engine stores what that throws. */
   pushing(consumer: string, handle: DeliverMessage): DeliverMessage {
-    const decrypting: DeliverMessage = async (stored, signal) => {
-      const [message] = await this.deliver([stored], consumer)
+    const order = new InOrder()
+    const handleDecrypted = async (
+      message: ReceivedQueueMessage | undefined,
+      ...[stored, signal]: Parameters<DeliverMessage>
+    ) => {
       try {
         return message && (await handle(message, signal))
       } catch (error) {
@@ -73,7 +77,14 @@ export class QueueEncryption {
         throw Object.assign(new Error(words.join(': ') || text), words.length > 0 && { name })
       }
     }
-    return (...given) => (isEncrypted(given[0]) ? decrypting(...given) : handle(...given))
+    return (...given) => {
+      const [stored] = given
+      if (isEncrypted(stored))
+        return order.pass(this.deliver([stored], consumer), ([message]) =>
+          handleDecrypted(message, ...given),
+        )
+      return order.waiting === 0 ? handle(...given) : order.pass(stored, () => handle(...given))
+    }
   }
 
   /** Returns why what was read of a job is still encrypted, if it is. */
