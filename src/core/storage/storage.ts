@@ -59,6 +59,10 @@ export interface StateStorage {
   readonly onRestored?: (listener: () => void) => void
   /** The keys of {@link cluster}. Every node in PostgreSQL has them, also if it is no replica. */
   readonly clusterKeys?: Promised<KeyValueStore> | undefined
+  /** Whether the file is marked as one that may hold ciphertexts. Only SQLite has such a mark. */
+  readonly isEncrypted?: boolean | undefined
+  /** Sets that mark, so that releases up to 0.6.0 refuse the file. */
+  readonly markEncrypted?: (() => Promise<void>) | undefined
   /** Rids the files of deleted rows, while all other calls wait. Only SQLite has it. */
   readonly rewriteFiles?: (() => Promise<void>) | undefined
   /**

@@ -36,6 +36,7 @@ import type { LocalCatalog } from './registry/local-catalog.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import { FabricQueues } from './remote/fabric-queues.ts'
 import { MergeClaims } from './remote/merging/claims.ts'
+import { EncryptionMark } from './remote/merging/encryption-mark.ts'
 import { QueueMerging } from './remote/merging/merging.ts'
 import { TransferredMessages } from './remote/merging/transferred-messages.ts'
 import { followingQueue } from './remote/moved-subscriptions.ts'
@@ -255,7 +256,7 @@ export class ServedQueues implements QueueApi {
   #createMerging(joined: JoinedQueues): QueueMerging | undefined {
     const { claims, local } = this
     if (local === undefined || claims === undefined) return undefined
-    const { env, settings } = this.#host
+    const { env, keyring, settings } = this.#host
     const { clusterId } = settings
     const log = env.log.scope('queue.manager')
     const deps = {
@@ -263,6 +264,7 @@ export class ServedQueues implements QueueApi {
       fabric: joined.fabric,
       queues: local,
       claims,
+      encryptionMark: new EncryptionMark(() => this.storage(), { hasKeys: keyring !== undefined }),
       ask: joined.ask,
       announce: (queue: Queue) => this.offers.announce(queue),
       follow: (queue: string) =>

@@ -82,8 +82,15 @@ const ENCRYPTED = 1_000_000
 
 /** Makes releases up to 0.6.0 refuse the file, because they would deliver its ciphertexts. */
 export function markEncrypted(db: DatabaseSync): void {
-  const { user_version } = db.prepare('PRAGMA user_version').get() as { user_version: number }
-  if (user_version < ENCRYPTED) db.exec(`PRAGMA user_version = ${ENCRYPTED + user_version}`)
+  if (!isMarkedEncrypted(db)) db.exec(`PRAGMA user_version = ${ENCRYPTED + userVersionOf(db)}`)
+}
+
+export function isMarkedEncrypted(db: DatabaseSync): boolean {
+  return userVersionOf(db) >= ENCRYPTED
+}
+
+function userVersionOf(db: DatabaseSync): number {
+  return (db.prepare('PRAGMA user_version').get() as { user_version: number }).user_version
 }
 
 /**
@@ -126,8 +133,7 @@ function newer(path: string, format: number, known: number): StorageError {
 /** Returns the file's format version, or 0 if the file is still empty. */
 function formatOf(db: DatabaseSync, path: string): number {
   const { application_id } = db.prepare('PRAGMA application_id').get() as { application_id: number }
-  const { user_version } = db.prepare('PRAGMA user_version').get() as { user_version: number }
-  if (application_id === APPLICATION_ID) return user_version % ENCRYPTED
+  if (application_id === APPLICATION_ID) return userVersionOf(db) % ENCRYPTED
   const { tables } = db.prepare('SELECT count(*) AS tables FROM sqlite_schema').get() as {
     tables: number
   }

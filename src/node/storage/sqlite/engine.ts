@@ -8,7 +8,12 @@ import { networkOf } from '../../../core/storage/disk-space.ts'
 import { isNothingToReplace, StorageError } from '../../../core/storage/errors.ts'
 import { isEmptyFile } from '../../../core/storage/sqlite/database.ts'
 import { lockDirectory, makeDirectory } from '../../../core/storage/sqlite/directory-lock.ts'
-import { bringUpToDate, markEncrypted, readIndexes } from '../../../core/storage/sqlite/format.ts'
+import {
+  bringUpToDate,
+  isMarkedEncrypted,
+  markEncrypted,
+  readIndexes,
+} from '../../../core/storage/sqlite/format.ts'
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
@@ -72,6 +77,7 @@ export interface OpenedFile {
    */
   readonly path: string
   readonly remarks: readonly StorageRemark[]
+  readonly isEncrypted?: boolean
 }
 
 export type Engine = ReturnType<typeof openEngine>
@@ -241,7 +247,7 @@ export function openEngine(options: SqliteOptions) {
       const isDamaged = hasNotedDamage(path)
       return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
     },
-    rewrite: () => rewrite(tables, path),
+    ...wholeFile(tables, path),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
@@ -255,11 +261,22 @@ export function openEngine(options: SqliteOptions) {
   }
 }
 
-/** The rows of deleted queues go first, because the new file would otherwise keep them. */
-function rewrite({ db, queues }: ReturnType<typeof openTables>, path: string): EngineAnswer {
+function wholeFile({ db, queues }: ReturnType<typeof openTables>, path: string) {
+  return {
+    isEncrypted: isMarkedEncrypted(db),
+    mark: () => answerFrom(path, () => markEncrypted(db)),
+    rewrite: () =>
+      answerFrom(path, () => {
+        // The rows of deleted queues go first, because the new file would otherwise keep them.
+        while (queues.hasEnded) queues.tidy()
+        rewriteFile(db, path)
+      }),
+  }
+}
+
+function answerFrom(path: string, work: () => unknown): EngineAnswer {
   try {
-    while (queues.hasEnded) queues.tidy()
-    return { value: rewriteFile(db, path) }
+    return { value: work() }
   } catch (error) {
     return { error: storageError(error, path) }
   }

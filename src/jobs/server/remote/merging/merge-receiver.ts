@@ -16,7 +16,8 @@ import type { MoveAnswer, MovedMessage, MoveRequest, QueueTransferDeps } from '.
 import type { SetAsideJobs } from './set-aside-jobs.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
-interface MergeReceiverDeps extends Pick<QueueTransferDeps, 'claims' | 'env' | 'queues'> {
+interface MergeReceiverDeps
+  extends Pick<QueueTransferDeps, 'claims' | 'encryptionMark' | 'env' | 'queues'> {
   readonly fabric: Pick<FabricHost, 'synced'>
   readonly asideJobs: SetAsideJobs
   readonly sources: MergeSources
@@ -39,7 +40,10 @@ export class MergeReceiver {
    * queue are handled one at a time.
    */
   serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
-    return this.#turns.run(request.source, () => this.#answer(request, payloads))
+    return this.#turns.run(request.source, async () => {
+      if (request.is_encrypted) await this.#deps.encryptionMark.set()
+      return this.#answer(request, payloads)
+    })
   }
 
   async #answer(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {

@@ -18,6 +18,7 @@ import type { FollowQueue } from '../../front/subscriptions.ts'
 import type { LocalCatalog } from '../../registry/local-catalog.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
 import type { MergeClaims } from './claims.ts'
+import type { EncryptionMark } from './encryption-mark.ts'
 import type { AskNode } from './node-questions.ts'
 import { AWAY_MS_MAX, claimOf } from './ownership.ts'
 import { SentSources } from './sent-sources.ts'
@@ -30,6 +31,8 @@ export type MoveRequest = {
   readonly queue: string
   /** The claim of the source queue. */
   readonly source: string
+  /** Set if the source may hold ciphertexts. */
+  readonly is_encrypted?: true
 } & (
   | {
       readonly kind: 'begin'
@@ -80,6 +83,7 @@ export interface QueueTransferDeps {
   }
   readonly queues: LocalCatalog
   readonly claims: MergeClaims
+  readonly encryptionMark: EncryptionMark
   readonly ask: AskNode
   /** Announces a queue again after its metadata has changed. */
   announce(queue: Queue): void
@@ -96,6 +100,8 @@ const RETRY_MS = 1_000
 const POLL_MS = 100
 /** How often the other node hears that jobs still run here. It waits for `SILENCE_MS` at most. */
 const RUNNING_REPORT_MS = 2_000
+
+class OlderTargetError extends Error {}
 
 export class QueueTransfer {
   /** The node that gets the messages. It changes if that node returns at another address. */
@@ -223,11 +229,11 @@ export class QueueTransfer {
   }
 
   #checkTargetReadsCiphertexts(): void {
-    if (this.#queue.encryption.cipher.keyring === undefined) return
+    if (!this.#deps.encryptionMark.isSet) return
     const offers = this.#deps.fabric.catalog.functionsNamed('queue_nack')
     const offer = offers.find(({ node_id }) => node_id === this.target)
     if (offer !== undefined && !offer.tags.includes(KNOWS_ENCRYPTION_TAG))
-      throw new Error(
+      throw new OlderTargetError(
         'its messages may be encrypted, and that node runs a release without encryption; upgrade it',
       )
   }
@@ -376,6 +382,8 @@ export class QueueTransfer {
     while (!this.#stopping.aborted && !this.#isDeleted) {
       const mustWait = !this.#isForced && (this.#isUndecided || this.#isLasting)
       if (!mustWait && fabric.nodeProblem(this.target) !== undefined) return undefined
+      // The release of a target that was unreachable is known only once it has returned.
+      this.#checkTargetReadsCiphertexts()
       const request = requestNow()
       if (request.kind === 'messages') this.#isUndecided = true
       const answer = await ask(this.target, request, payloads)
@@ -433,15 +441,16 @@ export class QueueTransfer {
   async #failed(error: unknown): Promise<void> {
     if (this.#stopping.aborted) return
     const retry = this.#isImport ? '' : '; the merge will be retried'
-    this.#log.error(
-      `queue ${this.#queue.name} could not be merged into the queue of ${this.target}${retry}`,
-      error,
-    )
+    const text = `queue ${this.#queue.name} could not be merged into the queue of ${this.target}`
+    // A node that encrypts withholds the message of a logged error.
+    if (error instanceof OlderTargetError) this.#log.error(`${text}: ${error.message}${retry}`)
+    else this.#log.error(text + retry, error)
     await this.#stay().catch(() => {})
   }
 
   #about<const K extends MoveRequest['kind']>(kind: K) {
-    return { kind, queue: this.#queue.name, source: this.#source }
+    const mark = this.#deps.encryptionMark.isSet && ({ is_encrypted: true } as const)
+    return { kind, queue: this.#queue.name, source: this.#source, ...mark }
   }
 
   #pause(ms: number): Promise<void> {
