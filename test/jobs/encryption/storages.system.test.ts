@@ -1,55 +1,15 @@
 /** Encryption on real storages, through restarts with other keys and beside release 0.6.0. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import {
-  createNode,
-  type EncryptionOptions,
-  type Node,
-  type SettingsInput,
-} from '../../../src/index.ts'
+import { setImmediate } from 'node:timers/promises'
+import { describe, expect, it } from 'vitest'
+import type { EncryptionOptions, Node, SettingsInput } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
 import { secretOf, withKeys } from './keys.ts'
+import { eventually, inSqlite, nodesOn, serve, startWaiting } from './nodes.ts'
 import { loadOlderRelease } from './upgrading-world.ts'
 
 const LOOKALIKE = 'mpreg-encrypted:1:k1:AAAA:AAAA'
-const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000 })
-
-/** Returns a function that starts nodes on one storage, and the lines that they log. */
-function nodesOn(storage: SettingsInput) {
-  const lines: string[] = []
-  const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false, enableDefaultQueue: true }
-  async function start(encryption?: EncryptionOptions, create = createNode): Promise<Node> {
-    const logSink = (record: unknown) => void lines.push(JSON.stringify(record))
-    const node = await create({ ...quiet, ...storage }, { encryption, logSink })
-    onTestFinished(() => node.stop())
-    await node.start()
-    return node
-  }
-  const logs = (text: string) => eventually(() => expect(lines.join('\n')).toContain(text))
-  return { logs, start }
-}
-
-function inSqlite(): SettingsInput {
-  const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-encrypted-'))
-  onTestFinished(() => rmSync(dataDir, { recursive: true }))
-  return { name: 'node', persistenceConfig: { mode: 'sqlite', dataDir } }
-}
-
-function serve(node: Pick<Node, 'workflow'>, seen: unknown[] = []) {
-  return node.workflow('ask', async (run, input) => {
-    seen.push(input)
-    return [await run.step('first', () => input), await run.waitFor('go')]
-  })
-}
-
-async function startWaiting(node: Node, id: string): Promise<void> {
-  const run = await node.workflows.start('ask', `input ${id}`, { id })
-  await eventually(async () => expect((await run.status()).state).toBe('suspended'))
-}
 
 describe.runIf(isPostgresNeeded)('encryption', () => {
   const database = useDatabase()
@@ -125,6 +85,51 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       fails = false
       await job.retry()
       expect(await next.result()).toEqual(['next', 'Bob', ['in', 'Ada']])
+    })
+
+    it('pushes values to a subscriber in order, and keeps them while its node has no keys', async () => {
+      const { logs, start } = nodesOn(storage())
+      const keyFor = ({ tags }: { tags: Record<string, string> }) => tags.tenant
+      const first = await start({ ...withKeys('k', 'slow'), keyFor })
+      await first.declareQueue('mails', { maxRetries: 0 })
+      await first.send('mails', 'Ada')
+      await first.stop()
+      const seen: unknown[] = []
+      const subscribe = (node: Node) =>
+        node.queues?.get('mails')?.subscribe({
+          subscriberId: 'mailer',
+          topicPattern: '#',
+          deliver({ payload }) {
+            seen.push(payload.parse())
+            if (seen.length === 1) throw new TypeError('Ada has no address')
+          },
+        })
+      const keyless = await start()
+      subscribe(keyless)
+      await logs("lacks the encryption key 'k'")
+      await keyless.stop()
+      const letters = (node: Node) => node.anywhere.queues.deadLetters('mails')
+      const keyed = await start({ ...withKeys('k', 'slow'), keyFor })
+      subscribe(keyed)
+      await eventually(async () =>
+        expect(JSON.stringify(await letters(keyed))).toContain('TypeError: Ada has no address'),
+      )
+      await keyed.queues?.get('mails')?.pause()
+      await keyed.send('mails', 1, { tags: { tenant: 'slow' } })
+      await keyed.send('mails', 2)
+      await keyed.stop()
+      const reader = await start()
+      expect(await letters(reader)).toHaveLength(1)
+      expect(JSON.stringify(await letters(reader))).not.toMatch(/Ada[ "]/)
+      await reader.stop()
+      const last = await start({
+        current: 'k',
+        keys: (id) => (id === 'slow' ? setImmediate(secretOf(id)) : secretOf(id)),
+      })
+      subscribe(last)
+      await last.queues?.get('mails')?.resume()
+      await eventually(() => expect(seen).toHaveLength(3))
+      expect(seen).toEqual(['Ada', 1, 2])
     })
 
     it('sends the payload of a schedule', async () => {
@@ -223,7 +228,8 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       )
       const done = await first.submit('work', 'done')
       await done.result()
-      await expect((await first.submit('work', 'bad')).result()).rejects.toThrow('no')
+      const bad = await first.submit('work', 'bad')
+      await expect(bad.result()).rejects.toThrow('no')
       await failing.stop()
       const waiting = await first.submit('work', 'waiting')
       await first.anywhere.queues.schedule('work', 'often', {
@@ -236,9 +242,13 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       const seen: unknown[] = []
       const note = ({ payload }: { payload: unknown }) => seen.push(payload)
       older.consume('work', note, { concurrency: 10, onError() {}, onFailed: note })
-      const dependent = await older.submit('work', 'dependent', {
-        after: [older.job('work', done.id)],
-      })
+      const after = ({ id }: { id: string }) =>
+        older.submit('work', 'dependent', {
+          after: [older.job('work', id)],
+          onDependencyFailure: 'run',
+        })
+      await expect(after(done)).rejects.toThrow('encrypted result')
+      const dependent = await after(bad)
       await (await older.submit('work', 'plain')).result()
       await logs(`job ${dependent.id} of queue work could not be released`)
       await logs('message not enqueued queue=work schedule=often')
@@ -246,11 +256,11 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       expect(seen).toEqual(['plain'])
 
       const last = await start(withKeys('k1'))
-      last.consume('work', (job) => [job.payload, job.attempt, ...(job.results ?? [])], {
+      last.consume('work', (job) => [job.payload, job.attempt], {
         onFailed: note,
       })
       expect(await last.job('work', waiting.id).result()).toEqual(['waiting', 1])
-      expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1, 'done'])
+      expect(await last.job('work', dependent.id).result()).toEqual(['dependent', 1])
       await eventually(() => expect(seen).toEqual(['plain', 'bad']))
     },
   )

@@ -4,7 +4,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
 import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
-import { isJob } from './older-rows.ts'
+import { afterOf, isJob } from './older-rows.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 
 export interface PostgresJob {
@@ -123,8 +123,9 @@ export const readJobs = statement<
   SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
          ${milliseconds('j.ended')} AS "sinceMs",
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
-         j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason, j.after,
-         CASE WHEN j.after IS NOT NULL THEN (
+         j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason,
+         ${afterOf('j')} AS after,
+         CASE WHEN ${afterOf('j')} IS NOT NULL THEN (
            SELECT json_agg(name)::text FROM ${partsOf('j.queue', 'j.name')}
            WHERE starts_with(name, 'input/dependency/')) END AS outcomes
   FROM unnest(@queues::integer[], @ids::text[], @versions::text[])
@@ -135,7 +136,7 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
-  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token,
+  SELECT ${SCANNED}, coalesce(${afterOf('j')}, j.children) AS children, m.token,
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
          coalesce(j.message, (
@@ -336,7 +337,8 @@ export const insertFork = statement<
 >(`
   WITH job AS (
     ${EVENTS.block(`(
-      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order)`)}
+      SELECT ${NEW_JOB}, @signalCount::integer AS signals, nextval('mpreg.message_id_seq') AS slot_order
+      WHERE ${APPLIES_EVENTS})`)}
     RETURNING queue, name
   ), parts AS (
     INSERT INTO mpreg.job_part (queue, job, name, value)

@@ -13,7 +13,7 @@
 import { lookedUp } from '../../../core/storage/postgres/looked-up.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE } from '../job-table.ts'
-import { factsOf, isJob } from './older-rows.ts'
+import { factsOf, isJob, markOfResult } from './older-rows.ts'
 
 const QUEUED = "'queued'"
 /** The states of the open jobs that have no message. */
@@ -118,6 +118,7 @@ export const EVENTS = {
     UPDATE mpreg.job
     SET state = 'completed', ended = now(), attempts = e.attempt, results = '{}',
         result = coalesce(e.result, CASE WHEN job.attempts = e.attempt THEN job.result END),
+        after = ${markOfResult('coalesce(e.result, job.result)')},
         ${endAttempt('NULL')}
     ${jobsOf(rows, QUEUED)}`,
 

@@ -4,7 +4,7 @@
  * migration fills the columns, because it would lock the table for a time that grows with its size.
  */
 import { JOB_WAIT_PATTERN } from '../../../core/wire/index.ts'
-import { type DeadLetterReason, ENCRYPTED_HEADER } from '../../wire/index.ts'
+import { type DeadLetterReason, ENCRYPTED_HEADER, ENCRYPTED_JSON } from '../../wire/index.ts'
 
 /** The values of the column `reason_code`, by the words in `reason`. */
 export const REASON_CODES: Readonly<Record<string, string>> = {
@@ -58,6 +58,20 @@ export const KNOWS_ENCRYPTION = '='
 /** An older node that copies a message keeps its headers, but no column that it does not know. */
 export const isEncrypted = (body: string): string =>
   `strpos(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"') > 0`
+
+/**
+ * Release 0.6.0 would return a ciphertext as a job's result, and no trigger can refuse a read. But
+ * it parses the column `after` of every job that it reads, which a completed job no longer needs.
+ * With this text there, its request fails with an error that quotes the text. The result itself
+ * must stay JSON, because that release would otherwise crash.
+ */
+const RESULT_MARK = "'encrypted result'"
+
+export const markOfResult = (result: string): string =>
+  `CASE WHEN starts_with(${result}, '${ENCRYPTED_JSON}') THEN ${RESULT_MARK} END`
+
+/** The column `after` of a job that may have completed. */
+export const afterOf = (job: string): string => `nullif(${job}.after, ${RESULT_MARK})`
 
 export const REFUSE_OLDER_WRITER = `RAISE check_violation USING MESSAGE =
       'this work is encrypted, and is left to a process of MPREG 0.7.0 or later that has its key'`

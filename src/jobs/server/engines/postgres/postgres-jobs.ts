@@ -17,6 +17,7 @@ import type {
 } from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
+  ENCRYPTED_JSON,
   JOB_FAILURE_LEASE_SECONDS,
   type JobAttempt,
   type JobEnd,
@@ -311,7 +312,9 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     if (signals !== 0) this.signals.ended(id)
     const { number, wakes } = this.#queue
     this.#report(jobReport(id, 'completed', { attempts, progress, progressCount, signals, result }))
-    if (progressCount === 0) wakes.completed([number, id, attempts, result ?? 'null'])
+    // A replica of release 0.6.0 would pass a ciphertext on as the result.
+    if (progressCount === 0 && !result?.startsWith(ENCRYPTED_JSON))
+      wakes.completed([number, id, attempts, result ?? 'null'])
     else wakes.wake(number)
   }
 

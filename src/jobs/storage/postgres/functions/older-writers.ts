@@ -231,6 +231,21 @@ DROP TRIGGER IF EXISTS older_failure_hook ON mpreg.job;
 CREATE TRIGGER older_failure_hook AFTER UPDATE OF failure_due ON mpreg.job FOR EACH ROW
   WHEN (NEW.failure_due > now()) EXECUTE FUNCTION mpreg.older_failure_hook();
 
+-- A fork gets the payload of its original, but not the header that marks it as a ciphertext.
+CREATE OR REPLACE FUNCTION mpreg.older_fork() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF ${IS_OLDER_WRITER} AND strpos(NEW.message, '"x-mpreg-run-fork":"') > 0
+    AND strpos(NEW.message, '"payload":"' || chr(92) || '"${CIPHERTEXT_START}') > 0
+  THEN
+    ${REFUSE_OLDER_WRITER};
+  END IF;
+  RETURN NULL;
+END $$;
+
+DROP TRIGGER IF EXISTS older_fork ON mpreg.job;
+CREATE TRIGGER older_fork AFTER INSERT ON mpreg.job FOR EACH ROW
+  WHEN (NEW.after = '[]') EXECUTE FUNCTION mpreg.older_fork();
+
 -- The outcome of a dependency must be encrypted again for the job that has waited for it.
 CREATE OR REPLACE FUNCTION mpreg.older_outcome() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
