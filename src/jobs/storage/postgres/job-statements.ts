@@ -10,7 +10,7 @@ import {
 } from '../job-table.ts'
 import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
-import { isJob } from './older-rows.ts'
+import { afterOf, isJob } from './older-rows.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
 
 export interface PostgresJob {
@@ -138,8 +138,9 @@ export const readJobs = statement<
   SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
          ${milliseconds('j.ended')} AS "sinceMs",
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
-         j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason, j.after,
-         CASE WHEN j.after IS NOT NULL THEN (
+         j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason,
+         ${afterOf('j')} AS after,
+         CASE WHEN ${afterOf('j')} IS NOT NULL THEN (
            SELECT json_agg(name)::text FROM ${partsOf('j.queue', 'j.name')}
            WHERE starts_with(name, 'input/dependency/')) END AS outcomes
   FROM unnest(@queues::integer[], @ids::text[], @versions::text[])
@@ -150,7 +151,7 @@ export const readJobs = statement<
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
-  SELECT ${SCANNED}, coalesce(j.after, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
+  SELECT ${SCANNED}, coalesce(${afterOf('j')}, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
          j.failure_due > now() AS "isFailureLeased",
          CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
          coalesce(j.message, (
