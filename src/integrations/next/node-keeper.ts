@@ -1,10 +1,8 @@
 /** Owns the node of a process: starts it until that succeeds, reloads its code, and stops it. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { isDeepStrictEqual } from 'node:util'
-import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import {
-  createHandler,
   createNode,
   type Handler,
   hotNode,
@@ -13,15 +11,12 @@ import {
   type ScopeMethods,
   SettingsError,
   type SettingsInput,
-  settingsFromEnvironment,
 } from '../../node/app/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
 import { withoutFabric } from './fabric-members.ts'
-import type { NextNodeOptions } from './next-node-api.ts'
+import { handlerFor, type KeptOptions, settingsIn } from './kept-options.ts'
 import { stopWithNext } from './stop-with-next.ts'
 import { isNextBuild, isNextDev, refuseServerless, warnOfOldNext } from './surroundings.ts'
-
-export type KeptOptions = NextNodeOptions & { readonly contract?: Contract | undefined }
 
 type Outcome =
   | {
@@ -57,7 +52,7 @@ export class NodeKeeper {
   /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
   readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** The node that has started, even if `setup` has failed since. */
-  #running: { readonly node: Node; readonly settings: SettingsInput } | undefined
+  #running: { readonly node: Node; readonly createdWith: unknown } | undefined
   /** False if Next.js handles the signals, and ends the process. */
   #endsProcess = false
   #loggedFailure: string | undefined
@@ -179,41 +174,27 @@ export class NodeKeeper {
   async #open(): Promise<Outcome> {
     if (this.#isStopping) return unavailable('the server is stopping')
     const options = this.#options
-    const {
-      contract,
-      databaseUrl,
-      encryption,
-      separateWorkers,
-      serverless,
-      settings: given,
-      setup,
-      ...login
-    } = options
-    const settings: SettingsInput = {
-      defaults: '0.6',
-      development: isNextDev(),
-      databaseUrl,
-      ...given,
-      ...settingsFromEnvironment(),
-    }
+    const { contract, encryption, separateWorkers, serverless, setup } = options
+    const settings: SettingsInput = { development: isNextDev(), ...settingsIn(options) }
     refuseServerless()
     const isSplit = separateWorkers === true && !settings.development
     if (isSplit && !settings.databaseUrl) throw new InvalidOptionError(SHARING)
+    const createdWith = [settings, comparable(encryption)]
     const before = this.#running
-    if (before !== undefined && !isDeepStrictEqual(before.settings, settings))
+    if (before !== undefined && !isDeepStrictEqual(before.createdWith, createdWith))
       await before.node.stop()
     const node = await hotNode(SCOPE, () => createDurableNode(settings, { contract, encryption }), {
       contract,
     })
-    this.#running = { node, settings }
+    this.#running = { node, createdWith }
     if (this.#isStopping) return unavailable('the server is stopping')
     if (isSplit && !this.#isWorker) lifecycleOf(node).stopConsumers()
     if (this.#endsProcess && node.instanceId !== before?.node.instanceId)
       node.stopOnSignals({ servers: [() => this.beginStop()] })
     // An application without a login may have no route, so only its requests get that error.
-    const handler = (): Handler => createHandler(node, login)
+    const handler = (): Handler => handlerFor(node, options)
     const handle =
-      (login.authenticate ?? login.jwt) ? handler() : (request: Request) => handler()(request)
+      (options.authenticate ?? options.jwt) ? handler() : (request: Request) => handler()(request)
     const offered = serverless === undefined || this.#isWorker ? node : withoutFabric(node)
     const isSetUp = options === this.#options && (await this.#setUp(node, offered, setup))
     if (isSetUp) return { kind: 'ready', node: offered, handle }
@@ -242,6 +223,13 @@ export class NodeKeeper {
       throw error
     }
   }
+}
+
+/** Each reload creates new functions, so only their text shows an edit. */
+function comparable(encryption: KeptOptions['encryption']): unknown[] {
+  return Object.values(encryption ?? {}).map((one) =>
+    typeof one === 'function' ? String(one) : one,
+  )
 }
 
 async function createDurableNode(

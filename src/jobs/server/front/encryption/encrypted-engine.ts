@@ -11,8 +11,8 @@ import type { Rejection } from '../stored-message.ts'
 import { ciphertextOf, decryptContent, encryptContent, isEncrypted } from './encrypted-content.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
-import { InOrder } from './in-order.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
+import { OrderByJob } from './order-by-job.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
@@ -37,7 +37,7 @@ export function encryptedEngine(
 }
 
 function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
-  const order = new InOrder()
+  const order = new OrderByJob()
   return {
     acknowledge: (id, consumer, attempt, token) =>
       inner.acknowledge(id, consumer, attempt, storedToken(token)),
