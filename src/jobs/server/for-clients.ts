@@ -88,7 +88,7 @@ export class ClientQueues {
     })
     this.service.add([
       erasureOperation(access, this.#erasures, env),
-      eventOperation(access, this.service.triggers),
+      eventOperation(env, access, this.service.triggers),
     ])
     this.#store = store
     this.#catalog = catalog

@@ -135,7 +135,7 @@ export class WorkerQueues {
       keys,
     })
     this.service.add([
-      eventOperation(this.#access, this.service.triggers, declareEvents),
+      eventOperation(env, this.#access, this.service.triggers, declareEvents),
       triggerOperation(this.#access, leases, declareEvents),
       ...consumerOperations(this.#access, deps),
       ...limitOperations(this.#access, this.#limits),

@@ -4,6 +4,7 @@ import type { EventsAnswer, OutgoingEvent } from './events.ts'
 import { EVENTS_QUEUE } from './events.ts'
 import {
   local_only,
+  nullable,
   optional,
   output,
   type QueueOperation,
@@ -21,6 +22,10 @@ export const EVENT_OPERATIONS = {
         'bool',
         'store nothing, and return rows for a transaction',
         false,
+      ),
+      token: nullable<string>(
+        'str',
+        'the delivery of the run that sends them, as in queue_job_cancel',
       ),
       queue_name: optional<string>('str', 'it is always mpreg.events', EVENTS_QUEUE),
       local_only,

@@ -5,6 +5,13 @@ import type { Tags } from './tags.ts'
 export const EVENTS_QUEUE = 'mpreg.events'
 /** Holds an {@link EventOrigin} as JSON, on the jobs of an event and on the runs that it starts. */
 export const EVENT_HEADER = 'x-mpreg-event'
+/**
+ * Names the run that a tagged event may start, as the JSON of a `JobReference`. An erasure cannot
+ * read the payload, and must keep a slow process from starting that run afterwards.
+ */
+export const EVENT_RUN_HEADER = 'x-mpreg-event-run'
+/** A collector in {@link EVENTS_QUEUE} has such an id, and so has its run. */
+export const COLLECTOR_ID = /^(?:batch|debounce)-[0-9a-f]{16}-[0-9a-f]{32}$/
 /** The first job of each event has the event's name in this tag. */
 export const EVENT_NAME_TAG = 'mpreg.event'
 /** Runs and batches have their workflow and key in this tag, by which later events find them. */

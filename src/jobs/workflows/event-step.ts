@@ -1,5 +1,6 @@
 /** The step of `run.sendEvent`. */
 
+import { deliveryText } from './job-step.ts'
 import { EVENT_KEY_TAG } from '../wire/browser.ts'
 import { CodeStep } from './code-step.ts'
 import type { NamedEvent } from './event-api.ts'
@@ -30,6 +31,7 @@ export function eventStep(init: StepInit, event: NamedEvent): CodeStep {
     const { id = idempotencyKey } = event
     await deps.client.events?.store([{ ...event, id, tags: { ...inherited, ...event.tags } }], {
       chain,
+      token: deliveryText(init.host),
     })
     return id
   }

@@ -28,7 +28,10 @@ export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks
   traced<T>(queue: string, send: (headers: OutgoingEvent['headers']) => Promise<T>): Promise<T>
 }
 
-type Sending = Pick<EventOptions, 'transaction'> & { readonly chain?: EventChain }
+type Sending = Pick<EventOptions, 'transaction'> & {
+  readonly chain?: EventChain
+  readonly token?: string | undefined
+}
 
 const EVENT_RULES = { id: is.text, tags }
 const NAMED: OptionRules<NamedEvent> = { name: is.text, data: is.anything, ...EVENT_RULES }
@@ -71,7 +74,12 @@ export class ClientEvents implements Events {
     return client.traced(EVENTS_QUEUE, async (headers) => {
       const events = outgoing.map((one) => ({ ...one, chain, headers }))
       const request = {
-        kwargs: { queue_name: EVENTS_QUEUE, events, prepare_only: pinned !== undefined },
+        kwargs: {
+          queue_name: EVENTS_QUEUE,
+          events,
+          prepare_only: pinned !== undefined,
+          token: options.token,
+        },
         idempotent: true,
         [PREPARED_FOR]: pinned,
       }

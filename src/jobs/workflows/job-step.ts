@@ -299,9 +299,7 @@ export class ChildJobStep extends OpenStep {
   /** The node refuses the request if it arrives after the end of this delivery. */
   #askAsParent(fun: string, kwargs: object): Promise<unknown> {
     const { message } = this.host.store
-    const { attempt, consumerId, messageId, queue, token } = message
-    const delivery = token && JSON.stringify([queue, messageId, consumerId, attempt, token])
-    return message.ask(fun, { ...kwargs, token: delivery })
+    return message.ask(fun, { ...kwargs, token: deliveryText(this.host) })
   }
 
   /** Turns a refusal into a record: either the step has failed, or it tries again later. */
@@ -398,4 +396,10 @@ function triesAfter(error: unknown): number {
 function isTemporary(refusal: unknown): boolean {
   const { explanation } = refusal as { readonly explanation?: { readonly is_temporary?: boolean } }
   return explanation?.is_temporary ?? describeThrown(refusal).message.includes(RETRY_LATER)
+}
+
+/** Names the present delivery of a run, for the requests that must not outlive it. */
+export function deliveryText({ store }: StepInit['host']): string | undefined {
+  const { attempt, consumerId, messageId, queue, token } = store.message
+  return token && JSON.stringify([queue, messageId, consumerId, attempt, token])
 }

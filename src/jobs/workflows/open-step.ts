@@ -24,7 +24,7 @@ export interface RunClient {
   readonly events?: {
     store(
       events: readonly NamedEvent[],
-      options: { readonly chain: EventChain },
+      options: { readonly chain: EventChain; readonly token: string | undefined },
     ): Promise<SentEvent[]>
   }
   callFunction(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown>

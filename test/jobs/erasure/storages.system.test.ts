@@ -1,3 +1,4 @@
+import { eventErasurePromises } from './events.ts'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -49,6 +50,7 @@ describe('an erasure in memory', () => {
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  eventErasurePromises(() => site)
 })
 
 describe('an erasure in SQLite, by a client of another node', () => {
@@ -67,6 +69,7 @@ describe('an erasure in SQLite, by a client of another node', () => {
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  eventErasurePromises(() => site)
 
   it('does not rewrite the file again while a backup reads it', async () => {
     const { node, stored } = site
@@ -135,6 +138,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  eventErasurePromises(() => site)
 
   function openPool(): Pool {
     const pool = new Pool({ connectionString: server.url })

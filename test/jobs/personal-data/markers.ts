@@ -22,6 +22,8 @@ const VALUES = [
   'jobPayload',
   'jobProgress',
   'dependencyResult',
+  'event',
+  'collectedEvent',
   'message',
   'messageHeader',
   'deadLetter',

@@ -22,9 +22,15 @@ const YEARLY = '0 0 29 2 *'
  */
 export async function plantMarkers(site: Site, start: object = {}): Promise<void> {
   await Promise.all(
-    [plantRun, plantFailedRuns, plantJobs, plantMessages, plantRefusals, plantChat].map((plant) =>
-      plant(site, start),
-    ),
+    [
+      plantRun,
+      plantFailedRuns,
+      plantJobs,
+      plantMessages,
+      plantEvents,
+      plantRefusals,
+      plantChat,
+    ].map((plant) => plant(site, start)),
   )
   const steps = async () => (await site.ask('/mgmt/v1/work?kind=step')).text()
   await expect.poll(steps, WAIT).toContain('call/look')
@@ -122,6 +128,20 @@ async function plantJobs({ node }: Site, start: object): Promise<void> {
       await node.submit('books', M.jobPayload, { after: [job], ...start })
       await job.result().catch(() => {})
     })
+}
+
+async function plantEvents({ node }: Site, start: object): Promise<void> {
+  const on = { event: 'noted', key: 'id', batch: { max: 2, maxMs: 3_600_000 } }
+  await node.untyped.workflow('digest', (_run, notes) => notes, { on }).ready
+  const send = async (text: string) =>
+    (await node.events.send('noted', { id: 1, text }, start)).effects()
+  await send(M.event)
+  const [full] = await send(M.event)
+  expect(await node.workflows.get('digest', `${full?.runId}`).result()).toMatchObject([
+    { text: M.event },
+    { text: M.event },
+  ])
+  await send(M.collectedEvent)
 }
 
 async function plantMessages({ ask, connect, node }: Site, start: object): Promise<void> {

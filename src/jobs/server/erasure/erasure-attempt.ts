@@ -136,6 +136,7 @@ export class ErasureAttempt {
       family.members.flatMap(({ candidate, descendants }) => [candidate, ...descendants]),
     )
     await this.#checkOutside()
+    await this.#fenceExpected(family)
     // A ticket that stays is dropped when its turn comes, because its run is then unknown.
     await Promise.allSettled(
       family.members.flatMap(({ tickets }) =>
@@ -155,6 +156,18 @@ export class ErasureAttempt {
           unfinishedCleanups,
         })
       }
+  }
+
+  /**
+   * No job began at the time 0, so this deletes nothing, and leaves a tombstone where an id is free.
+   * The next pass finds the jobs that have been added before that.
+   */
+  async #fenceExpected({ members }: JobFamily): Promise<void> {
+    const all = members.flatMap(({ expected = [] }) => expected)
+    for (const [name, jobs] of Map.groupBy(all, ({ queue_name }) => queue_name))
+      for (const queue of await this.#queues.named(name))
+        for (const instances of batchesOf(jobs.map(({ job_id: id }) => ({ id, beganMs: 0 }))))
+          await this.#queues.ask(queue, 'delete', { instances })
   }
 
   async #preview({ members }: JobFamily): Promise<void> {

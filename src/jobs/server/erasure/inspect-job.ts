@@ -2,6 +2,9 @@
 import { ownerOfJob, userJobId } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
+  COLLECTOR_ID,
+  EVENT_RUN_HEADER,
+  EVENTS_QUEUE,
   hasTags,
   isOpenJob,
   JOB_RELAY_PREFIX,
@@ -42,6 +45,8 @@ export interface InspectedJob {
   readonly descendants: readonly Candidate[]
   /** The places of its steps in the lines of limits. */
   readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
+  /** For the job of an event, the run and the collector that a slow process could still add. */
+  readonly expected?: readonly JobReference[]
 }
 
 const LEAF = { stage: 'ended', descendants: [], tickets: [] } as const
@@ -67,15 +72,28 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
   // If the run has been replaced meanwhile, these may be the children of the new one.
   if (listed.length > 0 && ((await queue.erasure.current(id))?.beganMs ?? 0) > beganMs)
     return inspectJob(queue, candidate)
+  const isEvent = queue.name === EVENTS_QUEUE
   const relays = listed.flatMap(({ relay: one }) =>
     one ? { queue_name: queue.name, job_id: one, relay: one } : [],
   )
   return {
     beganMs,
     stage: stageOf(queue, job),
-    descendants: distinct([...listed, ...relays]),
+    descendants: distinct([...listed, ...relays, ...(isEvent ? [] : collectorOf(id))]),
     tickets: history.tickets,
+    ...(isEvent && { expected: expectedBy(job) }),
   }
+}
+
+/** The collector of a debounce or a batch keeps a copy of its run's input. */
+function collectorOf(runId: string): JobReference[] {
+  return COLLECTOR_ID.test(runId) ? [{ queue_name: EVENTS_QUEUE, job_id: runId }] : []
+}
+
+function expectedBy({ message }: StoredJob): JobReference[] {
+  const text = message?.options.headers?.[EVENT_RUN_HEADER]
+  const run = text === undefined ? undefined : (JSON.parse(text) as JobReference)
+  return run === undefined ? [] : [run, ...collectorOf(run.job_id)]
 }
 
 /** A dead letter can outlive the record of its job. */

@@ -12,6 +12,7 @@ import {
   isOpenJob,
   JOB_PLACE_MAX,
   JOB_STEPS_MAX,
+  SCHEDULED_HEADER,
   type Tags,
 } from '../../wire/index.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
@@ -21,7 +22,7 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { listJobs } from '../jobs/job-inspection.ts'
-import { laneOf, shortDigest, TOPICS } from './event-jobs.ts'
+import { groupOf, laneOf, runIdOf, TOPICS } from './event-jobs.ts'
 import {
   cancellationReason,
   type DeliveredEvent,
@@ -101,7 +102,7 @@ export class Collectors {
     const { maxMs = 0, quietMs = maxMs } = { ...event.starts?.batch, ...event.starts?.debounce }
     const { submittedMs = 0 } = (await this.#queue.jobs.stored(jobId)) ?? {}
     return {
-      id: groupOf(event) + shortDigest(event.origin.id),
+      id: runIdOf(event),
       count: 1,
       characters: encodeJson(event.data).length,
       quietAt: (submittedMs + quietMs) / 1000,
@@ -160,7 +161,10 @@ export class Collectors {
     const last = inputs.at(-1)
     if (last === undefined) return []
     const data = last.starts?.batch ? inputs.map((one) => one.data) : last.data
-    const started = await this.#runs.start({ ...last, data }, id)
+    // An erasure judges the run by the time of its oldest data.
+    const givenMs = inputs[0]?.headers[SCHEDULED_HEADER]
+    const headers = { ...last.headers, ...(givenMs && { [SCHEDULED_HEADER]: givenMs }) }
+    const started = await this.#runs.start({ ...last, data, headers }, id)
     for (const event of events) if (event.signals) await this.#runs.signal(event, id)
     return [started]
   }
@@ -188,16 +192,6 @@ export class Collectors {
     const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload: null, options })
     if (sent.error_message !== null) throw new Error(sent.error_message)
   }
-}
-
-/**
- * Events with different tags never share a run, because each run has one encryption key, and an
- * erasure finds its data by its tags.
- */
-function groupOf(event: DeliveredEvent): string {
-  const { origin, starts, tags } = event
-  const digest = shortDigest([laneOf(event), origin.name, starts, tags])
-  return `${starts?.batch ? 'batch' : 'debounce'}-${digest.slice(0, 16)}-`
 }
 
 function countMaxOf({ starts }: DeliveredEvent): number {

@@ -6,7 +6,9 @@ import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
+  EVENT_RUN_HEADER,
   EVENTS_QUEUE,
+  SCHEDULED_HEADER,
   type EventOrigin,
   type EventOutcome,
   eventOriginIn,
@@ -50,7 +52,7 @@ export const EVENTS_CONFIG: Partial<QueueConfig> = {
 const RUNNING_MAX = 256
 const EXTENSIONS_PER_TIMEOUT = 3
 const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
-const PASSED_HEADERS = [EVENT_HEADER, 'baggage', 'traceparent', 'tracestate']
+const PASSED_HEADERS = [EVENT_HEADER, EVENT_RUN_HEADER, 'baggage', 'traceparent', 'tracestate']
 
 export class EventDispatcher {
   readonly watch: EventWatch
@@ -177,6 +179,8 @@ export class EventDispatcher {
     const headers = Object.fromEntries(
       Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
     )
+    // Like a tick, the run holds data that the application has given earlier.
+    if (EVENT_RUN_HEADER in headers) headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
     const event = delivery && { ...delivery, origin, tags, headers }
     const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
     return { event: origin, effects: [...effects, ...skipped], others }

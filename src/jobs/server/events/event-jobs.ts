@@ -1,9 +1,11 @@
 /** Turns an event into the jobs that carry it to its workflows. It stores nothing. */
-import { encodeJson, ownerOfJob, RawJson } from '../../../core/wire/index.ts'
+import { encodeJson, ownerOfJob, RawJson, workflowQueue } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
+  EVENT_RUN_HEADER,
   EVENTS_QUEUE,
+  termsOf,
   type EventEffect,
   type EventOrigin,
   type OutgoingEvent,
@@ -29,6 +31,8 @@ export interface Delivery extends Pick<WorkflowTrigger, 'cancels' | 'signals' | 
   readonly starts?: Omit<TriggeredStart, 'where'> | undefined
   readonly data: unknown
 }
+
+type AddressedEvent = Delivery & { readonly origin: EventOrigin; readonly tags: Tags }
 
 /** The payload of a job of an event. */
 export interface EventPayload {
@@ -70,7 +74,10 @@ export function jobsOfEvent(
     topic: TOPICS.event,
     payload: new RawJson(encodeJson(payload)),
     options: jobOptions({
-      ...withTagsHeader(EVENTS_QUEUE, { headers, tags: { ...tags, ...more } }),
+      ...withTagsHeader(EVENTS_QUEUE, {
+        headers: { ...headers, ...runHeaderOf(event, payload.delivery) },
+        tags: { ...tags, ...more },
+      }),
       order_key: payload.delivery && isOrdered(payload.delivery) ? laneOf(payload.delivery) : null,
     }),
   })
@@ -84,6 +91,36 @@ export function jobsOfEvent(
 /** Returns the id of an event's first job, which is also the id of the runs that it starts. */
 export function idOfEvent({ id, name }: EventOrigin): string {
   return asId(`${name}~${id}`)
+}
+
+/** Returns the id of the run that an event starts, unless it joins an open debounce or batch. */
+export function runIdOf(event: AddressedEvent): string {
+  const { key = '', origin, signals, starts } = event
+  if (starts?.batch ?? starts?.debounce) return groupOf(event) + shortDigest(origin.id)
+  return signals ? key : idOfEvent(origin)
+}
+
+/**
+ * Returns how the ids of the collectors begin that an event can join. Events with different tags
+ * never share a run, because each run has one encryption key, and an erasure finds it by its tags.
+ */
+export function groupOf(event: AddressedEvent): string {
+  const { origin, starts, tags } = event
+  const digest = shortDigest([laneOf(event), origin.name, starts, termsOf(tags).sort()])
+  return `${starts?.batch ? 'batch' : 'debounce'}-${digest.slice(0, 16)}-`
+}
+
+function runHeaderOf(
+  origin: OutgoingEvent,
+  delivery: Delivery | undefined,
+): Record<string, string> {
+  const { tags } = origin
+  if (tags === undefined || delivery?.starts === undefined) return {}
+  const run = {
+    queue_name: workflowQueue(delivery.workflow),
+    job_id: runIdOf({ ...delivery, origin, tags }),
+  }
+  return { [EVENT_RUN_HEADER]: JSON.stringify(run) }
 }
 
 /** Names a workflow with a key. The events of one lane take effect one at a time, in order. */

@@ -126,6 +126,8 @@ export class TriggeredRuns {
         kwargs,
         CALL,
       )) as StartOrSignalAnswer
+      // The id of an erased run is refused for some minutes, and this event may be newer.
+      if (answer.error_code === 'id_taken') throw new Error(`${answer.error_message}`)
       const effect = answer.is_new ? 'started' : 'signalled'
       if (!answer.is_ending) return refusalIn(workflow, answer) ?? { workflow, effect, runId }
       await new Promise<void>((resolve) =>

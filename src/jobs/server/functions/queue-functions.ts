@@ -62,7 +62,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const { keys } = erasures.host
   const leases = new TriggerLeases({ env, queues, keys })
   service.add([
-    eventOperation(access, service.triggers, declareEvents),
+    eventOperation(env, access, service.triggers, declareEvents),
     triggerOperation(access, leases, declareEvents),
   ])
   const asked = (consumer: string) =>

@@ -1,6 +1,12 @@
 /** The operation with which an application sends events. */
 
-import { optionRules as is, type OptionRules, optionProblem } from '../../../core/base/index.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
+import {
+  type Env,
+  optionRules as is,
+  type OptionRules,
+  optionProblem,
+} from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import {
   encodeJson,
@@ -57,6 +63,7 @@ const RULES: OptionRules<OutgoingEvent> = {
 
 /** @param declareQueue It is undefined in a client that cannot create queues. */
 export function eventOperation(
+  env: Env,
   access: QueueAccess,
   table: TriggerTable,
   declareQueue?: () => Promise<unknown>,
@@ -81,31 +88,40 @@ export function eventOperation(
     }
   }
 
-  return operation('queue_event_send', ({ events, local_only: isLocal, prepare_only }, call) => {
-    const { user, viewerCluster } = call.caller
-    if (user !== undefined || viewerCluster !== access.clusterId)
-      throw new RpcError({
-        code: 403,
-        message: `only a service of cluster ${access.clusterId} can send its events`,
-      })
-    check(events)
-    return access.whenFound(EVENTS_QUEUE, call, async () => {
-      if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
-        if (declareQueue === undefined)
-          return { events: events.map(() => ({ job_id: null, is_new: true })) }
-        await declareQueue()
-      }
-      const run = (queue: Queue) => send(queue, events, call, { prepares: prepare_only })
-      return access.at(
-        EVENTS_QUEUE,
-        isLocal,
-        call,
-        () => ({ events, prepare_only }),
-        run,
-        access.clusterId,
-      )
-    }) as Promise<unknown>
-  })
+  return operation(
+    'queue_event_send',
+    ({ events, local_only: isLocal, prepare_only, token }, call) => {
+      const { user, viewerCluster } = call.caller
+      if (user !== undefined || viewerCluster !== access.clusterId)
+        throw new RpcError({
+          code: 403,
+          message: `only a service of cluster ${access.clusterId} can send its events`,
+        })
+      check(events)
+      return access.whenFound(EVENTS_QUEUE, call, async () => {
+        if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
+          if (declareQueue === undefined)
+            return { events: events.map(() => ({ job_id: null, is_new: true })) }
+          await declareQueue()
+        }
+        if (token !== null)
+          await checkParentDelivery(env, access, {
+            queue_name: EVENTS_QUEUE,
+            job_id: `${events[0]?.name}`,
+            token,
+          })
+        const run = (queue: Queue) => send(queue, events, call, { prepares: prepare_only })
+        return access.at(
+          EVENTS_QUEUE,
+          isLocal,
+          call,
+          () => ({ events, prepare_only }),
+          run,
+          access.clusterId,
+        )
+      }) as Promise<unknown>
+    },
+  )
 }
 
 function plan(
