@@ -16,6 +16,7 @@ import { problemText } from './problem-texts.ts'
 import { messageOptionsOf, type SendToQueue } from './queue-sender.ts'
 import { refusedSend } from './refused-send.ts'
 import { isInsideHook } from './running-hooks.ts'
+import { insertPrepared, PREPARED_FOR } from './transactional-send.ts'
 
 /** An option of `submit`: a queue that does not exist is not created for the job. */
 export const MUST_EXIST = Symbol('must exist')
@@ -55,7 +56,8 @@ export class Jobs extends JobHandles {
   ): Promise<string> {
     const { after = [], messageId = null, onDependencyFailure: policy, topic = null } = options
     for (const job of after) checkJob('each job in the option after', job)
-    if (options.transaction !== undefined) return this.#submitInTransaction(queue, payload, options)
+    if (options.transaction !== undefined && !(FIRST_SIGNAL in options))
+      return this.#submitInTransaction(queue, payload, options)
     const kwargs = {
       queue_name: queue,
       payload: payload ?? null,
@@ -70,7 +72,7 @@ export class Jobs extends JobHandles {
       (messageId ?? topic ?? policy) === undefined &&
       after.length + Object.keys(kwargs.options).length === 0
     const answer = await (FIRST_SIGNAL in options
-      ? this.#startOrSignal(kwargs, options[FIRST_SIGNAL] as object)
+      ? this.#startOrSignal(kwargs, options[FIRST_SIGNAL] as object, options)
       : this.#submitter.submit(kwargs, isPlain))
     if (answer.error_message !== null) throw refusedSend(answer.error_message, answer.error_code)
     onAnswer?.(answer.is_new)
@@ -80,11 +82,23 @@ export class Jobs extends JobHandles {
   async #startOrSignal(
     { job_id, options, payload, queue_name }: Readonly<Record<string, unknown>>,
     signal: object,
+    { transaction }: SubmitOptions,
   ): Promise<ReceivedSubmitAnswer> {
+    const kwargs = { queue_name, job_id, payload, options, ...signal }
+    if (transaction) {
+      const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
+      const prepared = (await this.call(request, 'queue_job_prepare_start')) as ReceivedSubmitAnswer
+      if (prepared.error_message) return prepared
+      const state = await insertPrepared(transaction, 'signal_prepared', `${queue_name}`, prepared)
+      if (state === 'queued') return prepared
+      throw state === 'full'
+        ? refusedSend(problemText('run has too many signals', `${job_id}`))
+        : refusedSend(problemText('run was erased', `${job_id}`), 'id_taken')
+    }
     const { clock, random, timers } = this.env
     const is_from_hook = isInsideHook(`${queue_name}`, `${job_id}`)
     const request = {
-      kwargs: { queue_name, job_id, payload, options, is_from_hook, ...signal },
+      kwargs: { ...kwargs, is_from_hook },
       idempotent: true,
     }
     const endMs = clock.monotonic() + ENDING_MS_MAX

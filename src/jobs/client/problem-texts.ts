@@ -88,6 +88,10 @@ const TEXTS = {
   'message is not a run': () => 'this message is not a run; use workflows.start instead of send',
   'run has too many signals': (run: string) =>
     `run ${run} already has ${JOB_STEPS_MAX} signals: let it continue as a new run`,
+  'run was erased': (run: string) =>
+    `run ${run} has been erased, so its id cannot be used yet: choose another id`,
+  'repeat the transaction': () =>
+    'another transaction has used the same ids or keys in another order; roll back, and repeat the transaction',
   'node is too old for startOrSignal': (queue: string) =>
     `startOrSignal needs nodes of release 0.6.0 or later that have ${queue}: upgrade them, or use start and signal`,
   'signal is not sent to a run that is ending': (run: string, limit: number) =>

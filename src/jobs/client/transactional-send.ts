@@ -145,11 +145,21 @@ export async function insertPrepared(
       ELSE 'outside'
     END AS answer`
   const values = [transactionId, transactionId, allowedState, queueId, row]
-  const answer = await transaction.ask(statement.split('?'), values)
+  const answer = await transaction.ask(statement.split('?'), values).catch(explainDeadlock)
   if (answer === 'outside') throw new InvalidOptionError(problemText('not in a transaction', queue))
   if (answer === undefined)
     throw new QueueNotInDatabaseError(queue, problemText('queue is not found'))
   return JSON.parse(answer)
+}
+
+/**
+ * The error keeps its class and its code, by which applications repeat transactions. Drizzle has
+ * PostgreSQL's code in the cause, and Prisma has it in the message.
+ */
+function explainDeadlock(error: Error & { code?: string; cause?: { code?: string } }): never {
+  if (/\b40P01\b/.test(`${error?.code} ${error?.cause?.code ?? error?.message}`))
+    Reflect.set(error, 'message', `${error.message}: ${problemText('repeat the transaction')}`)
+  throw error
 }
 
 /**

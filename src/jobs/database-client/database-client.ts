@@ -34,7 +34,7 @@ import { QUEUE_WAIT_SECONDS_MAX } from '../wire/index.ts'
 import { callError, rethrowSendError } from './errors.ts'
 
 const HANDS_OVER =
-  /_(?:send|submit|many|signal|request|cancel|retry|fork|schedule|resume|trigger|backfill|erase)$/
+  /_(?:send|submit|many|start|signal|request|cancel|retry|fork|schedule|resume|trigger|backfill|erase)$/
 const CALLS_MAX = 10_000
 /** `startOrSignal` validates its signal, and then its input. */
 const SCHEMAS_PER_CALL_MAX = 2

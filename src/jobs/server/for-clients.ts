@@ -17,6 +17,7 @@ import { QueueRegistry } from './registry/queue-registry.ts'
 import type { DirectValues } from './service/direct-values.ts'
 import { erasureOperation } from './service/erasure-operations.ts'
 import { JobService } from './service/job-service.ts'
+import { followStarts } from './jobs/committed-starts.ts'
 
 /** The functions that a client may call. Those that add messages must know the queue's size. */
 const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
@@ -26,6 +27,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_submit', 'adds'],
   ['queue_job_submit_many', 'adds'],
   ['queue_job_start_or_signal', 'adds'],
+  ['queue_job_prepare_start', 'adds'],
   ['queue_job_retry', 'adds'],
   ['queue_job_signal', 'other'],
   ['queue_job_prepare_signal', 'other'],
@@ -60,6 +62,8 @@ export class ClientQueues {
   readonly #erasures: Erasures
   /** The releases of blocked jobs that are under way. */
   readonly #releases = new Set<Promise<void>>()
+  /** The committed starts that calls have come across, and that are being carried out. */
+  readonly #starts = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
   constructor(env: Env, store: ClientStore, { defaults, keyring }: ClientQueuesOptions) {
@@ -90,8 +94,13 @@ export class ClientQueues {
     this.#store = store
     this.#catalog = catalog
     queues.observe({
-      created: (queue) =>
-        queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id)),
+      created: (queue) => {
+        queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id))
+        followStarts(env, queue, (work) => {
+          this.#starts.add(work)
+          void work.then(() => this.#starts.delete(work))
+        })
+      },
       removed: (queue) => this.service.jobs.outputs.forget(queue),
     })
   }
@@ -108,6 +117,7 @@ export class ClientQueues {
 
   /** Waits for the work that the calls so far have caused. */
   async finish(): Promise<void> {
+    await Promise.all(this.#starts)
     await Promise.all(this.#releases)
     await this.service.jobs.holdsReleased()
     await this.#store.wakes.sent()

@@ -87,6 +87,7 @@ export const queueSystem: SystemDefinition<QueueApi, QueueSystemSnapshot> = {
     queue_job_details: ['queue_job_export'],
     queue_job_status: ['queue_job_output'],
     queue_job_signal: ['queue_job_prepare_signal'],
+    queue_job_start_or_signal: ['queue_job_prepare_start'],
     queue_job_submit: ['queue_job_output', 'queue_job_status', 'queue_job_submit_many'],
   },
   whereNone:

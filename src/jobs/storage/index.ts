@@ -37,6 +37,7 @@ export { sentMsOf } from './message-id.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
+export type { PendingStart } from './postgres/pending-starts.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
 export type { OpenRows } from './postgres/open-work.ts'
 export type {

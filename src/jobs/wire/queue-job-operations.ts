@@ -466,6 +466,16 @@ export const JOB_OPERATIONS = {
     },
     output: output<RequestReport>(),
   },
+  queue_job_prepare_start: {
+    summary:
+      'Checks a call of queue_job_start_or_signal, and stores nothing. The caller passes queue_id and row to mpreg.signal_prepared() within its own transaction.',
+    input: {
+      ...signal,
+      payload: optional<unknown>('Any', 'the input of a new run', null),
+      options,
+    },
+    output: output<object>(),
+  },
   queue_job_prepare_signal: {
     summary:
       'Checks a signal, and stores nothing. The caller passes queue_id and row to mpreg.signal_prepared() within its own transaction.',

@@ -54,6 +54,7 @@ const RULES = {
     signal: is.text,
     value: is.anything,
     signalId: is.text,
+    transaction,
   } satisfies OptionRules<StartOrSignalOptions>,
   'workflows.schedule': {
     cron: is.text,

@@ -95,7 +95,7 @@ export interface WorkflowScheduleOptions<Input = unknown>
 
 /** The options that `startOrSignal` shares with `start` apply only to a run that it begins. */
 export interface StartOrSignalOptions<Name = string, Value = unknown>
-  extends Omit<StartOptions, 'id' | 'transaction'> {
+  extends Omit<StartOptions, 'id'> {
   readonly id: string
   readonly signal: Name
   readonly value: Value

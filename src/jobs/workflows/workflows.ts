@@ -91,9 +91,11 @@ export class ClientWorkflows implements WorkflowClient {
       id: messageId,
       signal,
       signalId = this.#newSignalId(),
-      value: given,
+      value: original,
       ...others
-    } = copyValue(options)
+    } = withPinnedTransaction(options)
+    const given = copyValue(original)
+    const ofRun = copyValue(others, KEEP_INSTANCES)
     const kept = copyValue(input)
     const { checks } = this.#client
     checkName('the option signal of startOrSignal', signal)
@@ -102,7 +104,7 @@ export class ClientWorkflows implements WorkflowClient {
       : given)
     const first = { name: signal, value: value ?? null, signal_id: signalId }
     return this.#submit(name, kept, {
-      ...others,
+      ...ofRun,
       messageId,
       [FIRST_SIGNAL]: first,
     } as SubmitOptions)

@@ -69,6 +69,8 @@ export class ErasureSteps {
   async unschedule(queue: Queue, { isDryRun, tags }: Pick<TagSelection, 'isDryRun' | 'tags'>) {
     const names = await (queue.erasure.taggedSchedules?.(tags) ?? this.#ownSchedules(queue, tags))
     if (!isDryRun) for (const name of names) await this.#queues.unschedule(queue.name, name)
+    // Like a schedule, a committed start would add a run after the search for runs.
+    if (!isDryRun) await queue.erasure.jobs.signals.outbox?.dropTagged(tags)
     return names.length
   }
 

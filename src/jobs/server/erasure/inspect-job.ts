@@ -53,7 +53,8 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
   const { jobs } = queue.erasure
   const { job_id: id, original, relay, tags = {} } = candidate
   const job = await queue.erasure.current(id)
-  if (job === undefined) return inspectLetter(queue, candidate)
+  if (job === undefined)
+    return (await inspectLetter(queue, candidate)) ?? inspectStart(queue, candidate)
   const { beganMs } = job
   if (beganMs > untilMsOf(candidate, job.message) || !hasTags(job.tags, tags)) return null
   if (id.startsWith(JOB_RELAY_PREFIX)) return { ...LEAF, beganMs }
@@ -91,6 +92,16 @@ async function inspectLetter(queue: Queue, candidate: Candidate): Promise<Inspec
   const { [FORK_HEADER]: fork, [JOB_WAITER_HEADER]: waiter } = headers
   if ((relay && relayIn(waiter) !== relay) || (original && fork !== id)) return null
   return { ...LEAF, beganMs }
+}
+
+/** A run that a transaction has started may still be in the outbox. */
+async function inspectStart(
+  { erasure }: Queue,
+  candidate: Candidate,
+): Promise<InspectedJob | null> {
+  const { job_id: id, original, relay, tags, untilMs = Number.POSITIVE_INFINITY } = candidate
+  const start = original || relay || tags ? undefined : await erasure.jobs.signals.outbox?.first(id)
+  return start && start.sentMs <= untilMs ? { ...LEAF, beganMs: start.sentMs } : null
 }
 
 function untilMsOf(

@@ -158,6 +158,7 @@ export class JobReports {
         const awaited = reports.filter((report) => endsWait(report, request))
         if (awaited.length > 0 || isOver) return awaited
         await changed.promise
+        if (queue.jobs.signals.outbox?.isInUse) passed.clear()
         if (passed.size > 0) return await this.#withEndTimes(queue, [...passed.values()], request)
       }
       return []

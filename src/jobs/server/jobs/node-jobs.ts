@@ -49,6 +49,7 @@ import { JobReports } from './job-reports.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
+import { followStarts } from './committed-starts.ts'
 
 export interface Submission {
   /** The job's id, or null to generate one. */
@@ -188,6 +189,7 @@ export class NodeJobs {
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
     reportUnusedSignals(this.#env, queue)
+    followStarts(this.#env, queue)
   }
 
   /** Does now what the sweeps of a queue would do in the next seconds. */

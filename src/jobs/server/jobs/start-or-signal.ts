@@ -34,6 +34,8 @@ export interface StartingSignal {
   readonly options: QueueSendOptions
   /** Whether the caller is the hook of the ended run, which must not wait for itself. */
   readonly isFromHook: boolean
+  /** A committed call was checked when it was prepared, and can no longer be refused. */
+  readonly isCommitted?: boolean | undefined
   /** The work that sends the signal, for the measurements. */
   readonly caller?: string | undefined
 }
@@ -67,7 +69,7 @@ export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
-  { caller, isFromHook, options: asked, payload, signal: given }: StartingSignal,
+  { caller, isCommitted, isFromHook, options: asked, payload, signal: given }: StartingSignal,
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
   const options = withTagsHeader(name, asked)
@@ -93,7 +95,9 @@ export async function startOrSignal(
     [RUN_INSTANCE_HEADER]: repeatKey,
   }
   const all = jobOptions({ ...options, headers })
-  const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
+  const refusal = isCommitted
+    ? undefined
+    : await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined) {
     // The key may be full because another sender has just begun this very run.
     const again = await jobs.signals.add(id, signal, 'sender', caller)

@@ -63,6 +63,7 @@ import { stepOperations } from './step-operations.ts'
 /** A caller of another cluster needs the right to `queue_send` for these too. */
 const FOR_SENDERS: ReadonlySet<QueueOperationName> = new Set([
   'queue_job_fork',
+  'queue_job_prepare_start',
   'queue_job_start_or_signal',
   'queue_job_submit',
   'queue_job_submit_many',

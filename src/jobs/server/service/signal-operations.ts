@@ -28,6 +28,7 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import { APPEARING_MS, checkPlaces, notFound } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
 import { operation, operationAtQueue, parsed } from './operation.ts'
+import { applyStarts, prepareStart } from '../jobs/committed-starts.ts'
 
 const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
@@ -42,6 +43,7 @@ export function signalOperations(
   return [
     signalOperation(access, jobs, deps.host.env),
     startOrSignalOperation(access, jobs, deps),
+    prepareStartOperation(access, jobs, deps),
     requestOperation(access, jobs),
     operationAtQueue(
       access,
@@ -147,6 +149,8 @@ function startOrSignalOperation(
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
         const ofRun = parsed(options) ?? {}
         jobs.priorities.check(queue, ofRun)
+        // The starts that are ahead of this call may be waiting for the hook that makes it.
+        if (input.is_from_hook) await applyStarts(deps.host.env, queue, id, { isFromHook: true })
         const answer = await startOrSignal(deps.host.env, queue, id, {
           signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
           payload,
@@ -160,6 +164,30 @@ function startOrSignalOperation(
         if (answer.is_new) deps.meters?.runs.started(queueName, id, originOf(call))
         return answer
       })
+    },
+    { raw: true },
+  )
+}
+
+function prepareStartOperation(
+  access: QueueAccess,
+  jobs: NodeJobs,
+  { host, meters }: JobServiceDeps,
+): Operation {
+  return operationAtQueue(
+    access,
+    'queue_job_prepare_start',
+    (queue, input, call) => {
+      const { job_id: id, name, signal_id: key } = input
+      checkPlaces(queue.name, id, {})
+      const payload = rawOf(input.payload)
+      const value = checkedSignal(input, payload.text.length)
+      const options = parsed(input.options) ?? {}
+      jobs.priorities.check(queue, options)
+      if (queue.shared !== undefined)
+        meters?.runs.signalled(queue.name, name, undefined, originOf(call)?.caller)
+      const signal = { key: key ?? jobs.newId(), name: name.toWellFormed(), value }
+      return prepareStart(host.env, queue, id, { signal, payload, options })
     },
     { raw: true },
   )

@@ -6,6 +6,7 @@ import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
 import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { PostgresPendingStarts } from './pending-starts.ts'
 
 export interface NewJobSignal {
   /** A job takes one signal under each key, so a sender can repeat it. */
@@ -15,6 +16,8 @@ export interface NewJobSignal {
   readonly value: string
   /** The member `start` of the signal's record, as JSON text. */
   readonly start?: string | undefined
+  /** Set for a committed start. It begins a run only while the outbox has this row. */
+  readonly outboxPlace?: string | undefined
 }
 
 interface Signalling extends NewJobSignal {
@@ -49,10 +52,21 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
+const OUTBOX_ROW =
+  'mpreg.pending_signal WHERE queue = @queue AND job = @id AND id = @outboxPlace::bigint'
+
+/**
+ * A run from the outbox counts as submitted when its transaction sent it. An erasure that follows
+ * the commit therefore either deletes the row or finds the run.
+ */
 const BEGIN_JOB = `
   SELECT CASE
+    WHEN @outboxPlace::bigint IS NOT NULL AND NOT EXISTS (SELECT FROM ${OUTBOX_ROW} FOR KEY SHARE) THEN false
     WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
       @key, @name, @value, @start, @inherited::text[]) THEN false
+    WHEN @outboxPlace::bigint IS NOT NULL AND NOT mpreg.backdate_job(@queue, @id, greatest(
+      (SELECT to_timestamp((prepared->>'at')::float8) FROM ${OUTBOX_ROW}),
+      (SELECT submitted + interval '1 ms' FROM mpreg.job WHERE queue = @queue AND name = @id))) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
   END AS "isBegun"`
@@ -73,11 +87,13 @@ const replaceWithTags = statement<Signalling & NewRun, { isBegun: boolean }>(`
   SELECT * FROM begun`)
 
 export class PostgresJobSignals {
+  readonly starts: PostgresPendingStarts
   readonly #query: Query
   readonly #lateListeners = new Map<number, (id: string) => void>()
 
   constructor(query: Query) {
     this.#query = query
+    this.starts = new PostgresPendingStarts(query)
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {

@@ -2,7 +2,7 @@
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_HOLD_SECONDS, type JobPart, type JobPartSize, type ScannedJob } from '../job-table.ts'
-import { DELIVERED_AT, isClaimed } from './functions/fragments.ts'
+import { DELIVERED_AT, IS_START, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import { isJob } from './older-rows.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
@@ -32,6 +32,8 @@ export interface PostgresJob {
    * For a blocked job, a JSON list of the names of the parts that hold outcomes of dependencies.
    */
   readonly outcomes: string | null
+  /** Set if a committed `startOrSignal` has yet to reach this id. There may then be no job. */
+  readonly isStarting: true | null
 }
 
 export interface PostgresScannedJob extends Omit<ScannedJob, 'tags'>, Pick<PostgresJob, 'reason'> {
@@ -87,7 +89,7 @@ const STATE = `CASE WHEN j.state <> 'queued' THEN j.state
   WHEN m.consumers IS NULL THEN 'waiting' ELSE 'running' END`
 const ATTEMPTS = 'coalesce(m.attempt, j.attempts)'
 /** The time tells an end from an equal one before a retry, or of an earlier run with this id. */
-const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count, j.signals, j.ended)`
+const VERSION = `concat_ws(' ', ${STATE}, ${ATTEMPTS}, j.progress_count, j.signals, j.ended, outbox.has_start)`
 const STARTED = `coalesce(j.started,
   mpreg.delivered_at(m.due, m.consumers, m.pulled_for, m.pushed_for))`
 /**
@@ -114,13 +116,13 @@ const partsOf = (queue: string, id: string) => `(
 
 /**
  * Reads jobs. A job is omitted if its version equals the version passed for it. The row for a
- * missing job has a null id.
+ * missing job has a null id. The outbox is searched for each job only if it has any rows.
  */
 export const readJobs = statement<
   { queues: number[]; ids: string[]; versions: (string | null)[] },
   PostgresJob & { readonly place: number }
 >(`
-  SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id,
+  SELECT place, ${STATE} AS state, ${VERSION} AS version, j.name AS id, outbox.has_start AS "isStarting",
          ${milliseconds('j.ended')} AS "sinceMs",
          ${ATTEMPTS} AS attempts, to_json(j.progress)::text AS progress,
          j.progress_count AS "progressCount", j.signals, j.result, j.error, j.reason, j.after,
@@ -132,6 +134,12 @@ export const readJobs = statement<
   LEFT JOIN LATERAL (
     SELECT * FROM mpreg.job WHERE queue = wanted.queue AND name = wanted.name LIMIT 1) j ON true
   ${WITH_MESSAGE}
+  LEFT JOIN LATERAL (
+    SELECT true AS has_start FROM mpreg.pending_signal p
+    WHERE (SELECT true FROM mpreg.pending_signal WHERE queue = ANY (@queues::integer[]) LIMIT 1)
+      AND queue = wanted.queue AND job = wanted.name AND ${IS_START} AND NOT EXISTS (
+        SELECT FROM mpreg.job_part WHERE queue = p.queue AND job = p.job AND name = p.prepared->>'key' OFFSET 0)
+    LIMIT 1) outbox ON true
   WHERE wanted.version IS DISTINCT FROM ${VERSION}`)
 
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`

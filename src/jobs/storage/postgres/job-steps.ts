@@ -16,10 +16,11 @@ import {
   type StoredWait,
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
-import { DEADLINE, isClaimed } from './functions/fragments.ts'
+import { DEADLINE, IS_START, isClaimed } from './functions/fragments.ts'
 import type { PostgresJobSignals } from './job-signals.ts'
 import { batchOf, column, jsonTexts } from './statements/batches.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
+import { deliverSignals } from './pending-starts.ts'
 
 interface OneJob {
   readonly queue: number
@@ -172,35 +173,43 @@ const suspendJobs = statement<Columns, Suspended>(`
 
 /**
  * It also delivers the signals of committed transactions, and finds the runs that are overdue. The
- * rows with `dueInMs` tell when it is needed next.
+ * rows with `dueInMs` tell when it is needed next. Starts are chosen at random, so that those which
+ * have to wait cannot hide the others.
  */
 const resumeDue = statement<
   { wakeFloor: number | null; followed: readonly number[] },
-  { queue: number; endedJob: string | null; overdueJob: string | null; dueInMs: number | null }
+  {
+    queue: number
+    endedJob: string | null
+    overdueJob: string | null
+    startingJob: string | null
+    dueInMs: number | null
+  }
 >(`
   WITH due AS MATERIALIZED (
     SELECT j FROM mpreg.job j WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND now()
     ORDER BY wake LIMIT ${WOKEN_AT_ONCE} FOR NO KEY UPDATE SKIP LOCKED)
   SELECT (j).queue, nullif(mpreg.resume_job(j)::text, '') AS "endedJob", NULL AS "overdueJob",
-    NULL::float8 AS "dueInMs"
+    NULL AS "startingJob", NULL::float8 AS "dueInMs"
   FROM due
   UNION ALL
-  SELECT to_queue, ended_job, NULL, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
+  SELECT to_queue, ended_job, NULL, NULL, NULL FROM mpreg.deliver_signals(${WOKEN_AT_ONCE})
   UNION ALL
-  SELECT of_queue, NULL, job_id, NULL FROM mpreg.take_overdue_in(@followed::integer[], ${OVERDUE_AT_ONCE})
+  SELECT of_queue, NULL, job_id, NULL, NULL FROM mpreg.take_overdue_in(@followed::integer[], ${OVERDUE_AT_ONCE})
+  UNION ALL (
+    SELECT queue, NULL, NULL, job, NULL FROM mpreg.pending_signal
+    WHERE queue = ANY (@followed::integer[]) AND ${IS_START}
+    GROUP BY queue, job ORDER BY random() LIMIT ${WOKEN_AT_ONCE})
   UNION ALL ${nextDue('wake', "state = 'suspended'")}
   UNION ALL ${nextDue('deadline', 'ended IS NULL')}`)
 
 function nextDue(time: string, isWaiting: string): string {
   return `(
-    SELECT queue, NULL, NULL, 1000 * date_part('epoch', ${time} - clock_timestamp()) FROM mpreg.job
+    SELECT queue, NULL, NULL, NULL, 1000 * date_part('epoch', ${time} - clock_timestamp()) FROM mpreg.job
     WHERE ${isWaiting} AND ${time} > now() AND ${time} <= now() + interval '${DUE_SOON_MS} ms'
       AND queue - 0 = ANY (@followed::integer[])
     ORDER BY ${time} LIMIT 1)`
 }
-
-const deliverSignals = statement<OneJob>(`
-  SELECT mpreg.deliver_signals_of(@queue, @id)::text`)
 
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
@@ -254,7 +263,8 @@ export class PostgresJobSteps {
     run: async (calls) => {
       const followed = [...this.#onDue.keys()]
       const rows = await resumeDue(this.#query, { ...this.#cursors.bounds, followed })
-      for (const { dueInMs, endedJob, overdueJob, queue } of rows) {
+      for (const { dueInMs, endedJob, overdueJob, queue, startingJob } of rows) {
+        if (startingJob !== null) this.#signals.starts.found(queue, startingJob)
         if (endedJob !== null) this.#signals.cameLate(queue, endedJob)
         if (overdueJob !== null) void this.#onOverdue.get(queue)?.(overdueJob)
         if (dueInMs !== null) this.#onDue.get(queue)?.dueIn(dueInMs)

@@ -255,7 +255,7 @@ export class PostgresJobTables {
       ids.map(() => {
         const row = byPlace.get(++place)
         if (row === undefined) return 'unchanged'
-        return row.id === null ? undefined : row
+        return row.id === null && !row.isStarting ? undefined : row
       }),
     )
   }

@@ -104,7 +104,11 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     const jobs = await this.#store.read(this.#queue.number, ids)
-    return ids.map((id, at) => reportOf(id, jobs[at] as PostgresJob | undefined))
+    return ids.map((id, at) => {
+      const job = jobs[at] as PostgresJob | undefined
+      if (job?.isStarting) this.signals.outbox.found(id)
+      return reportOf(id, job)
+    })
   }
 
   followOverdue(listener: (id: string) => Promise<void>): Cancel {
@@ -112,7 +116,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   }
 
   recentlyEnded(ids: readonly string[]): JobReport[] | undefined {
-    return this.#queue.recent.completedAmong(ids)
+    return this.signals.outbox.isInUse ? undefined : this.#queue.recent.completedAmong(ids)
   }
 
   watch(ids: readonly string[], listener: JobWatcher): Cancel {
@@ -389,6 +393,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   close(): void {
     this.signals.stop()
+    this.signals.outbox.stop()
     this.steps.close()
     this.#watchers.notifyAll()
   }
@@ -432,6 +437,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
 function reportOf(id: string, job: PostgresJob | undefined): JobReport {
   if (job === undefined) return jobReport(id, 'unknown')
+  if (job.isStarting && (job.id === null || job.sinceMs !== null)) return jobReport(id, 'waiting')
   const { after, outcomes, progress, state } = job
   return jobReport(id, state as JobReport['state'], {
     ...job,

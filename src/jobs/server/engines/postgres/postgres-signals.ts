@@ -14,6 +14,7 @@ import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import { unlessErased } from './postgres-erasure.ts'
 import type { PostgresStepsQueue } from './postgres-steps.ts'
+import { PostgresOutbox } from './postgres-outbox.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
 export interface SignalledJobs {
@@ -30,6 +31,7 @@ export class PostgresSignals implements SignalStore {
   readonly #jobs: SignalledJobs
   #onEnded: ((id: string) => void) | undefined
   readonly stop: Cancel
+  readonly outbox: PostgresOutbox
 
   constructor(
     state: QueueState,
@@ -41,6 +43,7 @@ export class PostgresSignals implements SignalStore {
     this.#store = store
     this.#queue = queue
     this.#jobs = jobs
+    this.outbox = new PostgresOutbox(state.env.clock, store.signals.starts, queue)
     this.stop = store.signals.followLate(queue.number, (id) => this.ended(id))
   }
 
@@ -62,6 +65,8 @@ export class PostgresSignals implements SignalStore {
         wait ? JSON.parse(wait) : undefined,
         caller,
       )
+    // This is the answer to a signal that must wait for a committed start.
+    if (outcome === 'ending' && state === 'blocked') this.outbox.found(id)
     // The worker of a running job watches for signals.
     if (state === 'suspended' || state === 'queued') this.#queue.changed()
     return {

@@ -22,6 +22,7 @@ import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 
 export function encryptedJobs(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): JobStore {
   return overriding(jobs, {
@@ -165,8 +166,17 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   const { signals } = jobs
   const order = new InOrder()
   /** If no job can take the signal, the engine is not asked: a new run may have another key. */
-  async function prepare(id: string, signal: NewJobSignal): Promise<NewJobSignal | Signalled> {
-    const job = await jobs.stored(id)
+  async function prepare(
+    id: string,
+    signal: NewJobSignal,
+    origin: SignalOrigin,
+  ): Promise<NewJobSignal | Signalled> {
+    let job = await jobs.stored(id)
+    if (signals.outbox && origin !== 'node' && (job === undefined || needsNoInput(job))) {
+      if (await signals.outbox.holdsUp(id, signal)) return { outcome: 'ending', state: 'blocked' }
+      // A start may have left the outbox between the two reads.
+      job = await jobs.stored(id)
+    }
     if (job === undefined) return { outcome: 'refused', state: 'unknown' }
     if (!needsNoInput(job))
       return keys.encryptWith(keys.of(id, job), id, signal, (encrypter) => encrypter.signal(signal))
@@ -176,7 +186,7 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   }
   return overriding(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(id, prepare(id, signal), (ready) =>
+      order.pass(id, prepare(id, signal, others[0]), (ready) =>
         'outcome' in ready ? ready : signals.add(id, ready, ...others),
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),

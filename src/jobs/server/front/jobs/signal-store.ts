@@ -2,8 +2,8 @@
  * Stores the signals of jobs, by the rules in job-life-cycle.ts. local-signals.ts and
  * postgres-signals.ts implement the store.
  */
-import type { NewJobSignal } from '../../../storage/index.ts'
-import type { Closing, JobState } from '../../../wire/index.ts'
+import type { NewJobSignal, PendingStart } from '../../../storage/index.ts'
+import type { Closing, JobState, Tags } from '../../../wire/index.ts'
 import type { SignalOrigin, SignalOutcome } from './job-life-cycle.ts'
 import type { StepClaim } from './step-store.ts'
 import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
@@ -21,8 +21,27 @@ export interface Predecessor {
   readonly signals: readonly string[]
 }
 
+/** The calls of `startOrSignal` that transactions have committed. See committed-starts.ts. */
+export interface StartOutbox {
+  /** Whether it was used lately. The notice of a run's end may then be outdated by a start. */
+  readonly isInUse: boolean
+  noteUse(): void
+  /** Gives the open run what it can take, and returns the first start that is left. */
+  next(id: string): Promise<PendingStart | undefined>
+  /** Unlike `next`, it changes nothing. */
+  first(id: string): Promise<PendingStart | undefined>
+  /** Returns whether a start must come before this signal. */
+  holdsUp(id: string, signal: NewJobSignal): Promise<boolean>
+  drop(id: string, start: PendingStart): Promise<void>
+  dropTagged(tags: Tags): Promise<void>
+  /** Calls the listener with each id that may have a start. An outbox has one listener. */
+  follow(listener: (id: string) => void): void
+}
+
 /** Promises reject with StorageError, and resolve once their change is durable. */
 export interface SignalStore {
+  /** Only a queue in PostgreSQL has it. */
+  readonly outbox?: StartOutbox | undefined
   /**
    * Adds a signal, and resumes the job if it is suspended. A run that is being cancelled takes no
    * signal with `start`, because that is meant for the next run.

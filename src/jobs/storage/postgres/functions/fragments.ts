@@ -57,3 +57,6 @@ export const BY_LOOKUP =
 export const DEADLINE = `CASE WHEN m.job_facts ? 'timeoutMs' THEN (
         SELECT run.deadline FROM mpreg.job run WHERE run.queue = m.queue AND run.name = m.name
           AND run.slot_stage IS DISTINCT FROM 'cancelling') END`
+
+/** Whether a row of `mpreg.pending_signal` comes from `startOrSignal`. */
+export const IS_START = "prepared->'run' IS NOT NULL"

@@ -1,12 +1,24 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
 
-import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
+import { ENCRYPTED_HEADER, ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 import { isEncrypted, REFUSE_OLDER_WRITER } from '../older-rows.ts'
+import { IS_START } from './fragments.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
 const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '${AGES.round}')`
+
+/**
+ * Whether a committed `startOrSignal` must come before the signal with this key. After a minute it
+ * no longer holds up others, because there may be no process that can begin its run.
+ */
+export const isBehindStart = (queue: string, id: string, key: string): string => `(
+      SELECT prepared->>'key' <> ${key} AND (prepared->>'at')::float8 > date_part('epoch', now()) - 60
+      FROM mpreg.pending_signal WHERE queue = ${queue} AND job = ${id} AND ${IS_START} ORDER BY id LIMIT 1)`
+
+const INTO_OUTBOX = `INSERT INTO mpreg.pending_signal (queue, job, prepared) VALUES (to_queue, job_id,
+    format('%s,"at":%s}', left(rtrim(prepared::text), -1), extract(epoch FROM clock_timestamp()))::json)`
 
 export const SIGNAL_FUNCTIONS = `
 -- Adds a signal to a job, and resumes the job if it is suspended. "origin" is a SignalOrigin, and "start"
@@ -66,6 +78,11 @@ BEGIN
     -- The signals for a run that has ended are left to the poll, which reports them.
     PERFORM mpreg.deliver_signals_of(of_queue, job_id) FROM mpreg.job
     WHERE queue = of_queue AND name = job_id AND ended IS NULL;
+    IF origin <> 'node' AND ${isBehindStart('of_queue', 'job_id', 'signal_key')} THEN
+      outcome := 'ending';
+      state := 'blocked';
+      RETURN;
+    END IF;
   END IF;
   SELECT * INTO outcome, state, wait
   FROM mpreg.store_signal(of_queue, job_id, signal_key, signal_name, payload, start, origin, max, NULL);
@@ -135,6 +152,14 @@ BEGIN
   RETURN true;
 END $$;
 
+-- This follows begin_job, as tag_job does.
+CREATE OR REPLACE FUNCTION mpreg.backdate_job(of_queue integer, job_id text, sent timestamptz) RETURNS boolean
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE mpreg.job SET submitted = sent WHERE queue = of_queue AND name = job_id;
+  RETURN FOUND;
+END $$;
+
 -- An application calls this function to signal a run inside its own transaction. The signal goes into an
 -- outbox, because add_signal would lock the run until the commit, and stall the statements that many runs
 -- share. The weak lock only keeps the run from closing, so that it does not end over this signal.
@@ -152,6 +177,20 @@ DECLARE
 BEGIN
   IF to_queue IS NULL THEN
     RETURN NULL;
+  END IF;
+  -- A startOrSignal needs no lock, because its run is chosen after the commit. Later signals follow it.
+  IF ${IS_START} OR EXISTS (
+    SELECT FROM mpreg.pending_signal p WHERE queue = to_queue AND job = job_id AND p.${IS_START})
+  THEN
+    IF EXISTS (SELECT FROM mpreg.fingerprint WHERE queue = to_queue AND text = 'erased ' || job_id AND ends > now()) THEN
+      RETURN '"removed"';
+    ELSIF EXISTS (SELECT FROM mpreg.job_part WHERE queue = to_queue AND job = job_id AND name = prepared->>'key') THEN
+      RETURN '"queued"';
+    ELSIF (SELECT ended IS NULL AND signals >= (prepared->>'max')::integer FROM mpreg.job WHERE queue = to_queue AND name = job_id) THEN
+      RETURN '"full"';
+    END IF;
+    ${INTO_OUTBOX};
+    RETURN '"queued"';
   END IF;
   PERFORM FROM mpreg.job WHERE queue = to_queue AND name = job_id FOR KEY SHARE;
   LOOP
@@ -177,36 +216,55 @@ BEGIN
   ELSIF j.signals >= (prepared->>'max')::integer THEN
     RETURN '"full"';
   END IF;
-  INSERT INTO mpreg.pending_signal (queue, job, prepared) VALUES (to_queue, job_id,
-    format('%s,"at":%s}', left(rtrim(prepared::text), -1), extract(epoch FROM clock_timestamp()))::json);
+  ${INTO_OUTBOX};
   RETURN to_json(j.state);
 END $$;
 
 -- Gives a run the signals that have been committed for it. Each keeps the time at which its
 -- transaction sent it, so that it does not lose against a timeout while it is in the outbox.
+--
+-- It stops at a startOrSignal that needs a new run, or whose encryption key is not that of the open
+-- run. committed-starts.ts takes over from there.
 CREATE OR REPLACE FUNCTION mpreg.deliver_signals_of(of_queue integer, job_id text) RETURNS void
   LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 DECLARE
+  place bigint;
   one json;
 BEGIN
   PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
-  FOR one IN
-    WITH taken AS (DELETE FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id RETURNING *)
-    SELECT prepared FROM taken ORDER BY id
-  LOOP
-    PERFORM mpreg.store_signal(
-      of_queue, job_id, one->>'key', one->>'name', one->>'value', NULL, 'transaction', 0, (one->>'at')::numeric);
+  FOR place, one IN SELECT id, prepared FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id ORDER BY id LOOP
+    IF one->'run' IS NOT NULL THEN
+      PERFORM FROM mpreg.job j
+      WHERE queue = of_queue AND name = job_id AND ended IS NULL AND NOT is_closed
+        AND slot_stage IS DISTINCT FROM 'cancelling'
+        AND coalesce(one->>'key_id', '') = split_part(split_part(split_part(
+          coalesce(j.message, (SELECT body FROM mpreg.message WHERE queue = of_queue AND name = job_id)),
+          chr(10), 1), '"${ENCRYPTED_HEADER}":"', 2), '"', 1)
+      FOR NO KEY UPDATE;
+      EXIT WHEN NOT FOUND AND EXISTS (SELECT FROM mpreg.queue WHERE number = of_queue)
+        AND NOT EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = one->>'key');
+    END IF;
+    DELETE FROM mpreg.pending_signal WHERE queue = of_queue AND job = job_id AND id = place;
+    CONTINUE WHEN NOT FOUND;
+    PERFORM mpreg.store_signal(of_queue, job_id,
+      one->>'key', one->>'name', one->>'value', one->>'start', 'transaction', 0, (one->>'at')::numeric);
   END LOOP;
 END $$;
 
--- Empties the outbox, except for runs that are locked. It returns the queue of each run, and the id of
--- one that has ended in the meantime.
+-- Empties the outbox, except for runs that are locked or have yet to begin. It returns the queue of
+-- each run, and the id of one that has ended in the meantime.
 CREATE OR REPLACE FUNCTION mpreg.deliver_signals(runs_max integer, OUT to_queue integer, OUT ended_job text)
 RETURNS SETOF record LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 DECLARE
   run record;
 BEGIN
-  FOR run IN SELECT DISTINCT queue, job FROM mpreg.pending_signal ORDER BY 1, 2 LIMIT runs_max LOOP
+  FOR run IN
+    SELECT queue, job FROM mpreg.pending_signal p GROUP BY 1, 2
+    HAVING NOT bool_or(${IS_START})
+      OR (SELECT ended IS NULL FROM mpreg.job WHERE queue = p.queue AND name = p.job)
+      OR NOT EXISTS (SELECT FROM mpreg.queue WHERE number = p.queue)
+    ORDER BY 1, 2 LIMIT runs_max
+  LOOP
     SELECT CASE WHEN ended IS NOT NULL THEN name END INTO ended_job
     FROM mpreg.job WHERE queue = run.queue AND name = run.job FOR NO KEY UPDATE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND AND EXISTS (SELECT FROM mpreg.job WHERE queue = run.queue AND name = run.job);
