@@ -25,6 +25,8 @@ export {
   type PrunedJobs,
   type PruningLimits,
   type ScannedJob,
+  REWOUND_PARTS,
+  type SeenRun,
   SIGNAL_KEY_AGES,
   type StoredWait,
   type WaitPart,

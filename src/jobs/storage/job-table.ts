@@ -230,6 +230,27 @@ export const JOB_PARTS = {
   outputMark: 'stream/marks/',
 } as const
 
+/** The parts that a run loses when a fork takes its place. */
+export const REWOUND_PARTS = [
+  JOB_PARTS.step,
+  JOB_PARTS.signal,
+  JOB_PARTS.checkpoint,
+  JOB_PARTS.error,
+  JOB_PARTS.outputChunks,
+  JOB_PARTS.outputMark,
+] as const
+
+/** What was read of a run. It is rewound only if all of this still holds. */
+export interface SeenRun {
+  readonly submittedMs: number
+  readonly endedMs: number | undefined
+  /** What {@link INTERRUPTED_NOTE}'s pattern finds in its first list, or an empty text. */
+  readonly generation: string
+  readonly signalCount: number
+  /** The name of the list of records that would come next. If undefined, it may have any more. */
+  readonly nextList: string | undefined
+}
+
 export function numberedPart(prefix: string, place: number): string {
   return prefix + String(place).padStart(8, '0')
 }

@@ -220,6 +220,13 @@ export interface StoredOrigin {
   readonly priority?: number | undefined
   /** Set for a fork. It names the original run, and the first step that was not copied. */
   readonly fork_of?: { readonly job_id: string; readonly step: string } | undefined
+  /**
+   * Set for a fork that has taken the place of its original. It has the id of that request, and the
+   * jobs of the original that must be cancelled.
+   */
+  readonly replacement?:
+    | { readonly id: string; readonly abandoned: readonly NonNullable<StepRecord['job']>[] }
+    | undefined
 }
 
 interface LimitWait {

@@ -28,6 +28,10 @@ export interface ForkPlan {
     readonly code: 'original_open' | 'cleaned_up' | 'chosen_ids' | 'signals_left'
     readonly message: string
   }[]
+  /** Says who goes on addressing the original, if that is open or has a parent. */
+  readonly notTold?: string | undefined
+  /** With `replace`, the steps of the original whose open jobs and children are cancelled. */
+  readonly cancels?: readonly string[] | undefined
 }
 
 export interface ForkAnswer {
@@ -51,6 +55,11 @@ export const FORK_OPERATIONS = {
       headers: nullable<object>('dict', 'the headers of the new run'),
       dry_run: optional<boolean>('bool', 'store nothing, and only return the plan', false),
       local_only,
+      replace: optional<boolean>(
+        'bool',
+        'the fork takes the id and the place of the original',
+        false,
+      ),
     },
     output: output<ForkAnswer>(),
   },

@@ -10,7 +10,7 @@ export interface ControlledWorkflows extends Pick<WorkflowClient, 'get'> {
   ask(name: string, fun: string, kwargs: object): Promise<unknown>
 }
 
-const PREVIEW = { from: is.text, user: is.text, copySignals: is.flag }
+const PREVIEW = { from: is.text, user: is.text, copySignals: is.flag, replace: is.flag }
 const FORK = { ...PREVIEW, id: is.text, timeoutMs: is.positiveMilliseconds, headers: is.object }
 const date: OptionRule = {
   holds: (value) => value instanceof Date && !Number.isNaN(value.getTime()),
@@ -32,6 +32,8 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
       timeout_ms: Number.isFinite(options.timeoutMs) ? options.timeoutMs : null,
       headers: copyValue(options.headers) ?? null,
       dry_run: isDryRun,
+      // Earlier releases refuse an argument that they do not know.
+      ...(options.replace && { replace: true }),
     })) as ForkAnswer
   }
 

@@ -170,6 +170,11 @@ export interface ForkOptions extends JobOwner {
   readonly id?: string | undefined
   /** Whether the fork also gets the signals that no copied step has taken. Default false. */
   readonly copySignals?: boolean | undefined
+  /**
+   * Whether the fork takes the id and the place of the original, whose later steps are deleted. Its
+   * parent, signals and pages then reach the fork. `id` then only makes the call safe to repeat.
+   */
+  readonly replace?: boolean | undefined
   /** The fork is cancelled after this time, as in `start`. The original's timeout is not copied. */
   readonly timeoutMs?: number | undefined
   /** The headers of the fork. Those of the original are not copied. */
@@ -180,7 +185,7 @@ export interface ForkOptions extends JobOwner {
 export interface WorkflowControl<A = unknown> {
   /**
    * Starts a new run with the input of another, and with a copy of the steps that had ended before
-   * a chosen one. The original is not changed.
+   * a chosen one. The original is not changed, unless you pass `replace`.
    * @returns The handle of the fork. Its `plan` is undefined if the fork existed before.
    */
   fork<W extends WorkflowName<A>>(

@@ -19,6 +19,7 @@ export function declareControlCommands(workflow: Command): void {
     .argument('<step>', 'name of the first step that runs again')
     .option('--id <id>', 'id of the fork; a known one is not started again; default: a new id')
     .option('--copy-signals', 'also copy the signals that no copied step has taken')
+    .option('--replace', 'take the id and the place of the original, and delete its later steps')
     .option('--run-timeout <seconds>', 'cancel the fork if it has not ended by then', Number)
     .option('--dry-run', 'start nothing, and only say what would happen again')
     .action(fork)
@@ -72,9 +73,15 @@ function fork(
   name: string,
   id: string,
   from: string,
-  flags: Flags<{ id?: string; copySignals?: true; dryRun?: true; runTimeout?: number }>,
+  flags: Flags<{
+    id?: string
+    copySignals?: true
+    dryRun?: true
+    replace?: true
+    runTimeout?: number
+  }>,
 ): Promise<void> {
-  const options = { from, copySignals: flags.copySignals }
+  const options = { from, copySignals: flags.copySignals, replace: flags.replace }
   return withClient(flags, async ({ workflows }) => {
     if (flags.dryRun)
       return print(encodeJson({ plan: await workflows.previewFork(name, id, options) }))

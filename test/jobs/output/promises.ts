@@ -46,6 +46,21 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
     expect(await all(job)).toEqual(['try 2', '(completed)'])
   })
 
+  it('takes back the output of a run whose fork takes its place', async () => {
+    let tries = 0
+    const flow = await define(async (run) => {
+      await run.step('write', ({ output }) => output.write(`try ${++tries}`))
+      await run.waitFor('go')
+    })
+    const run = await flow.start()
+    const live = run.output()
+    expect(await next(live)).toBe('try 1')
+    for await (const { state } of run.watch()) if (state === 'suspended') break
+    await worker.workflows.fork(flow.name, run.id, { from: 'write', replace: true })
+    await run.signal('go', null)
+    expect(await rest(live)).toEqual(['(rewind)', 'try 2', '(completed)'])
+  })
+
   it('follows an id before its first run, and tells each later run from an equal one', async () => {
     const flow = await define((run) => run.waitFor('go'))
     const handle = sender.workflows.get(flow.name, 'ada')

@@ -35,6 +35,7 @@ import { slotPromises } from './slots/promises.ts'
 import { tagPromises } from './tag-promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
+import { replacementPromises } from './replacement-promises.ts'
 
 const DAY = 86_400_000
 const ONCE = { retries: 0 }
@@ -64,6 +65,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('the completing write', completionPromises)
   describe('checkpoints', () => checkpointPromises(nodes))
   describe('forks', forkPromises)
+  describe('forks that replace their original', replacementPromises)
   limitPromises()
   treePromises()
   slotPromises(nodes)

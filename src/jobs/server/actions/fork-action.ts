@@ -2,7 +2,6 @@
 import { Type } from 'typebox'
 import { type ActionOrder, actionsOn } from '../../../cluster/contract/index.ts'
 import { planText } from '../jobs/fork-history.ts'
-import { forkRun } from '../jobs/fork-run.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
 import { queueOf } from './queue-actions.ts'
 
@@ -11,6 +10,7 @@ interface ForkInput {
   readonly step: string
   readonly fork_id?: string
   readonly copy_signals?: boolean
+  readonly replace?: boolean
 }
 
 const runId = (description: string) => Type.String({ description, pattern: '^[!-~]{1,128}$' })
@@ -28,6 +28,11 @@ export const forkAction = actionsOn<QueueApi>('queue')({
     copy_signals: Type.Optional(
       Type.Boolean({ description: 'Also copy the signals that no copied step has taken' }),
     ),
+    replace: Type.Optional(
+      Type.Boolean({
+        description: 'Take the id and the place of the original, and delete its later steps',
+      }),
+    ),
   },
   async preview(queues, order) {
     const { job_id: id, plan } = await fork(queues, order, { isDryRun: true })
@@ -39,7 +44,7 @@ export const forkAction = actionsOn<QueueApi>('queue')({
   async run(queues, order) {
     const { job_id: id, plan } = await fork(queues, order, { isDryRun: false })
     const { job_id: original, step } = order.input
-    const summary = `run ${original} of ${order.name} was forked at step '${step}' as run ${id}`
+    const summary = `run ${original} of ${order.name} was forked at step '${step}' ${id === original ? 'in its own place' : `as run ${id}`}`
     return {
       summary: plan === null ? summary : `${summary}. ${planText(plan)}`,
       ...(plan === null && !order.isResumed && { status: 'unchanged' as const }),
@@ -54,7 +59,13 @@ function fork(
   { id, input, name }: ActionOrder<ForkInput>,
   { isDryRun }: { readonly isDryRun: boolean },
 ) {
-  const { copy_signals: copiesSignals = false, fork_id = `fork-${id}`, job_id, step } = input
-  const order = { step, id: fork_id, repeatKey: id, copiesSignals, isDryRun }
-  return forkRun(queueOf(queues, name), job_id, order)
+  const {
+    copy_signals: copiesSignals = false,
+    fork_id = `fork-${id}`,
+    job_id,
+    replace: replaces = false,
+    step,
+  } = input
+  const order = { step, id: fork_id, repeatKey: id, copiesSignals, replaces, isDryRun }
+  return queues.service.jobs.fork(queueOf(queues, name), job_id, order)
 }

@@ -80,13 +80,14 @@ function scheduleChange(done: string, undoneBy?: string): ChangesOf {
   }
 }
 
-const forkChange: ChangesOf = ([queue, id, step, , , , , isDryRun, isLocal]) =>
+const forkChange: ChangesOf = ([queue, id, step, , , , , isDryRun, isLocal, replaces]) =>
   isDryRun || isLocal
     ? undefined
     : {
         what: `run ${id} of queue ${queue}`,
         done: `forked at step '${step}'`,
-        doneIn: (answer) => `forked at step '${step}' as run ${read(answer).job_id}`,
+        doneIn: (answer) =>
+          `forked at step '${step}' ${replaces ? 'in its own place' : `as run ${read(answer).job_id}`}`,
         isUnchanged: (answer) => read(answer).is_new === false,
       }
 

@@ -11,12 +11,17 @@ import { workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type ForkPlan,
   JOB_RELAY_PREFIX,
+  type JobReference,
+  LENDERS_SIGNAL,
+  REQUEST_SIGNAL_PREFIX,
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
 
 export interface OriginalRun {
   readonly isOpen: boolean
+  /** The queues of the runs and jobs that wait for it, or have done so. */
+  readonly parents: readonly string[]
   readonly records: readonly StepRecord[]
   readonly signals: readonly SignalRecord[]
 }
@@ -25,6 +30,8 @@ export interface ForkChoice {
   readonly step: string
   /** Whether the fork also gets the signals that no copied step has taken. */
   readonly copiesSignals: boolean
+  /** Whether the fork takes the place of the original. See replace-run.ts. */
+  readonly replaces: boolean
 }
 
 export interface ForkedHistory {
@@ -32,6 +39,8 @@ export interface ForkedHistory {
   readonly records: readonly StepRecord[]
   readonly signals: readonly SignalRecord[]
   readonly plan: ForkPlan
+  /** The open jobs that only the original needs. A fork adopts those with a chosen id. */
+  readonly abandoned: readonly JobReference[]
 }
 
 interface Placed {
@@ -46,7 +55,7 @@ const NAMES_LISTED = 5
 
 export function forkHistory(
   run: OriginalRun,
-  { copiesSignals, step }: ForkChoice,
+  { copiesSignals, replaces, step }: ForkChoice,
 ): ForkedHistory | { readonly refusal: string } {
   const steps = new Steps(run.records)
   const first = steps.all.find(({ record }) => steps.isWithin(record, (name) => name === step))
@@ -69,12 +78,18 @@ export function forkHistory(
     .filter((record) => hasEffect(record) && !steps.isWithin(record, (name) => names.has(name)))
   const chosen = repeated.filter((record) => steps.hasChosenId(record))
   const shared = chosen.find(({ is_tied, state }) => state === 'waiting' && is_tied)
-  if (run.isOpen && shared !== undefined)
+  const staysOpen = run.isOpen && !replaces
+  if (staysOpen && shared !== undefined)
     return {
       refusal: `its step '${shared.name}' waits for job ${shared.job?.job_id}, whose id the code has chosen, so the fork could adopt and cancel that job; wait until it has ended, or cancel the run`,
     }
 
-  const taken = new Set(copied.map(({ record }) => record.signal))
+  const tied = [...steps.last.values()]
+    .map(({ record }) => record)
+    .filter((one) => one.state === 'waiting' && one.is_tied && !steps.hasChosenId(one))
+  const notTold = replaces ? undefined : notToldOf(run)
+  const owed = new Set(replaces ? owedSignals(run) : [])
+  const taken = new Set([...copied.map(({ record }) => record.signal), ...owed])
   const isLeft = ({ name }: SignalRecord, place: number) =>
     !taken.has(place) && !name.startsWith(JOB_RELAY_PREFIX)
   const places = [...run.signals.keys()].filter(
@@ -87,14 +102,18 @@ export function forkHistory(
     // With `start`, an unused signal would make the fork begin again.
     signals: places.map((place) => {
       const { start: _, ...signal } = run.signals[place] as SignalRecord
-      return signal
+      return owed.has(place) ? (run.signals[place] as SignalRecord) : signal
     }),
+    abandoned: tied.flatMap(({ job }) => job ?? []),
     plan: {
       copiedSteps: copied.length,
       repeats: repeated.slice(0, REPEATS_LISTED).map(effectOf),
       repeatCount: repeated.length,
+      ...(notTold && { notTold }),
+      ...(replaces && { cancels: tied.map(({ name }) => name) }),
       warnings: warningsOf({
-        isOpen: run.isOpen,
+        isOpen: staysOpen,
+        notTold,
         cleanup,
         chosen: chosen.map(({ name }) => name),
         signals: copiesSignals ? [] : run.signals.filter(isLeft).map(({ name }) => name),
@@ -103,8 +122,31 @@ export function forkHistory(
   }
 }
 
+/** Returns the places of the signals that the run has accepted, and has yet to act on. */
+function owedSignals({ isOpen, records, signals }: OriginalRun): number[] {
+  const used = new Set(records.map(({ signal }) => signal))
+  const answered = new Set(records.map(({ answer }) => answer?.key))
+  const isOwed = ({ name, value }: SignalRecord, place: number): boolean => {
+    // The callers of an ended run have been told that they get no answer.
+    if (name.startsWith(REQUEST_SIGNAL_PREFIX))
+      return isOpen && !answered.has((value as { readonly key: string }).key)
+    if (name === LENDERS_SIGNAL) return isOpen
+    return !used.has(place) && !name.startsWith(JOB_RELAY_PREFIX)
+  }
+  return signals.flatMap((signal, place) => (isOwed(signal, place) ? place : []))
+}
+
+function notToldOf({ isOpen, parents }: OriginalRun): string | undefined {
+  if (!isOpen && parents.length === 0) return undefined
+  const names = listOf([...new Set(parents.map((queue) => workflowOfQueue(queue) ?? queue))])
+  const risk = isOpen ? ', and gets an error if you cancel the original' : ''
+  const ofParent = names && `The parent in ${names} does not get the result of the fork${risk}. `
+  return `${ofParent}Signals, requests, events and pages that use the original's id do not reach the fork. Choose 'replace' to let the fork take its place.`
+}
+
 /** Describes a plan to an operator. */
-export function planText({ copiedSteps, repeatCount, repeats, warnings }: ForkPlan): string {
+export function planText(plan: ForkPlan): string {
+  const { cancels, copiedSteps, notTold, repeatCount, repeats, warnings } = plan
   const effects = repeats.map(({ kind, step }) => `${kind} '${step}'`).slice(0, 2 * NAMES_LISTED)
   const more = repeatCount > effects.length ? ` and ${repeatCount - effects.length} more` : ''
   return [
@@ -113,6 +155,11 @@ export function planText({ copiedSteps, repeatCount, repeats, warnings }: ForkPl
       ? 'No stored effect happens again.'
       : `These effects happen again, with new idempotency keys: ${effects.join(', ')}${more}.`,
     ...warnings.map(({ message }) => message),
+    ...(notTold && !warnings.some(({ code }) => code === 'original_open') ? [notTold] : []),
+    ...(cancels
+      ? ["It takes the original's place, whose later steps, output and outcome are deleted."]
+      : []),
+    ...(cancels?.length ? [`The open jobs of ${listOf(cancels)} are cancelled.`] : []),
   ].join(' ')
 }
 
@@ -223,15 +270,16 @@ function withoutTies(record: StepRecord): StepRecord {
 
 function warningsOf(facts: {
   readonly isOpen: boolean
+  readonly notTold: string | undefined
   readonly cleanup: string | undefined
   readonly chosen: readonly string[]
   readonly signals: readonly string[]
 }): Warning[] {
-  const { chosen, cleanup, isOpen, signals } = facts
+  const { chosen, cleanup, isOpen, notTold, signals } = facts
   const messages: Record<Warning['code'], string | false> = {
     original_open:
       isOpen &&
-      'The original is still open, so its running and later steps happen in both runs unless you cancel it.',
+      `The original is still open, so its running and later steps happen in both runs unless you cancel it. ${notTold}`,
     cleaned_up:
       cleanup !== undefined &&
       `The original has run step '${cleanup}' after a failure or a cancellation, which may have undone the copied steps.`,

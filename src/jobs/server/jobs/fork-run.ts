@@ -25,11 +25,17 @@ import {
 import { checkMessageId, defaultOptions, sendOptions } from '../front/config.ts'
 import { JobMovingError, RunNotForkableError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
-import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
+import {
+  type CopiedHistory,
+  type JobStore,
+  jobOptions,
+  type StoredJob,
+} from '../front/jobs/job-store.ts'
 import { isFair } from '../front/key-options.ts'
 import type { Queue } from '../front/queue.ts'
 import { type ForkChoice, forkHistory } from './fork-history.ts'
 import { messageOfRun, type RunMessage } from './run-origin.ts'
+import { parentsOf } from './job-inspection.ts'
 
 export interface ForkOrder extends ForkChoice {
   /** The id of the new run. It gets the user of the original. */
@@ -72,27 +78,8 @@ export async function forkRun(
   }
   if ((await jobs.stored(id)) !== undefined) return earlierFork()
 
-  const job = await jobs.stored(originalId)
-  if (job === undefined) throw refuse('there never was such a run, or it is no longer kept')
-  const lists = await allParts(jobs, originalId, JOB_PARTS.step)
-  const signals = await allParts(jobs, originalId, JOB_PARTS.signal)
-  if (lists.length > 0 && (await firstList(jobs, originalId)) !== lists[0])
-    throw refuse('it has started over or was pruned while it was being read; try again')
-  queue.encryption.checkReadable(originalId, { message: job.message, signals, steps: lists })
-  const original = {
-    isOpen: isOpenJob(job.state as JobState),
-    records: lists.flatMap((text) => parseJson(text) as StepRecord[]),
-    signals: signals.map((text) => parseJson(text) as SignalRecord),
-  }
-  const history = forkHistory(original, { ...order, step: forkOf.step })
-  if ('refusal' in history) throw refuse(history.refusal)
+  const { history, job, payload, started } = await readOriginal(queue, originalId, order)
   const [start, ...others] = history.records as [StepRecord, ...StepRecord[]]
-  const started = messageOfRun(job, lists)
-  // A later generation has its input in its first record.
-  const isContinued = (start.result as RunStart | undefined)?.generation !== undefined
-  const payload = started.payload ?? (isContinued ? 'null' : undefined)
-  if (payload === undefined)
-    throw refuse('it has completed, and its input was too large to be kept; start a new run')
   const { repeatKey } = order
   const options = optionsOfFork(queue, job, started, { ...order, id })
   const message = { topic: name, options, repeatKey }
@@ -102,20 +89,54 @@ export async function forkRun(
   if (queue.moves?.isLeaving === true) throw new JobMovingError(name, originalId)
 
   const first = { ...start, ...originOf(payload, started, forkOf) }
-  const parts = [
-    ...numbered(JOB_PARTS.step, listsOf([first, ...others])),
-    ...numbered(
-      JOB_PARTS.signal,
-      history.signals.map((signal) => encodeJson(signal)),
-    ),
-  ]
   const { isNew, problem } = await jobs.block(
     id,
     { ...message, payload, after: [] },
-    { parts, signalCount: history.signals.length },
+    storedHistory([first, ...others], history.signals),
   )
   if (problem !== undefined) throw refuse(problem)
   return isNew ? { job_id: id, is_new: true, plan: history.plan } : earlierFork()
+}
+
+/** Reads a run, and chooses what its fork gets. It rejects like {@link forkRun}. */
+export async function readOriginal(queue: Queue, originalId: string, choice: ForkChoice) {
+  const { jobs, name } = queue
+  const refuse = (why: string) => new RunNotForkableError(name, originalId, why)
+  const job = await jobs.stored(originalId)
+  if (job === undefined) throw refuse('there never was such a run, or it is no longer kept')
+  const lists = await allParts(jobs, originalId, JOB_PARTS.step)
+  const signals = await allParts(jobs, originalId, JOB_PARTS.signal)
+  if (lists.length > 0 && (await firstList(jobs, originalId)) !== lists[0])
+    throw refuse('it has started over or was pruned while it was being read; try again')
+  queue.encryption.checkReadable(originalId, { message: job.message, signals, steps: lists })
+  const original = {
+    isOpen: isOpenJob(job.state as JobState),
+    parents: (await parentsOf(jobs, originalId)).map(({ queue_name }) => queue_name),
+    records: lists.flatMap((text) => parseJson(text) as StepRecord[]),
+    signals: signals.map((text) => parseJson(text) as SignalRecord),
+  }
+  const history = forkHistory(original, { ...choice, step: choice.step.toWellFormed() })
+  if ('refusal' in history) throw refuse(history.refusal)
+  const start = history.records[0] as StepRecord
+  const started = messageOfRun(job, lists)
+  // A later generation has its input in its first record.
+  const isContinued = (start.result as RunStart | undefined)?.generation !== undefined
+  const payload = started.payload ?? (isContinued ? 'null' : undefined)
+  if (payload === undefined)
+    throw refuse('it has completed, and its input was too large to be kept; start a new run')
+  return { history, job, lists, original, payload, started }
+}
+
+export function storedHistory(
+  records: readonly StepRecord[],
+  signals: readonly SignalRecord[],
+): CopiedHistory {
+  const texts = signals.map((signal) => encodeJson(signal))
+  const parts = [
+    ...numbered(JOB_PARTS.step, listsOf(records)),
+    ...numbered(JOB_PARTS.signal, texts),
+  ]
+  return { parts, signalCount: signals.length }
 }
 
 /**
@@ -136,7 +157,7 @@ async function allParts(jobs: JobStore, id: string, prefix: string): Promise<str
   return texts
 }
 
-async function firstList(jobs: JobStore, id: string): Promise<string | undefined> {
+export async function firstList(jobs: JobStore, id: string): Promise<string | undefined> {
   return (await jobs.parts(id, numberedPart(JOB_PARTS.step, 0), ''))[0]?.value
 }
 
@@ -144,7 +165,7 @@ async function firstList(jobs: JobStore, id: string): Promise<string | undefined
  * The fork inherits only what is also known of a completed run.
  * @throws {QueueOptionError} If the timeout or a header is invalid.
  */
-function optionsOfFork(
+export function optionsOfFork(
   { config, name }: Queue,
   { key, message, tags }: StoredJob,
   { headers: { due_at, schedule }, priority }: RunMessage,

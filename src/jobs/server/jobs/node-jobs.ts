@@ -9,6 +9,7 @@ import { StorageError } from '../../../core/storage/index.ts'
 import { errorLine, type QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
 import {
   type DependencyFailurePolicy,
+  type ForkAnswer,
   isOpenJob,
   isRetryableJob,
   JOB_RETRY_HEADER,
@@ -50,6 +51,8 @@ import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
 import { reportUnusedSignals } from './unused-signals.ts'
 import { followStarts } from './committed-starts.ts'
+import { type ForkOrder, forkRun } from './fork-run.ts'
+import { replaceRun } from './replace-run.ts'
 
 export interface Submission {
   /** The job's id, or null to generate one. */
@@ -379,6 +382,30 @@ export class NodeJobs {
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))
     return { retried: true }
+  }
+
+  /** Forks a run. A child that cannot be cancelled is only logged, because the fork has begun. */
+  async fork(queue: Queue, id: string, order: ForkOrder): Promise<ForkAnswer> {
+    if (!order.replaces) return forkRun(queue, id, order)
+    const { abandoned, ...answer } = await replaceRun(this.#env, queue, id, order)
+    if (answer.is_new) this.outputs.forgetJobs(queue, [id])
+    const reason = 'a fork has replaced the run that was waiting for it'
+    for (const { job_id, queue_name } of abandoned)
+      await this.#onceOpen(queue_name, () =>
+        this.cancel(
+          { job_id, queue_name, local_only: false },
+          this.#ownCall('queue_job_cancel'),
+          reason,
+          false,
+        ),
+      ).catch((error: unknown) =>
+        this.#env.log
+          .scope('queue')
+          .warn(
+            `a fork has replaced run ${id} of queue ${queue.name}, but its job ${job_id} of queue ${queue_name} goes on until you cancel it: ${errorLine(error)}`,
+          ),
+      )
+    return answer
   }
 
   /** See {@link JobDependencies.releaseIfFree}. */

@@ -18,7 +18,7 @@ import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/message-format.ts'
 import { checkCount, checkSeconds } from '../front/request-checks.ts'
-import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
+import type { ForkOrder } from '../jobs/fork-run.ts'
 import { isSeenEnd } from '../jobs/job-reports.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
@@ -212,20 +212,23 @@ function referencesIn(queue: string, given: readonly unknown[]): JobReference[] 
 /** The operation that forks a run. */
 function forkOperation(access: QueueAccess, jobs: NodeJobs, { meters }: JobServiceDeps): Operation {
   return operation('queue_job_fork', (input, call) => {
-    const { job_id: id, local_only: _, queue_name: name, ...kwargs } = input
+    const { job_id: id, local_only: _, queue_name: name, replace, ...others } = input
+    // Earlier releases refuse an argument that they do not know.
+    const kwargs = { ...others, ...(replace && { replace }) }
     return jobs.change(input, call, kwargs, async (queue) => {
       // During a merge, another queue of this name may already have the fork.
       if (access.isMerging(queue)) throw new JobMovingError(name, id)
-      const answer = await forkRun(queue, id, {
+      const answer = await jobs.fork(queue, id, {
         step: input.step,
         id: input.fork_id ?? jobs.newId(),
         repeatKey: jobs.newId(),
         copiesSignals: input.copy_signals,
+        replaces: replace,
         timeoutMs: input.timeout_ms ?? undefined,
         headers: (input.headers ?? undefined) as ForkOrder['headers'],
         isDryRun: input.dry_run,
       })
-      if (answer.is_new) meters?.runs.started(name, answer.job_id, originOf(call))
+      if (answer.is_new && !replace) meters?.runs.started(name, answer.job_id, originOf(call))
       return answer
     })
   })

@@ -13,6 +13,7 @@ import {
   type JobPart,
   numberedPart,
   OVERDUE_AT_ONCE,
+  type SeenRun,
   type StoredWait,
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
@@ -21,6 +22,7 @@ import type { PostgresJobSignals } from './job-signals.ts'
 import { batchOf, column, jsonTexts } from './statements/batches.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
 import { deliverSignals } from './pending-starts.ts'
+import { timeAt } from './job-statements.ts'
 
 interface OneJob {
   readonly queue: number
@@ -46,6 +48,13 @@ type Suspending = Claimed & {
   readonly wait: (StoredWait & { readonly isForJob?: boolean }) | undefined
 }
 type Restarting = Claimed & { readonly records: string; readonly dropped: readonly number[] }
+type Rewinding = OneJob &
+  SeenRun & {
+    readonly names: readonly string[]
+    readonly values: readonly string[]
+    readonly signalsKept: number
+    readonly message: string
+  }
 
 interface Appended {
   readonly signals: number
@@ -156,6 +165,10 @@ const appendStepsWithParts = statement<Columns, OneJob & Appended & { name: stri
 const restartJob = statement<Restarting, { ms: number | null }>(`
   SELECT mpreg.restart_job(@queue, @id, @consumer, @attempt, @token, @records, @dropped::integer[])
     AS ms`)
+
+const rewindJob = statement<Rewinding, { isRewound: boolean }>(`
+  SELECT mpreg.rewind_job(@queue, @id, ${timeAt('@submittedMs')}, ${timeAt('@endedMs')}, @generation,
+    @signalCount, @nextList, @names::text[], @values::text[], @signalsKept, @message) AS "isRewound"`)
 
 const closeJobs = statement<Columns, { outcome: Closing }>(`
   SELECT mpreg.close_job(queue, job, consumer, attempt, token, seen) AS outcome
@@ -312,6 +325,10 @@ export class PostgresJobSteps {
   /** Resolves with the duration of the attempt in milliseconds, or with null if it was over. */
   async restart(restarting: Restarting): Promise<number | null> {
     return (await restartJob(this.#query, restarting))[0]?.ms ?? null
+  }
+
+  async rewind(rewinding: Rewinding): Promise<boolean> {
+    return (await rewindJob(this.#query, rewinding))[0]?.isRewound === true
   }
 
   async dropRelay(queue: number, id: string): Promise<void> {

@@ -14,6 +14,7 @@ import type {
   PostgresQueueStore,
   PostgresRemoved,
   ScannedJob,
+  SeenRun,
 } from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
@@ -192,6 +193,26 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     if (!(await this.#store.reopen(this.#queue.number, id, sinceMs, textsOf(job)))) return false
     this.blockedAgain(id)
     return true
+  }
+
+  async rewind(
+    id: string,
+    seen: SeenRun,
+    history: CopiedHistory,
+    job: BlockedJob,
+  ): Promise<boolean> {
+    const isRewound = await this.#store.steps.rewind({
+      ...seen,
+      queue: this.#queue.number,
+      id,
+      names: history.parts.map(({ name }) => name),
+      values: history.parts.map(({ value }) => value),
+      signalsKept: history.signalCount,
+      message: textsOf(job).message,
+    })
+    if (isRewound && seen.endedMs !== undefined) this.blockedAgain(id)
+    else if (isRewound) this.#queue.changed()
+    return isRewound
   }
 
   blockedAgain(id: string): void {

@@ -99,6 +99,15 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
       )
       return jobs.block(id, job, history && { ...history, parts })
     },
+    async rewind(id, seen, history, given) {
+      const encrypt = (job: JobEncrypter) => history.parts.map((part) => job.part(part))
+      // An open run keeps its message, and therefore its key.
+      const keyId =
+        seen.endedMs === undefined ? await keys.lookUp(id) : cipher.choose(given.options)
+      const job = await cipher.withKeys(() => encryptContent(cipher, keyId, id, given))
+      const parts = await keys.encryptWith(keyId, id, history.parts, encrypt)
+      return jobs.rewind(id, seen, { ...history, parts }, job)
+    },
     async reopen(ended, job) {
       const keyId = isEncrypted(job) ? undefined : keyIdOf(job)
       const stored = await cipher.withKeys(() => encryptContent(cipher, keyId, ended.id, job))

@@ -49,7 +49,7 @@ export type JobEvent =
   /** It is purged, replaced or moved. */
   | 'remove'
   | 'retry'
-  /** `startOrSignal` begins a new run under its id. */
+  /** `startOrSignal` begins a new run under its id, or a fork takes its place. */
   | 'start'
 
 /** What an event stores besides the new stage, in the same transaction. */

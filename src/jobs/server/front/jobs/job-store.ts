@@ -11,7 +11,7 @@
  */
 import type { Cancel } from '../../../../core/base/index.ts'
 import { ownerOfJob, RawJson } from '../../../../core/wire/index.ts'
-import type { JobPart, JobPartSize, JobScan, ScannedJob } from '../../../storage/index.ts'
+import type { JobPart, JobPartSize, JobScan, ScannedJob, SeenRun } from '../../../storage/index.ts'
 import {
   isOpenJob,
   JOB_HEADER,
@@ -104,6 +104,13 @@ export interface JobStore {
    * letter. Returns false if the job has changed since it was read, or its handler still runs.
    */
   reopen(ended: StoredJob, job: BlockedJob): Promise<boolean>
+  /**
+   * Gives a run another history, in one write. An open run keeps its message, its slot and its
+   * deadline: a delivery in flight ends as by the event `restart`, and a suspended run is woken. An
+   * ended run gets the event `start`, with `job` as its message. Returns false if the run has
+   * changed since it was read, or if the handler of the ended run still holds its key.
+   */
+  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<boolean>
   /** Returns the jobs that have failed because of a dependency, in the order of their ids. */
   failedParents(afterId: string, max: number): Promise<readonly FailedParent[]>
   /**

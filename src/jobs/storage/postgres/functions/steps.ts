@@ -7,6 +7,7 @@
 import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { factsOf, timeOffsetOf } from '../older-rows.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
+import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
@@ -120,6 +121,49 @@ BEGIN
     PERFORM mpreg.resume_job(j) FROM mpreg.job j WHERE queue = of_queue AND name = job_id;
   END IF;
   RETURN ms;
+END $$;
+
+-- Gives a run another history. JobStore.rewind of the queues has the rules, and SeenRun describes the
+-- parameters that begin with "seen".
+CREATE OR REPLACE FUNCTION mpreg.rewind_job(
+  of_queue integer, job_id text, seen_submitted timestamptz, seen_ended timestamptz, seen_generation text,
+  seen_signals integer, seen_next_list text, names text[], texts text[], signal_count integer, job_message text
+) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  held mpreg.message;
+  run mpreg.job;
+BEGIN
+  SELECT * INTO held FROM mpreg.message WHERE queue = of_queue AND name = job_id FOR UPDATE;
+  SELECT * INTO run FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  IF (run.submitted, run.ended, run.signals) IS DISTINCT FROM (seen_submitted, seen_ended, seen_signals)
+    -- The run has been resumed between the two locks, or its last handler still holds its key.
+    OR (run.state = 'queued') <> (held.id IS NOT NULL AND held.died IS NULL)
+    OR EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = seen_next_list)
+    OR seen_generation <> coalesce((
+      SELECT substring(value FROM $re$${INTERRUPTED_NOTE.generation.source}$re$) FROM mpreg.job_part
+      WHERE queue = of_queue AND job = job_id AND name = 'step/00000000'), '')
+  THEN
+    RETURN false;
+  END IF;
+  IF run.ended IS NOT NULL THEN
+    DELETE FROM mpreg.message WHERE id = held.id AND ${APPLIES_EVENTS};
+    ${EVENTS.start(`(
+      SELECT run.queue, run.name, job_message AS message, run.key, run.trace, 0 AS signals,
+        nextval('mpreg.message_id_seq') AS slot_order, run.ended)`)};
+  ELSIF held.consumers IS NOT NULL THEN
+    IF (mpreg.suspend_job(of_queue, job_id, held.consumers[1], held.attempt, held.token, 2147483647, NULL, NULL)).outcome = 'lost' THEN
+      RETURN false;
+    END IF;
+  END IF;
+  DELETE FROM mpreg.job_part WHERE queue = of_queue AND job = job_id
+    AND (${REWOUND_PARTS.map((prefix) => `starts_with(name, '${prefix}')`).join(' OR ')});
+  INSERT INTO mpreg.job_part (queue, job, name, value) SELECT of_queue, job_id, * FROM unnest(names, texts);
+  UPDATE mpreg.job SET signals = signal_count, tags = run.tags, submitted = run.submitted
+  WHERE queue = of_queue AND name = job_id RETURNING * INTO run;
+  IF run.state = 'suspended' THEN
+    PERFORM mpreg.resume_job(run);
+  END IF;
+  RETURN true;
 END $$;
 
 -- Makes a run refuse signals until its delivery ends, unless it has more than its worker has seen.

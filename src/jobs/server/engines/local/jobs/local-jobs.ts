@@ -7,6 +7,7 @@ import {
   type JobPartSize,
   type JobRow,
   type JobScan,
+  type SeenRun,
   type ScannedJob,
   waitOf,
 } from '../../../../storage/index.ts'
@@ -238,6 +239,10 @@ export class LocalJobs implements JobStore, JobMessages {
     if (!this.#records.apply('retry', row, { row: fresh, parts: blockedParts(job) })) return false
     await journal?.written()
     return true
+  }
+
+  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<boolean> {
+    return this.steps.rewind(id, seen, partsOf(history), job)
   }
 
   async blockedJob(id: string): Promise<BlockedJob | undefined> {

@@ -10,6 +10,10 @@ import {
   type JobRow,
   numberedPart,
   PART_CHARACTERS_MAX,
+  hasEnded,
+  INTERRUPTED_NOTE,
+  REWOUND_PARTS,
+  type SeenRun,
   type StoredWait,
   type WaitPart,
 } from '../../../../storage/index.ts'
@@ -19,7 +23,7 @@ import type {
   QueueMessage,
   Suspension,
 } from '../../../../wire/index.ts'
-import { blockedParts } from '../../../front/jobs/job-entries.ts'
+import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
@@ -28,6 +32,7 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 import { ageSignalKeys } from './local-signals.ts'
+import type { BlockedJob } from '../../../front/jobs/stored-job.ts'
 
 const WOKEN_AT_ONCE = 500
 /** The wall clock may be set, so no timer waits longer than this. */
@@ -153,15 +158,59 @@ export class LocalSteps implements StepStore {
         signalCounts.delete(id)
       }
       if (claim.token === undefined) await this.#state.journal?.written()
-      else {
-        const parts = this.#messageParts(stored.message, after)
-        this.#records.apply('restart', this.#records.queued.get(id) as JobRow, {
-          row: { row: null },
-          stored,
-          parts,
-        })
-        await this.#acknowledgements.acknowledge(id, claim.consumer, claim.attempt)
-      }
+      else await this.#requeue(stored, claim.consumer, after)
+      return true
+    })
+  }
+
+  /** Ends the delivery of a run whose history was replaced, and puts the run back in its queue. */
+  async #requeue(
+    stored: StoredMessage,
+    consumer: string,
+    after: readonly JobReference[],
+  ): Promise<void> {
+    const { attempt, message } = stored
+    const job = this.#records.queued.get(message.message_id) as JobRow
+    const parts = this.#messageParts(message, after)
+    this.#records.apply('restart', job, { row: { row: null }, stored, parts })
+    await this.#acknowledgements.acknowledge(job.id, consumer, attempt)
+  }
+
+  /** See `JobStore.rewind`. */
+  rewind(id: string, seen: SeenRun, parts: readonly JobPart[], job: BlockedJob): Promise<boolean> {
+    const { deadLetters, journal, messages, name } = this.#state
+    const [records, turns] = [this.#records, this.#turns]
+    return turns.inTurn(id, async () => {
+      const after = await this.#childrenOf(id)
+      // Appends take no turn, so nothing may be awaited between these reads and the write.
+      journal?.writeNow()
+      journal?.checkJobSaved(id)
+      const { archive } = records
+      const [row, stored] = [records.getNow(id), messages.get(id)]
+      if (turns.isMoving(row)) throw new JobMovingError(name, id)
+      const old = REWOUND_PARTS.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
+      const first = archive.partNow(id, numberedPart(JOB_PARTS.step, 0)) ?? ''
+      const isSame =
+        row !== undefined &&
+        (hasEnded(row) ? row.sinceMs : undefined) === seen.endedMs &&
+        (INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? '') === seen.generation &&
+        Number(archive.partNow(id, JOB_PARTS.signalCount) ?? 0) === seen.signalCount &&
+        !old.some((part) => part.name === seen.nextList)
+      if (!isSame || (hasEnded(row) && (stored || deadLetters.isReserved(id)))) return false
+      // An ended run must not bring back its old claim to a slot, or its deadline.
+      if (hasEnded(row)) old.push(...archive.now.jobPartSizes(name, id, JOB_PARTS.input))
+      for (const part of old) archive.write(['jobPart', id, part.name, null])
+      archive.writeParts(id, parts)
+      records.signalCounts.delete(id)
+      if (stored !== undefined) this.#places.delete(stored)
+      const consumer = stored?.place === 'in_flight' && stored.deliveries[0]?.subscriber
+      if (hasEnded(row)) {
+        const { key, submittedMs, traceId } = row
+        const fresh = { ...newRow(id, 'blocked', records.nowMs()), key, submittedMs, traceId }
+        records.apply('start', row, { row: { ...fresh, wakeMs: 0 }, parts: blockedParts(job) })
+      } else if (consumer) await this.#requeue(stored, consumer, after)
+      else records.wake(row)
+      await journal?.written()
       return true
     })
   }
