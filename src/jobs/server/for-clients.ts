@@ -3,7 +3,6 @@
  * of a node, but no fabric and no background work. Each call has done all its work when it returns.
  */
 
-import { eventOperation } from './service/event-operation.ts'
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { ClientStore } from '../storage/index.ts'
@@ -11,13 +10,14 @@ import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
+import { followStarts } from './jobs/committed-starts.ts'
 import { ClientCatalog } from './registry/client-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
 import type { DirectValues } from './service/direct-values.ts'
 import { erasureOperation } from './service/erasure-operations.ts'
+import { eventOperation } from './service/event-operation.ts'
 import { JobService } from './service/job-service.ts'
-import { followStarts } from './jobs/committed-starts.ts'
 
 /** The functions that a client may call. Those that add messages must know the queue's size. */
 const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([

@@ -1,9 +1,9 @@
 /** The definition of the queue system, which declares what it adds to a node. */
 
-import { eventAction } from './actions/event-action.ts'
 import type { SystemDefinition } from '../../cluster/contract/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS, type QueueOperation } from '../wire/index.ts'
 import { eraseActions } from './actions/erase-actions.ts'
+import { eventAction } from './actions/event-action.ts'
 import { forkAction } from './actions/fork-action.ts'
 import { jobActions } from './actions/job-actions.ts'
 import { queueActions, queueSubject } from './actions/queue-actions.ts'

@@ -24,8 +24,8 @@ export {
   PART_CHARACTERS_MAX,
   type PrunedJobs,
   type PruningLimits,
-  type ScannedJob,
   REWOUND_PARTS,
+  type ScannedJob,
   type SeenRun,
   SIGNAL_KEY_AGES,
   type StoredWait,
@@ -39,9 +39,9 @@ export { sentMsOf } from './message-id.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
-export type { PendingStart } from './postgres/pending-starts.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
 export type { OpenRows } from './postgres/open-work.ts'
+export type { PendingStart } from './postgres/pending-starts.ts'
 export type {
   PostgresClaim,
   PostgresDeliveryCount,

@@ -1,7 +1,5 @@
 /** Validates the options of workflows and of their steps. */
 
-import type { TriggerOptions } from './event-api.ts'
-import { triggersOf } from './triggers.ts'
 import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import {
   checkByRules,
@@ -13,12 +11,14 @@ import {
 import { NEEDS_CRON, SUBMIT, tags, transaction } from '../client/check-job-options.ts'
 import type { ScheduleOptions } from '../client/management-api.ts'
 import { STEP_LIMIT_RULES } from '../wire/browser.ts'
+import type { TriggerOptions } from './event-api.ts'
 import type {
   RunRequestOptions,
   StartOptions,
   StartOrSignalOptions,
   WorkflowScheduleOptions,
 } from './start-api.ts'
+import { triggersOf } from './triggers.ts'
 import type { ChildOptions, StepOptions, WaitOptions, WorkflowOptions } from './workflow-api.ts'
 
 const EACH_RUN = {

@@ -72,7 +72,9 @@ interface SingleStart<E, Data> extends Start<E, Data> {
 }
 
 interface BatchStart<E, Data> extends Start<E, Data> {
-  /** Starts one run with a list of a key's events, when it has `max`, or `maxMs` after the first. */
+  /**
+   * Starts one run with a list of a key's events, when it has `max`, or `maxMs` after the first.
+   */
   readonly batch: { readonly max: number; readonly maxMs: number }
   readonly debounce?: undefined
 }

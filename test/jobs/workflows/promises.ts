@@ -1,6 +1,5 @@
 /** Tests the guarantees of workflows, for every kind of queue storage. */
 
-import { eventPromises } from '../events/promises.ts'
 import { describe, expect, it } from 'vitest'
 import {
   JobCancelledError,
@@ -11,6 +10,7 @@ import {
   WorkflowNotFoundError,
   type WorkflowRun,
 } from '../../../src/index.ts'
+import { eventPromises } from '../events/promises.ts'
 import { checkpointPromises } from './checkpoint-promises.ts'
 import { completionPromises } from './completion-promises.ts'
 import { deadlinePromises } from './deadline-promises.ts'
@@ -30,12 +30,12 @@ import {
 import { forkPromises } from './fork-promises.ts'
 import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
+import { replacementPromises } from './replacement-promises.ts'
 import { requestPromises } from './request-promises.ts'
 import { slotPromises } from './slots/promises.ts'
 import { tagPromises } from './tag-promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
-import { replacementPromises } from './replacement-promises.ts'
 
 const DAY = 86_400_000
 const ONCE = { retries: 0 }

@@ -24,7 +24,7 @@ export function replacementPromises(): void {
         await run.answer('price?', () => values[2])
         return values
       },
-      { maxOpenPerKey: 1 },
+      { queue: { fairShare: true, maxOpenPerKey: 1 } },
     )) as { name: string; queue: string }
     const parent = await sender.workflows.start(name, 'parent', { fairKey: 'k' })
     const child = sender.workflows.get(name, 'child')
@@ -106,7 +106,7 @@ export function replacementPromises(): void {
   it('lose none of the signals that arrive meanwhile', async () => {
     const values = [...Array(12).keys()]
     const { name, start } = await define(async (run) => {
-      const got = []
+      const got: unknown[] = []
       await run.waitFor('go')
       for (const n of values) got.push(await run.waitFor('n', { step: `${n}` }))
       return got

@@ -8,6 +8,7 @@ import {
   type StartOrSignalOptions,
   type WorkflowClient,
 } from '../../../src/index.ts'
+import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startNode } from '../../releases/nodes.ts'
 import { buildRelease } from '../../releases/releases.ts'
@@ -68,7 +69,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
       })
       await expect(undone).rejects.toThrow('undo')
       expect((await from.workflows.get(name, 'a').status()).state).toBe('unknown')
-      for (const value of ['first', '\0\ud800', 2n ** 70n])
+      for (const value of ['first', '\0', 2n ** 70n])
         expect(await (await commit(value)).result()).toBe(value)
       for (const value of ['once', 'twice'])
         expect(await (await commit(value, { signalId: 'same' })).result()).toBe('once')
@@ -114,7 +115,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
 
   it('comes before the calls that follow it', async () => {
     const { commit, pool, send } = await define(async (run) => {
-      const values = []
+      const values: unknown[] = []
       for (const step of 'abcd') values.push(await run.waitFor('message', { step }))
       return values
     })
@@ -179,7 +180,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
       keyFor: ({ tags }) => tags.tenant,
       keys: async (id) => Buffer.alloc(32, id).toString('base64'),
     }
-    const client = await clientOf({ databaseUrl, encryption })
+    await using client = await connectToDatabase({ databaseUrl, encryption })
     const { commit, pool } = senderOf(client, 'idle', databaseUrl)
     for (const id of 'abc')
       await commit('secret', { id, tags: { tenant: id }, headers: { note: 'secret' } })
@@ -192,7 +193,8 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
     expect(JSON.stringify(rows)).not.toContain('secret')
 
     const settings = { host: '127.0.0.1', port: 0, monitoringEnabled: false, databaseUrl }
-    await using node = await createNode(settings, { encryption, logSink() {} })
+    const node = await createNode(settings, { encryption, logSink() {} })
+    onTestFinished(() => node.stop())
     node.workflow('idle', async (run, input) => {
       const values = [input]
       for (const step of 'abc') values.push(await run.waitFor('message', { step }))

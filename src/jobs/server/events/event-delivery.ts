@@ -1,7 +1,7 @@
 /**
  * Gives one event its effects on one workflow. If those depend on which runs are open, the choice
- * is first stored as a step of the event's job. Only the attempt that is in flight can store it, and
- * every later attempt follows it. So neither a crash nor a frozen process repeats an effect.
+ * is first stored as a step of the event's job. Only the attempt that is in flight can store it,
+ * and every later attempt follows it. So neither a crash nor a frozen process repeats an effect.
  */
 import { type EventEffect, JOB_PLACE_MAX, type StepRecord } from '../../wire/index.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'

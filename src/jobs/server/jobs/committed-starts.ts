@@ -115,7 +115,9 @@ export function followStarts(
   })
 }
 
-/** Carries out the starts of one id in their order, until one must wait for a run that is ending. */
+/**
+ * Carries out the starts of one id in their order, until one must wait for a run that is ending.
+ */
 export async function applyStarts(
   env: StartEnv,
   queue: Queue,

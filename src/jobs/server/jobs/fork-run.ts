@@ -34,8 +34,8 @@ import {
 import { isFair } from '../front/key-options.ts'
 import type { Queue } from '../front/queue.ts'
 import { type ForkChoice, forkHistory } from './fork-history.ts'
-import { messageOfRun, type RunMessage } from './run-origin.ts'
 import { parentsOf } from './job-inspection.ts'
+import { messageOfRun, type RunMessage } from './run-origin.ts'
 
 export interface ForkOrder extends ForkChoice {
   /** The id of the new run. It gets the user of the original. */

@@ -51,7 +51,7 @@ export async function replaceRun(
   id: string,
   order: ForkOrder,
 ): Promise<Replaced> {
-  const { jobs, name } = queue
+  const { name } = queue
   const refuse = (why: string) => new RunNotForkableError(name, id, why)
   if (workflowOfQueue(name) === undefined) throw refuse('only the runs of a workflow have steps')
   if ((order.timeoutMs ?? order.headers) !== undefined)
@@ -59,42 +59,56 @@ export async function replaceRun(
   checkMessageId(name, order.id)
   for (let tries = 1; tries <= TRIES_MAX; tries++) {
     if (tries > EXACT_TRIES + 1) await backOff(env, tries - EXACT_TRIES)
-    // An equal request may replace the run during the read, and so make the read fail.
-    const [reading] = await Promise.allSettled([readOriginal(queue, id, order)])
-    const [first] = JSON.parse((await firstList(jobs, id)) ?? '[]') as StepRecord[]
-    const earlier = first?.origin?.replacement
-    if (earlier?.id === order.id) {
-      const abandoned = order.isDryRun ? [] : earlier.abandoned
-      return { job_id: id, is_new: false, plan: null, abandoned }
-    }
-    if (reading.status === 'rejected') throw reading.reason
-    const read = reading.value
-    const { history, job, lists, original, payload } = read
-    const { abandoned, plan } = history
-    if (isCancelling(read)) throw refuse('it is being cancelled; replace it once it has ended')
-    const message = {
-      topic: name,
-      options: optionsOf(queue, read, order),
-      repeatKey: order.repeatKey,
-    }
-    const refusal = original.isOpen
-      ? undefined
-      : await queue.refusalOf({ ...message, payload: new RawJson(payload), id })
-    if (refusal !== undefined) throw refuse(refusal.text)
-    if (order.isDryRun) return { job_id: id, is_new: false, plan, abandoned: [] }
-    if (queue.moves?.isLeaving === true) throw new JobMovingError(name, id)
-    const seen = {
-      submittedMs: job.submittedMs,
-      endedMs: original.isOpen ? undefined : job.sinceMs,
-      generation: INTERRUPTED_NOTE.generation.exec(lists[0] ?? '')?.[1] ?? '',
-      signalCount: original.signals.length,
-      nextList: tries > EXACT_TRIES ? undefined : numberedPart(JOB_PARTS.step, lists.length),
-    }
-    const stored = storedHistory(nextGeneration(read, order), history.signals)
-    if (await jobs.rewind(id, seen, stored, { ...message, payload, after: [] }))
-      return { job_id: id, is_new: true, plan, abandoned }
+    const answer = await tryToReplace(queue, id, order, { isExact: tries <= EXACT_TRIES })
+    if (answer !== undefined) return answer
   }
   throw refuse('it keeps getting signals, or its last handler is still running; try again')
+}
+
+/** Returns undefined if the run has changed between the read and the write. */
+async function tryToReplace(
+  queue: Queue,
+  id: string,
+  order: ForkOrder,
+  { isExact }: { readonly isExact: boolean },
+): Promise<Replaced | undefined> {
+  const { jobs, name } = queue
+  const refuse = (why: string) => new RunNotForkableError(name, id, why)
+  // An equal request may replace the run during the read, and so make the read fail.
+  const [reading] = await Promise.allSettled([readOriginal(queue, id, order)])
+  const [first] = JSON.parse((await firstList(jobs, id)) ?? '[]') as StepRecord[]
+  const earlier = first?.origin?.replacement
+  if (earlier?.id === order.id) {
+    const abandoned = order.isDryRun ? [] : earlier.abandoned
+    return { job_id: id, is_new: false, plan: null, abandoned }
+  }
+  if (reading.status === 'rejected') throw reading.reason
+  const read = reading.value
+  const { history, job, lists, original, payload } = read
+  const { abandoned, plan } = history
+  if (isCancelling(read)) throw refuse('it is being cancelled; replace it once it has ended')
+  const message = {
+    topic: name,
+    options: optionsOf(queue, read, order),
+    repeatKey: order.repeatKey,
+  }
+  const refusal = original.isOpen
+    ? undefined
+    : await queue.refusalOf({ ...message, payload: new RawJson(payload), id })
+  if (refusal !== undefined) throw refuse(refusal.text)
+  if (order.isDryRun) return { job_id: id, is_new: false, plan, abandoned: [] }
+  if (queue.moves?.isLeaving === true) throw new JobMovingError(name, id)
+  const seen = {
+    submittedMs: job.submittedMs,
+    endedMs: original.isOpen ? undefined : job.sinceMs,
+    generation: INTERRUPTED_NOTE.generation.exec(lists[0] ?? '')?.[1] ?? '',
+    signalCount: original.signals.length,
+    nextList: isExact ? numberedPart(JOB_PARTS.step, lists.length) : undefined,
+  }
+  const stored = storedHistory(nextGeneration(read, order), history.signals)
+  if (await jobs.rewind(id, seen, stored, { ...message, payload, after: [] }))
+    return { job_id: id, is_new: true, plan, abandoned }
+  return undefined
 }
 
 function isCancelling({ original, started }: Original): boolean {

@@ -115,15 +115,17 @@ export async function startOrSignal(
     signal,
     ended && { job: ended, signals: inheritance.signals },
   )
-  if (problem === ERASED_REFUSAL)
-    return { ...answer, error_message: problem, error_code: 'id_taken' }
-  if (problem !== undefined) return { ...answer, error_message: problem }
+  if (problem !== undefined) return { ...answer, ...errorOf(problem) }
   if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender', caller))
     ? answer
     : { ...answer, is_ending: true }
+}
+
+function errorOf(problem: string): Pick<StartOrSignalAnswer, 'error_code' | 'error_message'> {
+  return { error_message: problem, ...(problem === ERASED_REFUSAL && { error_code: 'id_taken' }) }
 }
 
 /**

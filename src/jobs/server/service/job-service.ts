@@ -8,7 +8,6 @@
  * {@link JobService.run}.
  */
 
-import { TriggerTable } from '../events/trigger-table.ts'
 import {
   type DeadlineHandle,
   DeadlineQueue,
@@ -47,6 +46,7 @@ import {
   type QueueOperationName,
   type QueueOutput,
 } from '../../wire/index.ts'
+import { TriggerTable } from '../events/trigger-table.ts'
 import { type JobsOptions, NodeJobs } from '../jobs/node-jobs.ts'
 import { searchJobs } from '../jobs/search-jobs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'

@@ -19,6 +19,7 @@ import { JobArgumentError, JobMovingError, RunClosingError } from '../front/jobs
 import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
 import { rawOf } from '../front/message-format.ts'
 import type { Queue } from '../front/queue.ts'
+import { applyStarts, prepareStart } from '../jobs/committed-starts.ts'
 import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
@@ -28,7 +29,6 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import { APPEARING_MS, checkPlaces, notFound } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
 import { operation, operationAtQueue, parsed } from './operation.ts'
-import { applyStarts, prepareStart } from '../jobs/committed-starts.ts'
 
 const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */

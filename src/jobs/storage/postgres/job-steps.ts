@@ -19,10 +19,10 @@ import {
 import type { Cursors } from './cursors.ts'
 import { DEADLINE, IS_START, isClaimed } from './functions/fragments.ts'
 import type { PostgresJobSignals } from './job-signals.ts'
+import { timeAt } from './job-statements.ts'
+import { deliverSignals } from './pending-starts.ts'
 import { batchOf, column, jsonTexts } from './statements/batches.ts'
 import { WAKE_FLOOR } from './statements/spans.ts'
-import { deliverSignals } from './pending-starts.ts'
-import { timeAt } from './job-statements.ts'
 
 interface OneJob {
   readonly queue: number

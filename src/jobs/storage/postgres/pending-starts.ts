@@ -2,9 +2,9 @@
 import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
+import type { Tags } from '../../wire/index.ts'
 import { IS_START } from './functions/fragments.ts'
 import { isBehindStart } from './functions/signals.ts'
-import type { Tags } from '../../wire/index.ts'
 
 interface OneRun {
   readonly queue: number

@@ -6,9 +6,9 @@ import {
   type PendingStart,
   type PostgresQueueStore,
 } from '../../../storage/index.ts'
+import type { Tags } from '../../../wire/index.ts'
 import type { StartOutbox } from '../../front/jobs/signal-store.ts'
 import type { PostgresStepsQueue } from './postgres-steps.ts'
-import type { Tags } from '../../../wire/index.ts'
 
 type Starts = PostgresQueueStore['jobs']['signals']['starts']
 

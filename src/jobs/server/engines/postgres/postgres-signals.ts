@@ -13,8 +13,8 @@ import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signa
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 import { unlessErased } from './postgres-erasure.ts'
-import type { PostgresStepsQueue } from './postgres-steps.ts'
 import { PostgresOutbox } from './postgres-outbox.ts'
+import type { PostgresStepsQueue } from './postgres-steps.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
 export interface SignalledJobs {

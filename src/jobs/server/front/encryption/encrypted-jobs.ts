@@ -13,6 +13,7 @@ import {
   type JobState,
 } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
+import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
 import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
@@ -22,7 +23,6 @@ import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
-import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 
 export function encryptedJobs(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): JobStore {
   return overriding(jobs, {

@@ -4,10 +4,10 @@
  * or the signal sees what they have done.
  */
 
+import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { factsOf, timeOffsetOf } from '../older-rows.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
-import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`

@@ -7,8 +7,8 @@ import {
   type JobPartSize,
   type JobRow,
   type JobScan,
-  type SeenRun,
   type ScannedJob,
+  type SeenRun,
   waitOf,
 } from '../../../../storage/index.ts'
 import {

@@ -5,13 +5,13 @@
  */
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
+  hasEnded,
+  INTERRUPTED_NOTE,
   JOB_PARTS,
   type JobPart,
   type JobRow,
   numberedPart,
   PART_CHARACTERS_MAX,
-  hasEnded,
-  INTERRUPTED_NOTE,
   REWOUND_PARTS,
   type SeenRun,
   type StoredWait,
@@ -26,13 +26,13 @@ import type {
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
+import type { BlockedJob } from '../../../front/jobs/stored-job.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
 import { ageSignalKeys } from './local-signals.ts'
-import type { BlockedJob } from '../../../front/jobs/stored-job.ts'
 
 const WOKEN_AT_ONCE = 500
 /** The wall clock may be set, so no timer waits longer than this. */
@@ -188,17 +188,11 @@ export class LocalSteps implements StepStore {
       const { archive } = records
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)
-      const old = REWOUND_PARTS.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
-      const first = archive.partNow(id, numberedPart(JOB_PARTS.step, 0)) ?? ''
-      const isSame =
-        row !== undefined &&
-        (hasEnded(row) ? row.sinceMs : undefined) === seen.endedMs &&
-        (INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? '') === seen.generation &&
-        Number(archive.partNow(id, JOB_PARTS.signalCount) ?? 0) === seen.signalCount &&
-        !old.some((part) => part.name === seen.nextList)
-      if (!isSame || (hasEnded(row) && (stored || deadLetters.isReserved(id)))) return false
+      if (row === undefined || !this.#isAsSeen(row, seen)) return false
+      if (hasEnded(row) && (stored || deadLetters.isReserved(id))) return false
       // An ended run must not bring back its old claim to a slot, or its deadline.
-      if (hasEnded(row)) old.push(...archive.now.jobPartSizes(name, id, JOB_PARTS.input))
+      const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
+      const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
       for (const part of old) archive.write(['jobPart', id, part.name, null])
       archive.writeParts(id, parts)
       records.signalCounts.delete(id)
@@ -213,6 +207,18 @@ export class LocalSteps implements StepStore {
       await journal?.written()
       return true
     })
+  }
+
+  /** Blocks the process. */
+  #isAsSeen(row: JobRow, { endedMs, generation, nextList, signalCount }: SeenRun): boolean {
+    const read = (name: string) => this.#records.archive.partNow(row.id, name) ?? ''
+    const first = read(numberedPart(JOB_PARTS.step, 0))
+    return (
+      (hasEnded(row) ? row.sinceMs : undefined) === endedMs &&
+      (INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? '') === generation &&
+      Number(read(JOB_PARTS.signalCount)) === signalCount &&
+      (nextList === undefined || read(nextList) === '')
+    )
   }
 
   suspend(
