@@ -157,12 +157,12 @@ export type {
   SqlTransaction,
 } from './jobs/client/transaction-forms.ts'
 export type {
+  EventEffect,
   ForkPlan,
   JobAttempt,
   JobDetails,
   JobPage,
   JobQuery,
-  EventEffect,
   JobSignal,
   JobStep,
   ListedJob,
@@ -199,6 +199,7 @@ export type {
   SleepTime,
   Step,
   StepJobOptions,
+  StepLimits,
   StepOptions,
   WaitOptions,
   WorkflowOptions,

@@ -19,7 +19,15 @@ import type {
   WorkflowScheduleOptions,
 } from './start-api.ts'
 import { triggersOf } from './triggers.ts'
-import type { ChildOptions, StepOptions, WaitOptions, WorkflowOptions } from './workflow-api.ts'
+import type {
+  ChildOptions,
+  StepLimits,
+  StepOptions,
+  WaitOptions,
+  WorkflowOptions,
+} from './workflow-api.ts'
+
+const LIMITS_MAX = 4
 
 const EACH_RUN = {
   user: is.text,
@@ -79,10 +87,14 @@ const RULES = {
     timeoutMs: is.positiveMilliseconds,
     abortGraceMs: is.milliseconds,
     limit: {
-      holds: (value) => is.object.holds(value) && !Array.isArray(value),
-      wanted: 'an object that describes one limit (for two limits, run one step inside another)',
+      holds: (value) => {
+        const all = [value].flat()
+        const names = new Set(all.map((one) => Object(one).name))
+        return all.every(is.object.holds) && all.length <= LIMITS_MAX && names.size === all.length
+      },
+      wanted: `a limit, or a list of at most ${LIMITS_MAX} with different names`,
     },
-  } satisfies OptionRules<StepOptions>,
+  } satisfies OptionRules<StepOptions<StepLimits>>,
   limit: STEP_LIMIT_RULES,
   waitFor: { timeoutMs: is.milliseconds, step: is.text } satisfies OptionRules<WaitOptions>,
   signal: { id: is.text, transaction },
@@ -114,9 +126,10 @@ export function checkWorkflowOptions(where: keyof typeof RULES, given: object): 
 }
 
 /** @throws {InvalidOptionError} If an option of the step or of its limit is wrong. */
-export function checkStepOptions(given: StepOptions): void {
+export function checkStepOptions(given: StepOptions<StepLimits>): void {
   checkWorkflowOptions('step', given)
-  if (given.limit !== undefined) checkWorkflowOptions('limit', given.limit)
+  if (given.limit !== undefined)
+    for (const one of [given.limit].flat()) checkWorkflowOptions('limit', one)
 }
 
 /** Checks the arguments of `workflow`. */

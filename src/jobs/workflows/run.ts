@@ -1,7 +1,5 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import { eventStep } from './event-step.ts'
-import type { EventOptions } from './event-api.ts'
 import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
@@ -19,6 +17,8 @@ import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
 import { CodeStep } from './code-step.ts'
+import type { EventOptions } from './event-api.ts'
+import { eventStep } from './event-step.ts'
 import type { Execution } from './execution.ts'
 import { ChildJobStep } from './job-step.ts'
 import { laneHeaders } from './lanes.ts'
@@ -35,6 +35,7 @@ import type {
   SleepTime,
   Step,
   StepJobOptions,
+  StepLimits,
   StepOptions,
   WaitOptions,
 } from './workflow-api.ts'
@@ -91,7 +92,11 @@ export class BranchRun {
     return this.#branch.cancellation !== undefined
   }
 
-  readonly step = (name: string, work: (step: Step) => unknown, options: StepOptions = {}) => {
+  readonly step = (
+    name: string,
+    work: (step: Step) => unknown,
+    options: StepOptions<StepLimits> = {},
+  ) => {
     checkCallback('the second argument of step', work)
     if (typeof options === 'object' && options !== null && 'checkpoint' in options) {
       const { checkpoint, ...others } = options
@@ -111,7 +116,7 @@ export class BranchRun {
     this.callWith({}, name, fun, ...args)
 
   readonly callWith = (
-    given: StepOptions & CallTarget,
+    given: StepOptions<StepLimits> & CallTarget,
     name: string,
     fun: string,
     ...args: unknown[]
@@ -238,7 +243,7 @@ export class BranchRun {
     return outer?.guard(begin) ?? begin()
   }
 
-  #withDefaults(given: StepOptions): StepOptions & GateOptions {
+  #withDefaults(given: StepOptions<StepLimits>): StepOptions<StepLimits> & GateOptions {
     // A cleanup must not wait for a provider that it may not even call. If it does call it, it is
     // told to wait by itself.
     const skipsPause = given.limit === undefined && this.#branch.isCleaningUp

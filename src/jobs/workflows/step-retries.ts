@@ -8,7 +8,7 @@ import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import type { RunDeps } from './open-step.ts'
-import type { StepOptions } from './workflow-api.ts'
+import type { StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 const RETRIES = 3
@@ -40,7 +40,7 @@ export interface StepRetry {
  */
 export function retryAfterFailure(
   { env: { clock, random }, flags }: Pick<RunDeps, 'env' | 'flags'>,
-  { retries = RETRIES, retryDelayMs: delay }: StepOptions,
+  { retries = RETRIES, retryDelayMs: delay }: StepOptions<StepLimits>,
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined

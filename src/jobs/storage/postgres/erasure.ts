@@ -8,7 +8,6 @@ import { ERASED_ID_SECONDS, ERASED_RELAY_SECONDS, type Tags } from '../../wire/i
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
-import { afterMember } from './older-rows.ts'
 
 interface Jobs {
   readonly queue: number
@@ -25,7 +24,8 @@ interface Selection {
   /** JSON text. */
   readonly tags: string
   readonly untilMs: number
-  readonly ticksUntilMs: number
+  /** The rows that are meant although they were sent later. */
+  readonly ticks: readonly number[]
 }
 
 interface Counts {
@@ -34,6 +34,7 @@ interface Counts {
 }
 
 const ERASED_AT_ONCE = 10_000
+const READ_AT_ONCE = 100
 
 /** When the job that is meant by this id was submitted. */
 const began = (id: string) =>
@@ -56,15 +57,15 @@ const fence = <Input extends Jobs>(ids: string, tombstones: string) =>
 
 const fenceRelays = fence<Jobs>('@ids::text[]', `('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
 
-/** The third row stops a node that has read a blocked job, and is about to release it. */
 const fenceJobs = fence<Instances>(
   MEANT,
   `
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
-    ('id ' || id, id, ${ERASED_ID_SECONDS}),
-    ((SELECT 'id ' || substring(${afterMember('job', 'repeatKey')} FROM '^"([0-9A-Z]{26})"')
-      FROM mpreg.job WHERE queue = @queue AND name = id AND children IS NOT NULL), '', ${ERASED_RELAY_SECONDS})`,
+    ('id ' || id, id, ${ERASED_ID_SECONDS})`,
 )
+
+/** These tombstones stop a node that has read a blocked job, and is about to release it. */
+const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${ERASED_RELAY_SECONDS})`)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
@@ -87,6 +88,9 @@ const FORGET = `
 const rowsOf = (table: string): string =>
   `unnest(${MEANT}) wanted, LATERAL (SELECT * FROM mpreg.${table} WHERE queue = @queue AND name = wanted OFFSET 0) found`
 
+const readOnceBlocked = statement<Instances, { readonly message: string }>(`
+  SELECT message FROM ${rowsOf('job')} WHERE children IS NOT NULL AND message IS NOT NULL`)
+
 /** The count makes the statement lock the messages before their jobs, as all statements do. */
 const deleteJobs = statement<Instances, { readonly name: string }>(`
   WITH messages AS (
@@ -107,14 +111,21 @@ const deleteLeftovers = statement<Instances>(`
   WITH loans AS (DELETE FROM mpreg.slot_loan WHERE queue + 0 = @queue AND lender = ANY (${MEANT}))
   DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = ANY (${MEANT})`)
 
-/** The tick of a schedule has a hash as its id. */
+const IS_EARLIER = "1000 * date_part('epoch', sent) <= @untilMs::float8"
 const TAGGED = `mpreg.tagged_messages(@queue, @tags) m
-  WHERE queue = @queue AND 1000 * date_part('epoch', sent) <= CASE
-      WHEN @ticksUntilMs::float8 > @untilMs::float8 AND name ~ '^[0-9a-f]{64}$'
-      THEN @ticksUntilMs ELSE @untilMs END
+  WHERE (${IS_EARLIER} OR id IN (SELECT unnest(@ticks::bigint[])))
     AND NOT (is_job AND EXISTS (SELECT FROM mpreg.job WHERE queue = m.queue AND name = m.name OFFSET 0))`
 const COUNTS =
   '(count(*) - count(died))::integer AS messages, count(died)::integer AS "deadLetters"'
+
+const findLater = statement<Omit<Selection, 'ticks'>, { readonly id: number }>(`
+  SELECT id FROM mpreg.tagged_messages(@queue, @tags) WHERE NOT ${IS_EARLIER}`)
+
+const readBodies = statement<
+  { ids: readonly number[] },
+  { readonly id: number; readonly body: string }
+>(`
+  SELECT id, body FROM mpreg.message WHERE id = ANY (@ids::bigint[])`)
 
 const countMessages = statement<Selection, Counts>(`SELECT ${COUNTS} FROM ${TAGGED}`)
 
@@ -156,6 +167,11 @@ export class PostgresErasureTables {
       beganMs: instances.map(({ beganMs }) => beganMs),
     }
     await fenceJobs(this.#query, jobs)
+    // A job that has been released has the body of its message instead of this object.
+    const repeatKeys = (await readOnceBlocked(this.#query, jobs)).flatMap(({ message }) =>
+      message.startsWith('{') ? (JSON.parse(message) as { repeatKey: string }).repeatKey : [],
+    )
+    if (repeatKeys.length > 0) await fenceReleases(this.#query, { queue, ids: repeatKeys })
     const rows = await deleteJobs(this.#query, jobs)
     await deleteLeftovers(this.#query, jobs)
     return rows.map(({ name }) => name)
@@ -167,10 +183,19 @@ export class PostgresErasureTables {
       isDryRun,
       tags,
       ...limits
-    }: { tags: Tags; untilMs: number; ticksUntilMs: number; isDryRun: boolean },
+    }: { tags: Tags; untilMs: number; ticks: readonly number[]; isDryRun: boolean },
   ): Promise<Counts> {
     const run = isDryRun ? countMessages : deleteMessages
     return (await run(this.#query, { queue, tags: JSON.stringify(tags), ...limits }))[0] as Counts
+  }
+
+  /** Yields the messages and dead letters with these tags that were sent after a time. */
+  async *sentLater(queue: number, tags: Tags, untilMs: number) {
+    const rows = await findLater(this.#query, { queue, tags: JSON.stringify(tags), untilMs })
+    for (let at = 0; at < rows.length; at += READ_AT_ONCE)
+      yield* await readBodies(this.#query, {
+        ids: rows.slice(at, at + READ_AT_ONCE).map(({ id }) => id),
+      })
   }
 
   schedules(queue: number) {

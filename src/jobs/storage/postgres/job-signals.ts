@@ -1,11 +1,13 @@
 /** The statements that signal jobs. Their functions are in `functions/signals.ts`. */
+
 import type { Cancel } from '../../../core/base/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
 
 export interface NewJobSignal {
@@ -20,7 +22,7 @@ export interface NewJobSignal {
   readonly outboxPlace?: string | undefined
 }
 
-interface Signalling extends NewJobSignal {
+interface Signalling extends NewJobSignal, OneInstance {
   readonly queue: number
   readonly id: string
 }
@@ -52,6 +54,12 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
+const signalInstance = statement<Signalling & Rules, Signalled>(`
+  WITH locked AS MATERIALIZED (
+    SELECT name FROM mpreg.job WHERE queue = @queue AND name = @id AND ${IS_INSTANCE} FOR NO KEY UPDATE)
+  SELECT added.*
+  FROM locked, mpreg.add_signal(@queue, locked.name COLLATE "default", @key, @name, @value, @start, @origin, @max) added`)
+
 const OUTBOX_ROW =
   'mpreg.pending_signal WHERE queue = @queue AND job = @id AND id = @outboxPlace::bigint'
 
@@ -69,7 +77,8 @@ const BEGIN_JOB = `
       (SELECT submitted + interval '1 ms' FROM mpreg.job WHERE queue = @queue AND name = @id))) THEN false
     WHEN @tags::jsonb IS NULL THEN true
     ELSE mpreg.tag_job(@queue, @id, @tags)
-  END AS "isBegun"`
+  END AS "isBegun"
+  WHERE ${APPLIES_EVENTS}`
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(BEGIN_JOB)
 
@@ -97,7 +106,9 @@ export class PostgresJobSignals {
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
-    return (await addSignal(this.#query, { ...stored(signal), ...rules }))[0] as Signalled
+    const add = signal.beganMs === undefined ? addSignal : signalInstance
+    const [row] = await add(this.#query, { ...stored(signal), ...rules })
+    return row ?? { outcome: 'refused', state: 'unknown', wait: null }
   }
 
   /** Returns false unless the id is free, or still belongs to the job that the run replaces. */

@@ -45,19 +45,16 @@ export const DELAY_SECONDS = `coalesce(delay_seconds, substring(
 export const IS_WAIT_FOR_JOB = `coalesce((envelope->'wait'->'isForJob')::boolean,
         envelope->'wait'->>'reason' ~ '${JOB_WAIT_PATTERN.replaceAll("'", "''")}')`
 
-/**
- * The text after a member's name in the message of the blocked job `j`, or an empty text. Release
- * 0.6.0 stores no facts for a blocked job, so this one way serves the rows of every release.
- */
-export const afterMember = (j: string, name: string): string =>
-  `split_part(${j}.message, '"${name}":', 2)`
-
 /** The token of a fetch begins with this if its node recognises encrypted messages. */
 export const KNOWS_ENCRYPTION = '='
 
 /** An older node that copies a message keeps its headers, but no column that it does not know. */
 export const isEncrypted = (body: string): string =>
   `strpos(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"') > 0`
+
+/** The id of the key in that header, or an empty text. */
+export const keyIdIn = (body: string): string =>
+  `split_part(split_part(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"', 2), '"', 1)`
 
 export const REFUSE_OLDER_WRITER = `RAISE check_violation USING MESSAGE =
       'this work is encrypted, and is left to a process of MPREG 0.7.0 or later that has its key'`

@@ -32,9 +32,9 @@ const deleteOne = statement<OneRun & { place: string }>(`
   DELETE FROM mpreg.pending_signal WHERE queue = @queue AND job = @id AND id = @place::bigint`)
 
 /** The plain signals behind such a start were meant for its run. */
-const deleteTagged = statement<{ queue: number; tags: string }>(`
+const deleteTagged = statement<{ queue: number; tags: string; untilMs: number }>(`
   DELETE FROM mpreg.pending_signal p
-  WHERE queue = @queue AND @tags::jsonb <@ (
+  WHERE queue = @queue AND 1000 * (prepared->>'at')::float8 <= @untilMs::float8 AND @tags::jsonb <@ (
     SELECT (prepared->>'tags')::jsonb FROM mpreg.pending_signal
     WHERE queue = p.queue AND job = p.job AND id <= p.id AND ${IS_START} ORDER BY id DESC LIMIT 1)`)
 
@@ -62,8 +62,8 @@ export class PostgresPendingStarts {
     await deleteOne(this.#query, { queue, id, place })
   }
 
-  async dropTagged(queue: number, tags: Tags): Promise<void> {
-    await deleteTagged(this.#query, { queue, tags: JSON.stringify(tags) })
+  async dropTagged(queue: number, tags: Tags, untilMs: number): Promise<void> {
+    await deleteTagged(this.#query, { queue, tags: JSON.stringify(tags), untilMs })
   }
 
   /** Calls the listener with each id for which a poll finds a start. */

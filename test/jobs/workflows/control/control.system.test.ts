@@ -40,9 +40,11 @@ it('the commands fork a run and control a schedule, and the audit log has their 
     is_new: true,
     plan,
   })
+  expect(await command('fork', 'a', 'write', '--replace')).toMatchObject({ id: 'a', is_new: true })
 
   const audit = async () => JSON.stringify((await json('/mgmt/v1/audit')).body)
   await expect.poll(audit, { timeout: 10_000 }).toContain("forked at step 'write' as run b")
+  await expect.poll(audit, { timeout: 10_000 }).toContain('in its own place')
   for (const text of ['triggered', 'backfilled', 'mpreg workflow resume report yearly'])
     expect(await audit()).toContain(text)
 })

@@ -64,8 +64,8 @@ export class PostgresOutbox implements StartOutbox {
     return this.#starts.drop(this.#queue.number, id, place)
   }
 
-  dropTagged(tags: Tags): Promise<void> {
-    return this.#starts.dropTagged(this.#queue.number, tags)
+  dropTagged(tags: Tags, untilMs: number): Promise<void> {
+    return this.#starts.dropTagged(this.#queue.number, tags, untilMs)
   }
 
   follow(listener: (id: string) => void): void {

@@ -33,7 +33,7 @@ export interface StartOutbox {
   /** Returns whether a start must come before this signal. */
   holdsUp(id: string, signal: NewJobSignal): Promise<boolean>
   drop(id: string, start: PendingStart): Promise<void>
-  dropTagged(tags: Tags): Promise<void>
+  dropTagged(tags: Tags, untilMs: number): Promise<void>
   /** Calls the listener with each id that may have a start. An outbox has one listener. */
   follow(listener: (id: string) => void): void
 }

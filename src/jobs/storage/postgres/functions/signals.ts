@@ -1,9 +1,9 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
 
-import { ENCRYPTED_HEADER, ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
+import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
-import { isEncrypted, REFUSE_OLDER_WRITER } from '../older-rows.ts'
+import { isEncrypted, keyIdIn, REFUSE_OLDER_WRITER } from '../older-rows.ts'
 import { IS_START } from './fragments.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
@@ -237,9 +237,7 @@ BEGIN
       PERFORM FROM mpreg.job j
       WHERE queue = of_queue AND name = job_id AND ended IS NULL AND NOT is_closed
         AND slot_stage IS DISTINCT FROM 'cancelling'
-        AND coalesce(one->>'key_id', '') = split_part(split_part(split_part(
-          coalesce(j.message, (SELECT body FROM mpreg.message WHERE queue = of_queue AND name = job_id)),
-          chr(10), 1), '"${ENCRYPTED_HEADER}":"', 2), '"', 1)
+        AND coalesce(one->>'key_id', '') = ${keyIdIn('coalesce(j.message, (SELECT body FROM mpreg.message WHERE queue = of_queue AND name = job_id))')}
       FOR NO KEY UPDATE;
       EXIT WHEN NOT FOUND AND EXISTS (SELECT FROM mpreg.queue WHERE number = of_queue)
         AND NOT EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = one->>'key');

@@ -188,7 +188,7 @@ export class LocalSteps implements StepStore {
       const { archive } = records
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)
-      if (row === undefined || !this.#isAsSeen(row, seen)) return false
+      if (!this.#isAsSeen(row, seen)) return false
       if (hasEnded(row) && (stored || deadLetters.isReserved(id))) return false
       // An ended run must not bring back its old claim to a slot, or its deadline.
       const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
@@ -210,7 +210,11 @@ export class LocalSteps implements StepStore {
   }
 
   /** Blocks the process. */
-  #isAsSeen(row: JobRow, { endedMs, generation, nextList, signalCount }: SeenRun): boolean {
+  #isAsSeen(
+    row: JobRow | undefined,
+    { endedMs, generation, nextList, signalCount }: SeenRun,
+  ): row is JobRow {
+    if (row === undefined) return false
     const read = (name: string) => this.#records.archive.partNow(row.id, name) ?? ''
     const first = read(numberedPart(JOB_PARTS.step, 0))
     return (
