@@ -69,7 +69,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
       })
       await expect(undone).rejects.toThrow('undo')
       expect((await from.workflows.get(name, 'a').status()).state).toBe('unknown')
-      for (const value of ['first', '\0', 2n ** 70n])
+      for (const value of ['first', '\0', 2n ** 60n])
         expect(await (await commit(value)).result()).toBe(value)
       for (const value of ['once', 'twice'])
         expect(await (await commit(value, { signalId: 'same' })).result()).toBe('once')

@@ -158,7 +158,7 @@ BEGIN
   DELETE FROM mpreg.job_part WHERE queue = of_queue AND job = job_id
     AND (${REWOUND_PARTS.map((prefix) => `starts_with(name, '${prefix}')`).join(' OR ')});
   INSERT INTO mpreg.job_part (queue, job, name, value) SELECT of_queue, job_id, * FROM unnest(names, texts);
-  UPDATE mpreg.job SET signals = signal_count, tags = run.tags, submitted = run.submitted
+  UPDATE mpreg.job SET signals = signal_count, tags = run.tags, submitted = run.submitted, scheduled_ms = run.scheduled_ms
   WHERE queue = of_queue AND name = job_id RETURNING * INTO run;
   IF run.state = 'suspended' THEN
     PERFORM mpreg.resume_job(run);
