@@ -189,7 +189,8 @@ export class LocalSteps implements StepStore {
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)
       if (!this.#isAsSeen(row, seen)) return false
-      if (hasEnded(row) && (stored || deadLetters.isReserved(id) || archive.isPinned(id))) return false
+      if (hasEnded(row) && (stored || deadLetters.isReserved(id) || archive.isPinned(id)))
+        return false
       // An ended run must not bring back its old claim to a slot, or its deadline.
       const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
       const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
