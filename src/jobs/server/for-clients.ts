@@ -10,6 +10,7 @@ import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
 import type { Queue } from './front/queue.ts'
+import { followStarts } from './jobs/committed-starts.ts'
 import { ClientCatalog } from './registry/client-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
@@ -26,6 +27,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
   ['queue_job_submit', 'adds'],
   ['queue_job_submit_many', 'adds'],
   ['queue_job_start_or_signal', 'adds'],
+  ['queue_job_prepare_start', 'adds'],
   ['queue_job_retry', 'adds'],
   ['queue_job_signal', 'other'],
   ['queue_job_prepare_signal', 'other'],
@@ -60,6 +62,8 @@ export class ClientQueues {
   readonly #erasures: Erasures
   /** The releases of blocked jobs that are under way. */
   readonly #releases = new Set<Promise<void>>()
+  /** The committed starts that calls have come across, and that are being carried out. */
+  readonly #starts = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
   constructor(env: Env, store: ClientStore, { defaults, keyring }: ClientQueuesOptions) {
@@ -93,8 +97,13 @@ export class ClientQueues {
     this.#store = store
     this.#catalog = catalog
     queues.observe({
-      created: (queue) =>
-        queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id)),
+      created: (queue) => {
+        queue.jobs.followBlocked((id, isBlocked) => isBlocked && this.#release(queue, id))
+        followStarts(env, queue, (work) => {
+          this.#starts.add(work)
+          void work.then(() => this.#starts.delete(work))
+        })
+      },
       removed: (queue) => this.service.jobs.outputs.forget(queue),
     })
   }
@@ -111,6 +120,7 @@ export class ClientQueues {
 
   /** Waits for the work that the calls so far have caused. */
   async finish(): Promise<void> {
+    await Promise.all(this.#starts)
     await Promise.all(this.#releases)
     await this.service.jobs.holdsReleased()
     await this.#store.wakes.sent()

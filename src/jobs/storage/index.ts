@@ -24,7 +24,9 @@ export {
   PART_CHARACTERS_MAX,
   type PrunedJobs,
   type PruningLimits,
+  REWOUND_PARTS,
   type ScannedJob,
+  type SeenRun,
   SIGNAL_KEY_AGES,
   type StoredWait,
   type WaitPart,
@@ -39,6 +41,7 @@ export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
 export type { NewJobSignal } from './postgres/job-signals.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
 export type { OpenRows } from './postgres/open-work.ts'
+export type { PendingStart } from './postgres/pending-starts.ts'
 export type {
   PostgresClaim,
   PostgresDeliveryCount,

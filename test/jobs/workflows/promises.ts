@@ -30,6 +30,7 @@ import {
 import { forkPromises } from './fork-promises.ts'
 import { limitPromises } from './limit-promises.ts'
 import { plainConsumerPromises } from './plain-consumer-promises.ts'
+import { replacementPromises } from './replacement-promises.ts'
 import { requestPromises } from './request-promises.ts'
 import { slotPromises } from './slots/promises.ts'
 import { tagPromises } from './tag-promises.ts'
@@ -64,6 +65,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   describe('the completing write', completionPromises)
   describe('checkpoints', () => checkpointPromises(nodes))
   describe('forks', forkPromises)
+  describe('forks that replace their original', replacementPromises)
   limitPromises()
   treePromises()
   slotPromises(nodes)

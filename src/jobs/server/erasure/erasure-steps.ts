@@ -76,6 +76,8 @@ export class ErasureSteps {
         (scheduledMsOf(options) ?? 0) <= untilMs,
     )
     if (!isDryRun) for (const { name } of meant) await this.#queues.unschedule(queue.name, name)
+    // Like a schedule, a committed start would add a run after the search for runs.
+    if (!isDryRun) await queue.erasure.jobs.signals.outbox?.dropTagged(tags, untilMs)
     return meant.length
   }
 

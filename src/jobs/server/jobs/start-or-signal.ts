@@ -34,6 +34,8 @@ export interface StartingSignal {
   readonly options: QueueSendOptions
   /** Whether the caller is the hook of the ended run, which must not wait for itself. */
   readonly isFromHook: boolean
+  /** A committed call was checked when it was prepared, and can no longer be refused. */
+  readonly isCommitted?: boolean | undefined
   /** The work that sends the signal, for the measurements. */
   readonly caller?: string | undefined
 }
@@ -67,7 +69,7 @@ export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,
-  { caller, isFromHook, options: asked, payload, signal: given }: StartingSignal,
+  { caller, isCommitted, isFromHook, options: asked, payload, signal: given }: StartingSignal,
 ): Promise<StartOrSignalAnswer> {
   const { jobs, name } = queue
   const options = withTagsHeader(name, asked)
@@ -93,7 +95,9 @@ export async function startOrSignal(
     [RUN_INSTANCE_HEADER]: repeatKey,
   }
   const all = jobOptions({ ...options, headers })
-  const refusal = await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
+  const refusal = isCommitted
+    ? undefined
+    : await queue.refusalOf({ topic: name, payload, options: all, id, repeatKey })
   if (refusal !== undefined) {
     // The key may be full because another sender has just begun this very run.
     const again = await jobs.signals.add(id, signal, 'sender', caller)
@@ -111,15 +115,17 @@ export async function startOrSignal(
     signal,
     ended && { job: ended, signals: inheritance.signals },
   )
-  if (problem === ERASED_REFUSAL)
-    return { ...answer, error_message: problem, error_code: 'id_taken' }
-  if (problem !== undefined) return { ...answer, error_message: problem }
+  if (problem !== undefined) return { ...answer, ...errorOf(problem) }
   if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender', caller))
     ? answer
     : { ...answer, is_ending: true }
+}
+
+function errorOf(problem: string): Pick<StartOrSignalAnswer, 'error_code' | 'error_message'> {
+  return { error_message: problem, ...(problem === ERASED_REFUSAL && { error_code: 'id_taken' }) }
 }
 
 /**

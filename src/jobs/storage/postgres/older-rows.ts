@@ -52,6 +52,10 @@ export const KNOWS_ENCRYPTION = '='
 export const isEncrypted = (body: string): string =>
   `strpos(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"') > 0`
 
+/** The id of the key in that header, or an empty text. */
+export const keyIdIn = (body: string): string =>
+  `split_part(split_part(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"', 2), '"', 1)`
+
 /**
  * Release 0.6.0 would return a ciphertext as a job's result, and no trigger can refuse a read. But
  * it parses the column `after` of every job that it reads, which a completed job no longer needs.

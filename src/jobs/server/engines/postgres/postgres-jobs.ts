@@ -15,6 +15,7 @@ import type {
   PostgresQueueStore,
   PostgresRemoved,
   ScannedJob,
+  SeenRun,
 } from '../../../storage/index.ts'
 import {
   type DeadLetterReason,
@@ -108,7 +109,11 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   async reports(ids: readonly string[]): Promise<JobReport[]> {
     const jobs = await this.#store.read(this.#queue.number, ids)
-    return ids.map((id, at) => reportOf(id, jobs[at] as PostgresJob | undefined))
+    return ids.map((id, at) => {
+      const job = jobs[at] as PostgresJob | undefined
+      if (job?.isStarting) this.signals.outbox.found(id)
+      return reportOf(id, job)
+    })
   }
 
   followOverdue(listener: (id: string) => Promise<void>): Cancel {
@@ -116,7 +121,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   }
 
   recentlyEnded(ids: readonly string[]): JobReport[] | undefined {
-    return this.#queue.recent.completedAmong(ids)
+    return this.signals.outbox.isInUse ? undefined : this.#queue.recent.completedAmong(ids)
   }
 
   watch(ids: readonly string[], listener: JobWatcher): Cancel {
@@ -202,6 +207,26 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     if (!(await this.#store.reopen(this.#queue.number, id, sinceMs, textsOf(job)))) return false
     this.blockedAgain(id)
     return true
+  }
+
+  async rewind(
+    id: string,
+    seen: SeenRun,
+    history: CopiedHistory,
+    job: BlockedJob,
+  ): Promise<boolean> {
+    const isRewound = await this.#store.steps.rewind({
+      ...seen,
+      queue: this.#queue.number,
+      id,
+      names: history.parts.map(({ name }) => name),
+      values: history.parts.map(({ value }) => value),
+      signalsKept: history.signalCount,
+      message: textsOf(job).message,
+    })
+    if (isRewound && seen.endedMs !== undefined) this.blockedAgain(id)
+    else if (isRewound) this.#queue.changed()
+    return isRewound
   }
 
   blockedAgain(id: string): void {
@@ -407,6 +432,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
   close(): void {
     this.signals.stop()
+    this.signals.outbox.stop()
     this.steps.close()
     this.#watchers.notifyAll()
   }
@@ -450,6 +476,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
 
 function reportOf(id: string, job: PostgresJob | undefined): JobReport {
   if (job === undefined) return jobReport(id, 'unknown')
+  if (job.isStarting && (job.id === null || job.sinceMs !== null)) return jobReport(id, 'waiting')
   const { after, outcomes, progress, state } = job
   return jobReport(id, state as JobReport['state'], {
     ...job,

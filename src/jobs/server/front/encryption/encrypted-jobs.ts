@@ -13,6 +13,7 @@ import {
   type JobState,
 } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
+import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
 import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
@@ -98,6 +99,15 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
       )
       return jobs.block(id, job, history && { ...history, parts })
     },
+    async rewind(id, seen, history, given) {
+      const encrypt = (job: JobEncrypter) => history.parts.map((part) => job.part(part))
+      // An open run keeps its message, and therefore its key.
+      const keyId =
+        seen.endedMs === undefined ? await keys.lookUp(id) : cipher.choose(given.options)
+      const job = await cipher.withKeys(() => encryptContent(cipher, keyId, id, given))
+      const parts = await keys.encryptWith(keyId, id, history.parts, encrypt)
+      return jobs.rewind(id, seen, { ...history, parts }, job)
+    },
     async reopen(ended, job) {
       const keyId = isEncrypted(job) ? undefined : keyIdOf(job)
       const stored = await cipher.withKeys(() => encryptContent(cipher, keyId, ended.id, job))
@@ -165,8 +175,17 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   const { signals } = jobs
   const order = new OrderByJob()
   /** If no job can take the signal, the engine is not asked: a new run may have another key. */
-  async function prepare(id: string, signal: NewJobSignal): Promise<NewJobSignal | Signalled> {
-    const job = await jobs.stored(id)
+  async function prepare(
+    id: string,
+    signal: NewJobSignal,
+    origin: SignalOrigin,
+  ): Promise<NewJobSignal | Signalled> {
+    let job = await jobs.stored(id)
+    if (signals.outbox && origin !== 'node' && (job === undefined || needsNoInput(job))) {
+      if (await signals.outbox.holdsUp(id, signal)) return { outcome: 'ending', state: 'blocked' }
+      // A start may have left the outbox between the two reads.
+      job = await jobs.stored(id)
+    }
     if (job === undefined) return { outcome: 'refused', state: 'unknown' }
     if (!needsNoInput(job))
       return keys.encryptWith(keys.of(id, job), id, signal, (encrypter) => encrypter.signal(signal))
@@ -176,7 +195,7 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
   }
   return overriding(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(id, prepare(id, signal), (ready) =>
+      order.pass(id, prepare(id, signal, others[0]), (ready) =>
         'outcome' in ready ? ready : signals.add(id, ready, ...others),
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),

@@ -9,6 +9,7 @@ import {
   type JobRow,
   type JobScan,
   type ScannedJob,
+  type SeenRun,
   waitOf,
 } from '../../../../storage/index.ts'
 import {
@@ -257,6 +258,10 @@ export class LocalJobs implements JobStore, JobMessages {
     if (!this.#records.apply('retry', row, { row: fresh, parts: blockedParts(job) })) return false
     await journal?.written()
     return true
+  }
+
+  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<boolean> {
+    return this.steps.rewind(id, seen, partsOf(history), job)
   }
 
   async blockedJob(id: string): Promise<BlockedJob | undefined> {

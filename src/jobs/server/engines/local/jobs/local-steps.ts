@@ -5,11 +5,15 @@
  */
 import { type Cancel, copiedText } from '../../../../../core/base/index.ts'
 import {
+  hasEnded,
+  INTERRUPTED_NOTE,
   JOB_PARTS,
   type JobPart,
   type JobRow,
   numberedPart,
   PART_CHARACTERS_MAX,
+  REWOUND_PARTS,
+  type SeenRun,
   type StoredWait,
   type WaitPart,
 } from '../../../../storage/index.ts'
@@ -19,9 +23,10 @@ import type {
   QueueMessage,
   Suspension,
 } from '../../../../wire/index.ts'
-import { blockedParts } from '../../../front/jobs/job-entries.ts'
+import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
+import type { BlockedJob } from '../../../front/jobs/stored-job.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
@@ -153,17 +158,72 @@ export class LocalSteps implements StepStore {
         signalCounts.delete(id)
       }
       if (claim.token === undefined) await this.#state.journal?.written()
-      else {
-        const parts = this.#messageParts(stored.message, after)
-        this.#records.apply('restart', this.#records.queued.get(id) as JobRow, {
-          row: { row: null },
-          stored,
-          parts,
-        })
-        await this.#acknowledgements.acknowledge(id, claim.consumer, claim.attempt)
-      }
+      else await this.#requeue(stored, claim.consumer, after)
       return true
     })
+  }
+
+  /** Ends the delivery of a run whose history was replaced, and puts the run back in its queue. */
+  async #requeue(
+    stored: StoredMessage,
+    consumer: string,
+    after: readonly JobReference[],
+  ): Promise<void> {
+    const { attempt, message } = stored
+    const job = this.#records.queued.get(message.message_id) as JobRow
+    const parts = this.#messageParts(message, after)
+    this.#records.apply('restart', job, { row: { row: null }, stored, parts })
+    await this.#acknowledgements.acknowledge(job.id, consumer, attempt)
+  }
+
+  /** See `JobStore.rewind`. */
+  rewind(id: string, seen: SeenRun, parts: readonly JobPart[], job: BlockedJob): Promise<boolean> {
+    const { deadLetters, journal, messages, name } = this.#state
+    const [records, turns] = [this.#records, this.#turns]
+    return turns.inTurn(id, async () => {
+      const after = await this.#childrenOf(id)
+      // Appends take no turn, so nothing may be awaited between these reads and the write.
+      journal?.writeNow()
+      journal?.checkJobSaved(id)
+      const { archive } = records
+      const [row, stored] = [records.getNow(id), messages.get(id)]
+      if (turns.isMoving(row)) throw new JobMovingError(name, id)
+      if (!this.#isAsSeen(row, seen)) return false
+      if (hasEnded(row) && (stored || deadLetters.isReserved(id) || archive.isPinned(id)))
+        return false
+      // An ended run must not bring back its old claim to a slot, or its deadline.
+      const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
+      const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
+      for (const part of old) archive.write(['jobPart', id, part.name, null])
+      archive.writeParts(id, parts)
+      records.signalCounts.delete(id)
+      if (stored !== undefined) this.#places.delete(stored)
+      const consumer = stored?.place === 'in_flight' && stored.deliveries[0]?.subscriber
+      if (hasEnded(row)) {
+        const { key, submittedMs, traceId } = row
+        const fresh = { ...newRow(id, 'blocked', records.nowMs()), key, submittedMs, traceId }
+        records.apply('start', row, { row: { ...fresh, wakeMs: 0 }, parts: blockedParts(job) })
+      } else if (consumer) await this.#requeue(stored, consumer, after)
+      else records.wake(row)
+      await journal?.written()
+      return true
+    })
+  }
+
+  /** Blocks the process. */
+  #isAsSeen(
+    row: JobRow | undefined,
+    { endedMs, generation, nextList, signalCount }: SeenRun,
+  ): row is JobRow {
+    if (row === undefined) return false
+    const read = (name: string) => this.#records.archive.partNow(row.id, name) ?? ''
+    const first = read(numberedPart(JOB_PARTS.step, 0))
+    return (
+      (hasEnded(row) ? row.sinceMs : undefined) === endedMs &&
+      (INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? '') === generation &&
+      Number(read(JOB_PARTS.signalCount)) === signalCount &&
+      (nextList === undefined || read(nextList) === '')
+    )
   }
 
   suspend(
