@@ -181,6 +181,8 @@ export interface System<Api = unknown, Snapshot = unknown> {
    * service if too few voters would remain.
    */
   majorities?(): readonly Majority[]
+  /** Called before `drain`. It must not reject, and returns undefined if nothing is under way. */
+  finishWork?(): Promise<unknown> | undefined
   drain?(): void
   /** Stops the system. Whatever it writes to the storage during this call is still kept. */
   stop?(): void | Promise<void>

@@ -212,7 +212,7 @@ export class WorkerQueues {
 
   close(): void {
     this.#erasures.close()
-    void this.dispatcher.stop()
+    this.dispatcher.stop()
     this.service.jobs.close()
     this.#limits.close()
     this.#queues.close()

@@ -164,6 +164,10 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
     return this.#served?.offers.unfinished() ?? []
   }
 
+  finishWork(): Promise<unknown> | undefined {
+    return this.#served?.finishWork()
+  }
+
   drain(): void {
     this.#isDrained = true
     this.standing.close()

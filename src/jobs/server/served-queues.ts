@@ -229,11 +229,15 @@ export class ServedQueues implements QueueApi {
     })
   }
 
+  finishWork(): Promise<unknown> | undefined {
+    return this.#dispatcher.finish()
+  }
+
   drain(): void {
     this.#stopWaits?.()
     this.#levels?.close()
     this.erasures.close()
-    void this.#dispatcher.stop()
+    this.#dispatcher.stop()
     this.#jobs.close()
     this.#limits.close()
     this.registry.close()

@@ -38,6 +38,7 @@ export const EVENT_OPERATIONS = {
       queue_name,
       worker: required<string>('str', 'a ULID, so that later workers sort after earlier ones'),
       triggers: required<string>('str', 'a JSON list'),
+      is_renewal: optional<boolean>('bool', 'the worker has had the lease before', false),
       is_leaving: optional<boolean>('bool', 'the worker stops', false),
       local_only,
     },

@@ -444,7 +444,10 @@ export const JOB_OPERATIONS = {
   },
   queue_job_signal: {
     summary: 'Sends a signal to a run of a workflow, which keeps it until it waits for it.',
-    input: lateSignal,
+    input: {
+      ...lateSignal,
+      is_starting: optional<boolean>('bool', 'treat it as a signal of startOrSignal', false),
+    },
     output: output<{ readonly state: string }>(),
   },
   queue_job_request: {

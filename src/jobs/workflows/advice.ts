@@ -37,6 +37,8 @@ const TEXTS = {
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
+  'node without events': () =>
+    'its queue is on a node of an earlier release, so no event reaches it. Its triggers begin within ten seconds of the upgrade of that node',
   'old node': () =>
     'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
   'open runs are not limited': () =>

@@ -25,6 +25,7 @@ export class WorkerLease implements Consumer {
   readonly #ended = Promise.withResolvers<void>()
   readonly stopped = this.#ended.promise
   #isStopping = false
+  #wasGranted = false
   #failures = 0
   #cancel: Cancel | undefined
 
@@ -39,9 +40,13 @@ export class WorkerLease implements Consumer {
   async renew(): Promise<void> {
     if (this.#isStopping) return
     try {
-      const request = { kwargs: this.#kwargs, idempotent: true }
+      const request = {
+        kwargs: { ...this.#kwargs, is_renewal: this.#wasGranted },
+        idempotent: true,
+      }
       const answer = (await this.#client.callWith(request, 'queue_triggers')) as LeaseAnswer
       this.#failures = 0
+      this.#wasGranted = true
       if (!answer.is_needed) this.#end()
     } catch (error) {
       this.#failures++

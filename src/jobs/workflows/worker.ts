@@ -39,6 +39,7 @@ const CONCURRENCY = 10
 /** A delivery fails only if its worker or the storage does, so a run gets many of them. */
 const QUEUE: QueueOptions = { maxRetries: 20, maxSize: 100_000, deadLettersMax: 1_000 }
 const REDELIVERY_SECONDS_MAX = 30
+const CANCELLATION_OPTION = /option (?:report|unwind)_cancelled_jobs\b/
 
 export class Worker implements WorkflowWorker {
   readonly ready: Promise<void>
@@ -95,19 +96,24 @@ export class Worker implements WorkflowWorker {
     let cancellation: QueueOptions | undefined = reports
       ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds }
       : undefined
+    let triggers = this.#triggerOptions
     for (let failures = 1; ; failures++) {
       try {
         const options = {
           ...QUEUE,
           ...cancellation,
           ...this.#options.queue,
-          ...this.#triggerOptions,
+          ...triggers,
         }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
-        if (cancellation !== undefined && lacksCancellation(error)) {
+        if (cancellation !== undefined && lacksOption(error, CANCELLATION_OPTION)) {
           cancellation = undefined
           this.#adviseOnce('old node')
+        } else if (triggers.triggers && lacksOption(error, /option triggers\b/)) {
+          // The lease asks again until that node has been upgraded.
+          triggers = { ...triggers, triggers: undefined }
+          this.#adviseOnce('node without events')
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
@@ -190,9 +196,6 @@ export class Worker implements WorkflowWorker {
   }
 }
 
-function lacksCancellation(error: unknown): boolean {
-  return (
-    thrownClassOf(error) === 'UnknownQueueOptionError' &&
-    /option (?:report|unwind)_cancelled_jobs\b/.test((error as Error).message)
-  )
+function lacksOption(error: unknown, option: RegExp): boolean {
+  return thrownClassOf(error) === 'UnknownQueueOptionError' && option.test((error as Error).message)
 }

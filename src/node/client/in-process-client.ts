@@ -5,6 +5,7 @@
  * the node runs directly, without a socket or credentials.
  */
 
+import { WorkerLease } from '../../jobs/workflows/worker-lease.ts'
 import { createClientCoordination } from '../../coordination/client/coordination.ts'
 import {
   type Coordination,
@@ -84,6 +85,7 @@ export class InProcessClient extends QueueClient {
   readonly #consumers = new Set<Consumer>()
   /** Consumers do not ask for messages until the node has started. */
   #hasStarted = false
+  #keepsTriggers = false
   readonly #startListeners: (() => void)[] = []
   /**
    * Tracks the calls made since the event loop last ran its timers. It is undefined if there were
@@ -132,10 +134,16 @@ export class InProcessClient extends QueueClient {
   /**
    * Stops all consumers, including any created later. Resolves when their running handlers have
    * finished and the messages are settled.
+   * @param options.keepsTriggers Set if the application goes on sending events for its workflows.
    */
-  async stopConsumers(): Promise<void> {
+  async stopConsumers({ keepsTriggers = false } = {}): Promise<void> {
+    this.#keepsTriggers = keepsTriggers
     if (this.#state === 'open') this.#state = 'stopping'
-    await Promise.all(this.consumers.map((consumer) => consumer.stop()))
+    await Promise.all(this.consumers.map((consumer) => this.#stop(consumer)))
+  }
+
+  #stop(consumer: Consumer): Promise<void> | undefined {
+    return this.#keepsTriggers && consumer instanceof WorkerLease ? undefined : consumer.stop()
   }
 
   /**
@@ -228,7 +236,7 @@ export class InProcessClient extends QueueClient {
   protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {
     this.#consumers.add(consumer)
     void ended.then(() => this.#consumers.delete(consumer))
-    if (this.#state !== 'open') void consumer.stop()
+    if (this.#state !== 'open') void this.#stop(consumer)
     return consumer
   }
 

@@ -200,7 +200,10 @@ export class Invocation implements TimeLimit {
       throw new RequestTimeoutError(
         `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${budget.forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
       )
-    const stopped = Promise.all([...this.#started].map((one) => one.stopOn(session)))
+    const stopped = Promise.all([
+      session.queues.dispatcher.finish(),
+      ...[...this.#started].map((one) => one.stopOn(session)),
+    ])
     const closed = this.#stopRequest.promise.then(() => session.pause(STOP_MS))
     await this.#within(budget.runsForMs, Promise.race([stopped, closed]))
     // A run stores the interruption of its steps, and is then suspended. The second pass is for a

@@ -22,12 +22,13 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { listJobs } from '../jobs/job-inspection.ts'
-import { groupOf, laneOf, runIdOf, TOPICS } from './event-jobs.ts'
+import { type EventPayload, groupOf, laneOf, runIdOf, TOPICS } from './event-jobs.ts'
 import {
   cancellationReason,
   type DeliveredEvent,
   signalIdOf,
   type TriggeredRuns,
+  UndeliverableEventError,
 } from './triggered-runs.ts'
 
 /** A collector, with the number and size of its events. */
@@ -38,6 +39,8 @@ export interface Tally {
   /** It is due at the earlier of these times, in Unix seconds on the clock of the storage. */
   readonly quietAt: number
   readonly latestAt: number
+  /** The earlier collector that had no room for the first event. */
+  readonly follows?: string | undefined
 }
 
 /** These parts are numbered downwards, so that one short read finds the latest. */
@@ -89,12 +92,13 @@ export class Collectors {
     if (open.count < countMaxOf(event) && characters <= charactersMax)
       return {
         ...open,
+        follows: undefined,
         count: open.count + 1,
         characters,
         quietAt: Math.max(open.quietAt, own.quietAt),
       }
-    await this.#finish(open.id)
-    return own
+    // This attempt may be over, so nothing is sealed until its plan is stored.
+    return { ...own, follows: open.id }
   }
 
   /** Returns the collector that an event opens if it joins no other. */
@@ -112,8 +116,9 @@ export class Collectors {
 
   /** Resolves with false if the collector has ended without this event. */
   async add(event: DeliveredEvent, tally: Tally): Promise<boolean> {
-    const { count, id } = tally
+    const { count, follows, id } = tally
     const { jobs } = this.#queue
+    if (follows !== undefined) await this.#finish(follows)
     if (count === 1 && (await jobs.reports([id]))[0]?.state === 'unknown')
       await this.#create(event, id)
     if (!(await this.keep(event, id))) return false
@@ -126,7 +131,12 @@ export class Collectors {
   /** Stores an event for the run: as its input, or as a signal if the workflow receives it. */
   async keep(event: DeliveredEvent, id: string): Promise<boolean> {
     const signal = { key: signalIdOf(event), name: event.origin.name, value: encodeJson(event) }
-    return isAccepted(await this.#queue.jobs.signals.add(id, signal, 'sender'))
+    const added = await this.#queue.jobs.signals.add(id, signal, 'sender')
+    if (added.outcome === 'full' && event.signals)
+      throw new UndeliverableEventError(
+        `a debounce or batch of workflow '${event.workflow}' already has ${JOB_STEPS_MAX} events; retry this job when its run has started`,
+      )
+    return isAccepted(added)
   }
 
   async discard(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
@@ -165,7 +175,10 @@ export class Collectors {
     const givenMs = inputs[0]?.headers[SCHEDULED_HEADER]
     const headers = { ...last.headers, ...(givenMs && { [SCHEDULED_HEADER]: givenMs }) }
     const started = await this.#runs.start({ ...last, data, headers }, id)
-    for (const event of events) if (event.signals) await this.#runs.signal(event, id)
+    for (const event of events.filter(({ signals }) => signals)) {
+      const effects = await this.#runs.signal(event, id)
+      if (event.starts && effects.length === 0) await this.#runs.startOrSignal(event)
+    }
     return [started]
   }
 
@@ -189,7 +202,8 @@ export class Collectors {
     const options = jobOptions(
       withTagsHeader(this.#queue.name, { headers: event.headers, tags, order_key: lane }),
     )
-    const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload: null, options })
+    const payload: EventPayload = { delivery: { workflow: event.workflow, data: null } }
+    const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload, options })
     if (sent.error_message !== null) throw new Error(sent.error_message)
   }
 }

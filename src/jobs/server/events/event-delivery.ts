@@ -45,7 +45,7 @@ export async function deliverEvent(
   if (cancels)
     effects.push(
       ...(await all([
-        ...plan.runs.map((id) => runs.cancel(event, id)),
+        ...plan.runs.map((id) => runs.cancel(event, id, attempt.claim)),
         ...plan.collectors.map((id) => collectors.discard(event, id)),
       ])),
     )
@@ -59,18 +59,16 @@ async function signalAll(
   event: DeliveredEvent,
   plan: Plan,
 ): Promise<EventEffect[]> {
-  const { key, starts, workflow } = event
-  const others = plan.runs.filter((id) => !starts || id !== key)
+  const { starts, workflow } = event
   const keep = async (runId: string): Promise<EventEffect[]> =>
     (await collectors.keep(event, runId))
       ? [{ workflow, effect: 'collected', runId }]
       : runs.signal(event, runId)
   const effects = await all([
-    ...others.map((id) => runs.signal(event, id)),
+    ...plan.runs.map((id) => runs.signal(event, id)),
     ...plan.collectors.map(keep),
   ])
-  const needsOwnRun = starts && (effects.length === 0 || others.length < plan.runs.length)
-  return needsOwnRun ? [...effects, await runs.startOrSignal(event)] : effects
+  return starts && effects.length === 0 ? [await runs.startOrSignal(event)] : effects
 }
 
 /** The planned collector has ended if an operator has cancelled it, or has retried this job. */

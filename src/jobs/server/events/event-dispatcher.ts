@@ -2,7 +2,7 @@
 
 import { backOff, type Env } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
-import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
+import { errorLine, thrownClassOf, workflowQueue } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
@@ -20,6 +20,7 @@ import {
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
+import { MISSING_MS_MAX } from '../jobs/job-dependencies.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { Collectors } from './collectors.ts'
@@ -49,6 +50,10 @@ export const EVENTS_CONFIG: Partial<QueueConfig> = {
   keep_jobs_max: 100_000,
 }
 
+/** A node that has just started may need this long to learn of a queue. */
+const APPEARING_MS = 5_000
+/** A delivery that takes longer waits for another node or for a run, and is left to time out. */
+const FINISH_MS = 3_000
 const RUNNING_MAX = 256
 const EXTENSIONS_PER_TIMEOUT = 3
 const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
@@ -84,11 +89,18 @@ export class EventDispatcher {
     created(queues.get(EVENTS_QUEUE))
   }
 
-  /** Resolves when the deliveries that have begun are settled. It never rejects. */
-  async stop(): Promise<void> {
+  /** Stops, and waits for the deliveries that have begun, if there are any. It never rejects. */
+  finish(): Promise<unknown> | undefined {
+    this.stop()
+    if (!this.isBusy) return undefined
+    const late = Promise.withResolvers<void>()
+    const cancel = this.#deps.env.timers.after(FINISH_MS, late.resolve)
+    return Promise.race([Promise.all(this.#running), late.promise]).finally(cancel)
+  }
+
+  stop(): void {
     this.#stopObserving?.()
     this.#consuming?.abort()
-    await Promise.all(this.#running)
   }
 
   async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
@@ -99,6 +111,7 @@ export class EventDispatcher {
     for (let failures = 0; !signal.aborted; ) {
       try {
         while (this.#running.size >= RUNNING_MAX) await Promise.race(this.#running)
+        if (signal.aborted) return
         const max = RUNNING_MAX - this.#running.size
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
@@ -128,8 +141,9 @@ export class EventDispatcher {
       signal.aborted ? stopExtending() : queue.extend(id, consumer, { attempt, token })
     const stopExtending = this.#deps.env.timers.every(everyMs, () => void extend().catch(() => {}))
     const running: Promise<void> = this.#handle(parts, { id, consumer, attempt, token }, message)
-      .catch((error: unknown) => {
-        const requeue = !FINAL_ERRORS.includes(thrownClassOf(error) ?? Object(error).name)
+      .catch(async (error: unknown) => {
+        const isFinal = FINAL_ERRORS.includes(thrownClassOf(error) ?? Object(error).name)
+        const requeue = !isFinal && !(await this.#hasLostWorkflow(message))
         return queue.durably.reject(id, consumer, {
           attempt,
           token,
@@ -144,6 +158,15 @@ export class EventDispatcher {
         this.#running.delete(running)
       })
     this.#running.add(running)
+  }
+
+  async #hasLostWorkflow({ created_at: sentAt, payload }: ReceivedQueueMessage): Promise<boolean> {
+    const { access, env } = this.#deps
+    if (1000 * (env.clock.wall() - sentAt) < MISSING_MS_MAX) return false
+    const { delivery } = payload.parse() as EventPayload
+    return (
+      delivery !== undefined && access.isMissing(workflowQueue(delivery.workflow), APPEARING_MS)
+    )
   }
 
   async #handle(

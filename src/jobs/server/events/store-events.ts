@@ -74,7 +74,10 @@ async function knownIds(
   queue: Queue,
   events: readonly PlannedEvent[],
 ): Promise<ReadonlySet<string | undefined>> {
-  const ids = events.flatMap(({ isUnique, jobs }) => (isUnique ? [] : jobs.map(({ id }) => id)))
+  // The queue recognises a recent job by itself. But after a deploy, a repeat can have further jobs.
+  const ids = events.flatMap(({ isUnique, jobs }) =>
+    isUnique && jobs.length === 1 ? [] : jobs.map(({ id }) => id),
+  )
   const reports = ids.length === 0 ? [] : await queue.jobs.reports(ids)
   return new Set(reports.flatMap(({ job_id, state }) => (state === 'unknown' ? [] : job_id)))
 }

@@ -40,18 +40,36 @@ export class TriggerLeases {
   }
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
-    const { isIntermittent, keys } = this.#deps
-    const key = prefixOf(queue) + (isIntermittent ? shortDigest(lease.triggers) : lease.worker)
     if (lease.isOwn) this.#ownWorkers.add(lease.worker)
-    await keys().put(LEASES, key, JSON.stringify(lease), this.#nowMs + LEASE_MS)
+    await this.#put(this.#keyOf(queue, lease), lease)
     await this.#apply(queue)
+  }
+
+  /**
+   * If a running worker has lost its lease in an outage or a merge, the others have lost theirs too.
+   * The stored triggers then get a lease of their own, which gives those workers time to return.
+   */
+  async bridgeOutage(queue: string, lease: TriggerLease, triggers: string): Promise<void> {
+    if (await this.#deps.keys().get(LEASES, this.#keyOf(queue, lease), this.#nowMs)) return
+    // It ranks directly after this worker, so that a new deploy still has the last word.
+    const worker = `${lease.worker}+`
+    await this.#put(prefixOf(queue) + worker, { worker, triggers, isOwn: false })
   }
 
   async end(queue: string, { worker }: TriggerLease): Promise<void> {
     if (this.#deps.isIntermittent) return
     this.#ownWorkers.delete(worker)
     await this.#deps.keys().remove(LEASES, prefixOf(queue) + worker)
-    await this.#apply(queue)
+    // Earlier workers may have crashed, so only a renewal of theirs ends the newer triggers.
+    if ((await this.#leasesOf(queue)).some((one) => one.worker > worker)) await this.#apply(queue)
+  }
+
+  #keyOf(queue: string, { triggers, worker }: TriggerLease): string {
+    return prefixOf(queue) + (this.#deps.isIntermittent ? shortDigest(triggers) : worker)
+  }
+
+  #put(key: string, lease: TriggerLease): Promise<unknown> {
+    return this.#deps.keys().put(LEASES, key, JSON.stringify(lease), this.#nowMs + LEASE_MS)
   }
 
   get #nowMs(): number {
@@ -73,11 +91,15 @@ export class TriggerLeases {
     }
   }
 
-  async #union(queue: string): Promise<string | undefined> {
-    const leases = (await this.#deps.keys().list(LEASES, prefixOf(queue), this.#nowMs))
+  async #leasesOf(queue: string): Promise<TriggerLease[]> {
+    return (await this.#deps.keys().list(LEASES, prefixOf(queue), this.#nowMs))
       .map(({ value }) => JSON.parse(value) as TriggerLease)
       .filter(({ isOwn, worker }) => !isOwn || this.#ownWorkers.has(worker))
       .sort((a, b) => (a.worker < b.worker ? -1 : 1))
+  }
+
+  async #union(queue: string): Promise<string | undefined> {
+    const leases = await this.#leasesOf(queue)
     if (leases.length === 0) return undefined
     const all = leases.flatMap(({ triggers }) => readTriggers(triggers) ?? [])
     const latest = [...new Map(all.map((one) => [one.event, one])).values()]

@@ -20,6 +20,8 @@ import {
   type QueueOutput,
   type Tags,
 } from '../../wire/index.ts'
+import type { StepClaim } from '../front/jobs/step-store.ts'
+import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { SubmitAnswer } from '../jobs/node-jobs.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
@@ -137,17 +139,26 @@ export class TriggeredRuns {
     throw new Error(`the previous run of workflow '${workflow}' for this key is still ending`)
   }
 
-  /** Resolves with no effect if the run has ended. */
+  /**
+   * Resolves with no effect if the run has ended. An event that could start a run is not lost to one
+   * that is just ending: that run refuses it, or begins again.
+   */
   async signal(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
-    const kwargs = { ...address(event, runId), ...signalOf(event) }
+    const kwargs = {
+      ...address(event, runId),
+      ...signalOf(event),
+      is_starting: event.starts !== undefined,
+    }
     const { state } = await this.#service.call('queue_job_signal', kwargs, CALL)
     return isOpenJob(state as JobState)
       ? [{ workflow: event.workflow, effect: 'signalled', runId }]
       : []
   }
 
-  async cancel(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
-    const kwargs = { ...address(event, runId), reason: cancellationReason(event) }
+  /** Later runs reuse the key as their id, so a late request for that id must be refused. */
+  async cancel(event: DeliveredEvent, runId: string, claim: StepClaim): Promise<EventEffect[]> {
+    const token = runId === event.key ? tokenOfEvent(claim) : null
+    const kwargs = { ...address(event, runId), reason: cancellationReason(event), token }
     const { cancelled, state } = (await this.#service.call(
       'queue_job_cancel',
       kwargs,

@@ -36,7 +36,8 @@ import { withTagsHeader } from '../front/tag-options.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
+import { cancelJob, cancelOverdueRuns, cancelPresentRun } from './cancel-job.ts'
+import { checkParentDelivery, isFromEvent, type JobRequest } from './parent-delivery.ts'
 import { DeadlockFinder, waitsOf } from './deadlocks.ts'
 import { pruneDescendants } from './descendant-pruning.ts'
 import type { DependencySource } from './failed-parents.ts'
@@ -283,15 +284,30 @@ export class NodeJobs {
    * @returns An object `{cancelled, state}`.
    * @throws {JobMovingError} If the job is being moved.
    */
-  cancel(address: JobAddress, call: Call, reason: string, force: boolean): Promise<unknown> {
-    const { job_id: id, queue_name: queueName } = address
+  async cancel(
+    address: JobAddress & JobRequest,
+    call: Call,
+    reason: string,
+    force: boolean,
+  ): Promise<unknown> {
+    const { job_id: id, queue_name: queueName, token } = address
+    const check = () => checkParentDelivery(this.#env, this.#access, address)
+    const fence = isFromEvent(address) && { token }
+    if (!fence) await check()
     // Earlier releases refuse an argument that they do not know.
-    return this.change(address, call, { reason, ...(force && { force }) }, async (queue) => {
-      const cancelled = await cancelJob(queue, id, reason, { force })
-      const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
-      if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
-      return { cancelled, state }
-    })
+    return this.change(
+      address,
+      call,
+      { reason, ...(force && { force }), ...fence },
+      async (queue) => {
+        const cancelled = await (fence
+          ? cancelPresentRun(queue, id, reason, check)
+          : cancelJob(queue, id, reason, { force }))
+        const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
+        if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
+        return { cancelled, state }
+      },
+    )
   }
 
   /**

@@ -1,15 +1,23 @@
 /**
  * Refuses the request of a parent run to cancel or retry its job, if the delivery that sent it is
  * over. Such a request was delayed, and the parent may since have been retried and need the job.
+ * The job of an event is checked in the same way when it cancels a run.
  */
 import type { Env } from '../../../core/base/index.ts'
 import { ownCall, ownCaller } from '../../../core/rpc/calls.ts'
 import { MpregError, RawJson } from '../../../core/wire/index.ts'
-import { JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
+import { EVENTS_QUEUE, JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 
 type ParentDelivery = [queue: string, id: string, consumer: string, attempt: number, token: string]
+
+export interface JobRequest {
+  readonly queue_name: string
+  readonly job_id: string
+  readonly token: string | null
+}
 
 const TYPES = 'string,string,string,number,string'
 const ANSWER_MS = 5_000
@@ -22,12 +30,13 @@ class ParentDeliveryEndedError extends MpregError {
 
 /**
  * The request goes ahead if the parent's queue cannot be asked, as that of an earlier release does.
- * Otherwise a node without a route to that queue could never cancel the job.
+ * Otherwise a node without a route to that queue could never cancel the job. That of an event is
+ * refused, and its job is retried.
  */
 export async function checkParentDelivery(
   env: Env,
   access: QueueAccess,
-  request: { readonly queue_name: string; readonly job_id: string; readonly token: string | null },
+  request: JobRequest,
 ): Promise<void> {
   if (request.token === null) return
   const [queue, id, consumer, attempt, token] = deliveryIn(request.queue_name, request.token)
@@ -41,10 +50,20 @@ export async function checkParentDelivery(
     )
     return (answer instanceof RawJson ? answer.parse() : answer) as JobHistoryPage
   }
-  if ((await read().catch(() => undefined))?.is_held === false)
+  const isHeld = (await read().catch(() => undefined))?.is_held ?? queue !== EVENTS_QUEUE
+  if (!isHeld)
     throw new ParentDeliveryEndedError(
       `job ${request.job_id} of queue ${request.queue_name} was not changed, because the request comes from a delivery of run ${id} that has ended`,
     )
+}
+
+export function tokenOfEvent({ attempt, consumer, id, token = '' }: StepClaim): string {
+  return JSON.stringify([EVENTS_QUEUE, id, consumer, attempt, token] satisfies ParentDelivery)
+}
+
+/** @throws JobArgumentError */
+export function isFromEvent({ queue_name: queue, token }: JobRequest): boolean {
+  return token !== null && deliveryIn(queue, token)[0] === EVENTS_QUEUE
 }
 
 /** @throws JobArgumentError */

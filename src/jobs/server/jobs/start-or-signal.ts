@@ -62,6 +62,11 @@ const HOOK_POLL_MS = 3_000
  */
 const INHERITED_MAX = { count: JOB_STEPS_MAX / 2, characters: 16_000_000 }
 
+/** A run that is about to complete without having used this signal begins again with `input`. */
+export function startingSignal(signal: NewJobSignal, input: string): NewJobSignal {
+  return { ...signal, start: `{"input":${input}}` }
+}
+
 /** Rejects with `JobArgumentError`, `QueueOptionError` or `StorageError`. */
 export async function startOrSignal(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
@@ -72,7 +77,7 @@ export async function startOrSignal(
   const { jobs, name } = queue
   const options = withTagsHeader(name, asked)
   refuseEncryptedHeader(name, { options })
-  const signal = { ...given, start: `{"input":${payload.text}}` }
+  const signal = startingSignal(given, payload.text)
   const answer = { job_id: id, error_message: null, is_new: false }
   const signalled = await jobs.signals.add(id, signal, 'sender', caller)
   if (isAccepted(signalled)) return answer

@@ -373,7 +373,9 @@ export class UnavailableQueues {
     if (before !== undefined && !isSameQueue(before.entry, entry))
       this.#replaced.vanished(before.entry)
     const isNew = before === undefined || claimOf(before.entry) !== claimOf(entry)
-    if (isNew && !isKept) this.#store(entry)
+    // Events are matched with these triggers while the queue's node is down.
+    const isChanged = before?.entry.metadata.triggers !== entry.metadata.triggers
+    if ((isNew || isChanged) && !isKept) this.#store(entry)
   }
 
   #store(entry: QueueEntry): void {

@@ -100,8 +100,7 @@ export function eventOperation(
       check(events)
       return access.whenFound(EVENTS_QUEUE, call, async () => {
         if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
-          if (declareQueue === undefined)
-            return { events: events.map(() => ({ job_id: null, is_new: true })) }
+          if (declareQueue === undefined) return withoutQueue(events, await table.read())
           await declareQueue()
         }
         if (token !== null)
@@ -122,6 +121,14 @@ export function eventOperation(
       }) as Promise<unknown>
     },
   )
+}
+
+/** The queue is missing until a worker has declared a trigger, and if an operator has deleted it. */
+function withoutQueue(events: readonly OutgoingEvent[], triggers: TriggersByEvent): EventsAnswer {
+  if (!events.some(({ name }) => triggers.has(name)))
+    return { events: events.map(() => ({ job_id: null, is_new: true })) }
+  const text = `queue ${EVENTS_QUEUE} does not exist; send the events again when a worker has run`
+  return { events: [], refusal: { code: 'queue_not_found', text } }
 }
 
 function plan(

@@ -21,7 +21,6 @@ import { checkCount, checkSeconds } from '../front/request-checks.ts'
 import { type ForkOrder, forkRun } from '../jobs/fork-run.ts'
 import { isSeenEnd } from '../jobs/job-reports.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { APPEARING_MS, notFound, waitMsOf, whyMissing } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
@@ -72,8 +71,7 @@ export function jobOperations(
     }),
     statusOperation(access, jobs),
     forkOperation(access, jobs, deps),
-    operation('queue_job_cancel', async (input, call) => {
-      await checkParentDelivery(deps.host.env, access, input)
+    operation('queue_job_cancel', (input, call) => {
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
       return jobs.cancel(input, call, reason, input.force)
     }),

@@ -23,7 +23,7 @@ import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import { SignalLines } from '../jobs/signal-lines.ts'
-import { startOrSignal } from '../jobs/start-or-signal.ts'
+import { startingSignal, startOrSignal } from '../jobs/start-or-signal.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { APPEARING_MS, checkPlaces, notFound } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
@@ -91,12 +91,13 @@ function signalOperation(
       const key = input.signal_id ?? jobs.newId()
       // Earlier releases refuse an argument that they do not know.
       const keeping = input.keep_for_retry && { keep_for_retry: true }
-      const kwargs = { name, value: new RawJson(value), signal_id: key, ...keeping }
+      const starting = input.is_starting && { is_starting: true }
+      const kwargs = { name, value: new RawJson(value), signal_id: key, ...keeping, ...starting }
       const add = async (queue: Queue) => {
         const signal = { key, name: name.toWellFormed(), value }
         const { outcome, state } = await queue.jobs.signals.add(
           id,
-          signal,
+          starting ? startingSignal(signal, value) : signal,
           keeping ? 'senderForRetry' : 'sender',
           originOf(call)?.caller,
         )
@@ -193,7 +194,7 @@ function stateForSender(
  * @throws JobArgumentError
  */
 function checkedSignal(
-  input: Omit<QueueInput<'queue_job_signal'>, 'keep_for_retry'>,
+  input: Omit<QueueInput<'queue_job_signal'>, 'is_starting' | 'keep_for_retry'>,
   inputCharacters = 0,
 ): string {
   const { name: signalName, queue_name: queueName, signal_id: key } = input

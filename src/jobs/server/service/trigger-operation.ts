@@ -27,6 +27,8 @@ export function triggerOperation(
       if (triggers === NO_TRIGGERS && !config.triggers) return { is_needed: false }
       const lease = { worker, triggers, isOwn: shared === undefined && caller.connectionId === '' }
       if (!isLeaving && !access.isInCluster(EVENTS_QUEUE)) await declareQueue()
+      if (input.is_renewal && config.triggers && config.triggers !== triggers)
+        await leases.bridgeOutage(name, lease, config.triggers)
       await (isLeaving ? leases.end(name, lease) : leases.renew(name, lease))
       return access.onceKnown({ is_needed: true })
     },

@@ -730,7 +730,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   /** Lets the consumers take no more messages. `stop` waits for their handlers. */
   stopConsumers(): void {
-    this.#client.stopConsumers().catch(() => {})
+    this.#client.stopConsumers({ keepsTriggers: true }).catch(() => {})
   }
 
   skipDatabaseWait(): void {
@@ -787,6 +787,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     // Handlers may keep calling, publishing and sending until they finish.
     if (handlers) await handlers
     for (const cleanUp of this.cleanUps) await cleanUp()
+    for (const finishing of systems.finishWork()) await finishing
     const handedOver = this.#monitoring?.leave()
     if (handedOver) await handedOver
     this.#client.drain()

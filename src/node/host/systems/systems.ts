@@ -241,6 +241,10 @@ export class Systems {
     return this.#systems.flatMap((system) => system.majorities?.() ?? [])
   }
 
+  finishWork(): Promise<unknown>[] {
+    return this.#systems.flatMap((system) => system.finishWork?.() ?? [])
+  }
+
   drain(): void {
     for (const system of this.#systems) system.drain?.()
   }

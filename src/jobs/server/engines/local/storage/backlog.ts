@@ -8,6 +8,7 @@ import { StorageError } from '../../../../../core/storage/index.ts'
 import { logOncePer } from '../../../../../core/telemetry/index.ts'
 import { errorLine } from '../../../../../core/wire/index.ts'
 import type { Added, LocalQueueStorage, Taken, TakenMessage } from '../../../../storage/index.ts'
+import { EVENTS_QUEUE } from '../../../../wire/index.ts'
 import { isFair } from '../../../front/key-options.ts'
 import { comesBefore, type Ordered } from '../../../front/message-heap.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
@@ -47,8 +48,8 @@ export class Backlog implements Parking {
   #dueMs: number | null = null
   /**
    * True from startup until the delayed messages have been fetched too, so that they hold their
-   * order keys, count against the limits of their keys, and expire on time. A fair queue fetches
-   * all of them, and any other queue fetches one batch.
+   * order keys, count against the limits of their keys, and expire on time. A fair queue and the
+   * queue of events fetch all of them, and any other queue fetches one batch.
    */
   #fetchesDelayed: boolean
   /** True until the messages that were in flight before a restart have been fetched. */
@@ -274,7 +275,7 @@ export class Backlog implements Parking {
     this.#fetchesInterrupted = false
     const untilMs = this.#fetchesDelayed ? Number.MAX_SAFE_INTEGER : dueBeforeMs
     const taken = await this.#store.take(name, FETCHED_AT_ONCE, untilMs)
-    this.#fetchesDelayed &&= taken.dueMs !== null && isFair(config)
+    this.#fetchesDelayed &&= taken.dueMs !== null && (isFair(config) || name === EVENTS_QUEUE)
     this.#next = taken.next
     this.#dueMs = taken.dueMs
     this.#load(taken.messages, false)
