@@ -23,6 +23,8 @@ export interface World {
   /** Returns undefined while the node is down. */
   node(index: number): Node | undefined
   restart(index: number): Promise<void>
+  /** Resolves when the node runs again. */
+  freeze?(index: number, ms: number): Promise<void>
   meet(): Promise<void>
   /** Makes some statements that match reach the database after their repetition. */
   stall?(statements: RegExp): void
@@ -35,6 +37,8 @@ export interface World {
 
 export interface WorldOptions {
   readonly canStall?: boolean
+  /** Simulated nodes then have no storage, and must not be restarted. */
+  readonly isVolatile?: boolean
   readonly defaults?: '0.7'
   readonly encryption?: EncryptionOptions
   /** Returns the function of another release, if a real node is to run that. */
@@ -67,7 +71,8 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     settings: (index) => ({
       defaults: options?.defaults,
       monitoringEnabled: false,
-      ...(index === 2 ? { peers: [] } : { persistenceConfig: { mode: 'memory' } }),
+      ...(index === 2 && { peers: [] }),
+      ...(index < 2 && !options?.isVolatile && { persistenceConfig: { mode: 'memory' } }),
     }),
   })
   if (isApart) fabric.partition([0], [1])
@@ -87,6 +92,10 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
       fabric.crash(index)
       await pause(env, 500)
       await fabric.starting(index)
+    },
+    freeze(index, ms) {
+      fabric.stall(index, ms)
+      return pause(env, ms)
     },
     async meet() {
       fabric.heal()
