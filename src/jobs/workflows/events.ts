@@ -78,7 +78,7 @@ export class ClientEvents implements Events {
           queue_name: EVENTS_QUEUE,
           events,
           prepare_only: pinned !== undefined,
-          token: options.token,
+          token: options.token ?? null,
         },
         idempotent: true,
         [PREPARED_FOR]: pinned,

@@ -39,7 +39,6 @@ const CONCURRENCY = 10
 /** A delivery fails only if its worker or the storage does, so a run gets many of them. */
 const QUEUE: QueueOptions = { maxRetries: 20, maxSize: 100_000, deadLettersMax: 1_000 }
 const REDELIVERY_SECONDS_MAX = 30
-const CANCELLATION_OPTION = /option (?:report|unwind)_cancelled_jobs\b/
 
 export class Worker implements WorkflowWorker {
   readonly ready: Promise<void>
@@ -107,10 +106,10 @@ export class Worker implements WorkflowWorker {
         }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
-        if (cancellation !== undefined && lacksOption(error, CANCELLATION_OPTION)) {
+        if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
           this.#adviseOnce('old node')
-        } else if (triggers.triggers && lacksOption(error, /option triggers\b/)) {
+        } else if (triggers.triggers && lacksTriggers(error)) {
           // The lease asks again until that node has been upgraded.
           triggers = { ...triggers, triggers: undefined }
           this.#adviseOnce('node without events')
@@ -196,6 +195,14 @@ export class Worker implements WorkflowWorker {
   }
 }
 
-function lacksOption(error: unknown, option: RegExp): boolean {
-  return thrownClassOf(error) === 'UnknownQueueOptionError' && option.test((error as Error).message)
+/** The error has lost its class if another node has passed the declaration on. */
+function lacksTriggers(error: unknown): boolean {
+  return /unknown option triggers\b/.test(Object(error).message)
+}
+
+function lacksCancellation(error: unknown): boolean {
+  return (
+    thrownClassOf(error) === 'UnknownQueueOptionError' &&
+    /option (?:report|unwind)_cancelled_jobs\b/.test((error as Error).message)
+  )
 }

@@ -38,7 +38,7 @@ const MODELLED = ['stopping', 'unwinding'] as const
 const SENDS_PER_PHASE = 6
 /** It outlasts a delivery of an event. */
 const FREEZE_MS = 13_000
-const PATIENCE_MS = 120_000
+const PATIENCE_MS = 90_000
 
 /** Closes the world, and resolves with the longest delay of a debounce or a batch beyond its time. */
 export async function checkStream(world: World, options: StreamOptions): Promise<number> {

@@ -31,20 +31,24 @@ it('a node has the triggers of the workflows that were defined before its start'
     ...(await sqliteSettings()),
   }
   for (const on of [['a'], ['b'], []]) {
-    await using node = await mpreg.createNode({ ...settings, logLevel: 'CRITICAL' })
+    const node = await mpreg.createNode({ ...settings, logLevel: 'CRITICAL' })
+    onTestFinished(() => node.stop())
     node.workflow('w', echo, { on })
     await node.start()
     for (const name of 'ab')
       expect(await (await node.events.send(name, 0)).effects()).toHaveLength(
         Number(on.includes(name)),
       )
+    await node.stop()
   }
 })
 
 it('the runs of an event continue the trace of its send', async () => {
-  await using sink = await startOtlpSink()
-  await using node = await startNode(mpreg, { otlpEndpoint: sink.url })
-  const work = (run: mpreg.EventRunContext) => run.step('traced', () => 0)
+  const sink = await startOtlpSink()
+  onTestFinished(async () => sink[Symbol.asyncDispose]())
+  const node = await startNode(mpreg, { otlpEndpoint: sink.url })
+  const work = (run: mpreg.EventRunContext) => run.step('send', () => node.send('traced', 0))
+  await node.declareQueue('traced')
   node.workflow('plain', work, { on: 'a' })
   node.workflow('chat', work, { on: { event: 'a', key: 'key' }, receives: 'a' })
   node.workflow('batch', work, { on: { event: 'a', batch: { max: 2, maxMs: 1 } } })
