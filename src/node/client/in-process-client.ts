@@ -5,7 +5,6 @@
  * the node runs directly, without a socket or credentials.
  */
 
-import { WorkerLease } from '../../jobs/workflows/worker-lease.ts'
 import { createClientCoordination } from '../../coordination/client/coordination.ts'
 import {
   type Coordination,
@@ -28,6 +27,7 @@ import { encodeJson, parseJson, type RpcErrorObject } from '../../core/wire/brow
 import { QueueClient } from '../../jobs/api/queue-client.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
+import { WorkerLease } from '../../jobs/workflows/worker-lease.ts'
 
 /** An answer is a frame, or else the result or failure of a call to the job service. */
 export type OwnAnswer = string | { readonly value: unknown } | { readonly failure: RpcErrorObject }

@@ -5,7 +5,7 @@
  * Two workflows have random triggers, and are compared with model.ts. Three more depend on time:
  * a batch, a debounce, and a chat whose runs end after each event.
  */
-import type { ClientBase } from 'pg'
+import type { Client } from 'pg'
 import { expect } from 'vitest'
 import { createSeededRandom, type Random } from '../../../src/core/base/index.ts'
 import type {
@@ -25,7 +25,7 @@ export interface StreamOptions {
   readonly hasFaults: boolean
   readonly rounds?: number
   /** A connection to the database of the nodes, for transactions. */
-  readonly database?: ClientBase
+  readonly database?: Client
 }
 
 interface Committed extends Omit<Delivered, 'effects'> {
@@ -40,7 +40,9 @@ const SENDS_PER_PHASE = 6
 const FREEZE_MS = 13_000
 const PATIENCE_MS = 90_000
 
-/** Closes the world, and resolves with the longest delay of a debounce or a batch beyond its time. */
+/**
+ * Closes the world, and resolves with the longest delay of a debounce or a batch beyond its time.
+ */
 export async function checkStream(world: World, options: StreamOptions): Promise<number> {
   const stream = new Stream(world, options)
   try {
@@ -81,6 +83,15 @@ class Stream {
       await this.#deploy(this.#pick(MODELLED))
       await this.#sendSome()
       await Promise.all([this.#options.hasFaults && this.#fault(), this.#sendSome()])
+    }
+    // These events leave a debounce no quiet time, so only its longest wait can end it.
+    for (let count = 0; count < 8; count++) {
+      const { data } = this.#generate()
+      await this.#store(
+        [{ name: 'a', id: `steady-${count}`, data: { ...data, key: 'x' } }],
+        'plain',
+      )
+      await pause(this.#world.env, 250)
     }
     const delivered: Delivered[] = []
     for (const { expected, receipt, ...event } of this.#committed.values()) {
@@ -158,21 +169,25 @@ class Stream {
     const { env } = this.#world
     for (let count = 0; count < SENDS_PER_PHASE; count++) {
       const events = Array.from({ length: this.#pick([1, 1, 2, 5]) }, () => this.#generate())
-      const way = this.#pick(['plain', 'plain', 'COMMIT', 'COMMIT', 'ROLLBACK'])
-      const sentMs = 1000 * env.clock.wall()
-      let tries = 0
-      const receipts = await this.#persist(() => this.#send(events, way).finally(() => tries++))
-      const times = { sentMs, confirmedMs: 1000 * env.clock.wall() }
-      for (const [at, receipt] of receipts.entries()) {
-        const event = events[at] as Event
-        const isNew = !this.#committed.has(event.id)
-        if (tries === 1 || !isNew) expect(receipt.isNew, event.id).toBe(isNew)
-        if (!isNew) continue
-        this.#models.unwinding.take(event)
-        const expected = this.#models.stopping.take(event)
-        this.#committed.set(event.id, { ...event, ...times, expected, receipt })
-      }
+      await this.#store(events, this.#pick(['plain', 'plain', 'COMMIT', 'COMMIT', 'ROLLBACK']))
       await pause(env, this.#pick([0, 0, 0, 5, 20, 100, 400]))
+    }
+  }
+
+  async #store(events: readonly Event[], way: string): Promise<void> {
+    const { env } = this.#world
+    const sentMs = 1000 * env.clock.wall()
+    let tries = 0
+    const receipts = await this.#persist(() => this.#send(events, way).finally(() => tries++))
+    const times = { sentMs, confirmedMs: 1000 * env.clock.wall() }
+    for (const [at, receipt] of receipts.entries()) {
+      const event = events[at] as Event
+      const isNew = !this.#committed.has(event.id)
+      if (tries === 1 || !isNew) expect(receipt.isNew, event.id).toBe(isNew)
+      if (!isNew) continue
+      this.#models.unwinding.take(event)
+      const expected = this.#models.stopping.take(event)
+      this.#committed.set(event.id, { ...event, ...times, expected, receipt })
     }
   }
 

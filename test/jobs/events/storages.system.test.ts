@@ -1,4 +1,6 @@
-/** Events with real storages: generated streams, transactions, stops, and workers without a node. */
+/**
+ * Events with real storages: generated streams, transactions, stops, and workers without a node.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
@@ -47,16 +49,14 @@ it('the runs of an event continue the trace of its send', async () => {
   const sink = await startOtlpSink()
   onTestFinished(async () => sink[Symbol.asyncDispose]())
   const node = await startNode(mpreg, { otlpEndpoint: sink.url })
-  const work = (run: mpreg.EventRunContext) => run.step('send', () => node.send('traced', 0))
-  await node.declareQueue('traced')
-  node.workflow('plain', work, { on: 'a' })
-  node.workflow('chat', work, { on: { event: 'a', key: 'key' }, receives: 'a' })
-  node.workflow('batch', work, { on: { event: 'a', batch: { max: 2, maxMs: 1 } } })
+  node.workflow('plain', echo, { on: 'a' })
+  node.workflow('chat', echo, { on: { event: 'a', key: 'key' }, receives: 'a' })
+  node.workflow('batch', echo, { on: { event: 'a', batch: { max: 2, maxMs: 1 } } })
   await node.events.send('a', { key: 1 })
   const traces = (text: string) =>
     sink.spans.filter(({ name }) => name.includes(text)).map(({ traceId }) => traceId)
-  await expect.poll(() => traces('traced')).toHaveLength(3)
-  expect([...new Set(traces('traced'))]).toEqual(traces('mpreg.events'))
+  await expect.poll(() => traces('workflow.')).toHaveLength(3)
+  expect([...new Set(traces('workflow.'))]).toEqual(traces('mpreg.events'))
 })
 
 describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {

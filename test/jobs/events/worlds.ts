@@ -21,7 +21,7 @@ export async function checkSimulated(seed: number): Promise<void> {
 }
 
 export async function connectionTo(url: string): Promise<Client> {
-  const client = new Client(url)
+  const client = new Client({ connectionString: url })
   await client.connect()
   onTestFinished(() => client.end())
   return client
@@ -40,7 +40,7 @@ export async function inProcesses(storages: readonly SettingsInput[]): Promise<W
     const settings = JSON.stringify({ ...quiet, ...storages[index], ...own, peers })
     children[index] = fork(MEMBER, [ENTRY, settings, '1'], { execArgv: [] })
     await once(children[index], 'message')
-    clients.set(index, await connect(peers[index] as string, { reconnect: false }))
+    clients.set(index, await connect(peers[index] as string))
   }
   async function kill(index: number): Promise<void> {
     const [child, client] = [children[index], clients.get(index)]

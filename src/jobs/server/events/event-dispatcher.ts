@@ -8,13 +8,13 @@ import {
   EVENT_NAME_TAG,
   EVENT_RUN_HEADER,
   EVENTS_QUEUE,
-  SCHEDULED_HEADER,
   type EventOrigin,
   type EventOutcome,
   eventOriginIn,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueConfig,
   type ReceivedQueueMessage,
+  SCHEDULED_HEADER,
   tagsIn,
 } from '../../wire/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'

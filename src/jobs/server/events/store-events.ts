@@ -74,7 +74,8 @@ async function knownIds(
   queue: Queue,
   events: readonly PlannedEvent[],
 ): Promise<ReadonlySet<string | undefined>> {
-  // The queue recognises a recent job by itself. But after a deploy, a repeat can have further jobs.
+  // The queue recognises a recent job by itself. But after a deploy, a repeat can have further
+  // jobs.
   const ids = events.flatMap(({ isUnique, jobs }) =>
     isUnique && jobs.length === 1 ? [] : jobs.map(({ id }) => id),
   )

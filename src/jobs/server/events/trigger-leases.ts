@@ -46,8 +46,9 @@ export class TriggerLeases {
   }
 
   /**
-   * If a running worker has lost its lease in an outage or a merge, the others have lost theirs too.
-   * The stored triggers then get a lease of their own, which gives those workers time to return.
+   * If a running worker has lost its lease in an outage or a merge, the others have lost theirs
+   * too. The stored triggers then get a lease of their own, which gives those workers time to
+   * return.
    */
   async bridgeOutage(queue: string, lease: TriggerLease, triggers: string): Promise<void> {
     if (await this.#deps.keys().get(LEASES, this.#keyOf(queue, lease), this.#nowMs)) return

@@ -21,8 +21,8 @@ import {
   type Tags,
 } from '../../wire/index.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
-import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { SubmitAnswer } from '../jobs/node-jobs.ts'
+import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
 
@@ -140,8 +140,8 @@ export class TriggeredRuns {
   }
 
   /**
-   * Resolves with no effect if the run has ended. An event that could start a run is not lost to one
-   * that is just ending: that run refuses it, or begins again.
+   * Resolves with no effect if the run has ended. An event that could start a run is not lost to
+   * one that is just ending: that run refuses it, or begins again.
    */
   async signal(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
     const kwargs = {

@@ -1,6 +1,5 @@
 /** The operation with which an application sends events. */
 
-import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import {
   type Env,
   optionRules as is,
@@ -39,6 +38,7 @@ import {
 import type { TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
 import { isMessageId } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'
 
@@ -123,7 +123,9 @@ export function eventOperation(
   )
 }
 
-/** The queue is missing until a worker has declared a trigger, and if an operator has deleted it. */
+/**
+ * The queue is missing until a worker has declared a trigger, and if an operator has deleted it.
+ */
 function withoutQueue(events: readonly OutgoingEvent[], triggers: TriggersByEvent): EventsAnswer {
   if (!events.some(({ name }) => triggers.has(name)))
     return { events: events.map(() => ({ job_id: null, is_new: true })) }

@@ -21,6 +21,8 @@ const notifyOnCommit = statement<{ queue: number }>(`
 export class ClientWakes extends Wakes {
   readonly #query: Query
   #latest: Promise<unknown> = Promise.resolve()
+  /** A list of events prepares many rows at once, which share one statement. */
+  readonly #notifying = new Set<number>()
   readonly #send = gathered<string, undefined>({
     weightMax: Number.POSITIVE_INFINITY,
     weightOf: () => 1,
@@ -45,7 +47,11 @@ export class ClientWakes extends Wakes {
 
   /** The statements of this object must run in the transaction that adds the message. */
   wakeOnCommit(queue: number): void {
-    this.#latest = notifyOnCommit(this.#query, { queue })
+    if (this.#notifying.has(queue)) return
+    this.#notifying.add(queue)
+    this.#latest = notifyOnCommit(this.#query, { queue }).finally(() =>
+      this.#notifying.delete(queue),
+    )
     this.#latest.catch(() => {})
   }
 
