@@ -110,6 +110,26 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
     },
   )
 
+  it('do not overtake an event that waits for its retry, even if their transaction is older', async () => {
+    const node = await startNode(mpreg, newCluster())
+    const worker = node.workflow('w', echo, {
+      on: { event: 'a', key: 'key' },
+      queue: { maxSize: 1 },
+    })
+    await worker.ready.then(() => worker.stop())
+    await node.workflows.start('w', 0)
+    const attempts = async (id: string) =>
+      (await node.job('mpreg.events', `a~${id}`).status()).attempts
+    await inTransaction(poolOf(database.url), async (transaction) => {
+      await node.events.send('a', { key: 1 }, { id: 'older', transaction })
+      await node.events.send('a', { key: 1 }, { id: 'begun' })
+      await expect.poll(() => attempts('begun')).toBeGreaterThan(0)
+    })
+    const total = async () => (await attempts('begun')) + (await attempts('older'))
+    await expect.poll(total).toBeGreaterThan((await total()) + 2)
+    expect(await attempts('older')).toBe(0)
+  })
+
   it('say to repeat a transaction that deadlocks on their ids', async () => {
     const client = await clientOf(newCluster())
     await client.workflow('w', echo, { on: 'a' }).ready
