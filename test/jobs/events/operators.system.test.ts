@@ -10,7 +10,11 @@ import { connectAgent } from '../../support/mcp-client.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 
 async function setUp(development: boolean) {
-  const { node, stop } = await startManaged('ada', { development })
+  // In development, a node would otherwise keep its events for the next run of this test.
+  const { node, stop } = await startManaged('ada', {
+    development,
+    persistenceConfig: { mode: 'memory' },
+  })
   onTestFinished(stop)
   const bob = await startManaged('bob', { enableDefaultQueue: false, peers: [node.url] })
   onTestFinished(() => bob.stop())
