@@ -67,4 +67,6 @@ it('a worker gets its triggers when the node with its queue is upgraded after it
   await old.stop()
   await startNode(current, { ...settings, peers: [node.url] })
   await expect.poll(send).toMatchObject([{ effect: 'started' }])
+  // The worker needs the other node to hand its run back.
+  await node.stop()
 })
