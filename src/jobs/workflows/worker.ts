@@ -95,19 +95,24 @@ export class Worker implements WorkflowWorker {
     let cancellation: QueueOptions | undefined = reports
       ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds }
       : undefined
+    let triggers = this.#triggerOptions
     for (let failures = 1; ; failures++) {
       try {
         const options = {
           ...QUEUE,
           ...cancellation,
           ...this.#options.queue,
-          ...this.#triggerOptions,
+          ...triggers,
         }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
         if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
           this.#adviseOnce('old node')
+        } else if (triggers.triggers && lacksTriggers(error)) {
+          // The lease asks again until that node has been upgraded.
+          triggers = { ...triggers, triggers: undefined }
+          this.#adviseOnce('node without events')
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
@@ -188,6 +193,11 @@ export class Worker implements WorkflowWorker {
     else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
     else log.error(`workflow ${workflow}: ${loggedMessage(log, error)}`)
   }
+}
+
+/** The error has lost its class if another node has passed the declaration on. */
+function lacksTriggers(error: unknown): boolean {
+  return /unknown option triggers\b/.test(Object(error).message)
 }
 
 function lacksCancellation(error: unknown): boolean {

@@ -1,6 +1,5 @@
 /** The operation with which an application sends events. */
 
-import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import {
   type Env,
   optionRules as is,
@@ -39,6 +38,7 @@ import {
 import type { TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
 import { isMessageId } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'
 
@@ -100,8 +100,7 @@ export function eventOperation(
       check(events)
       return access.whenFound(EVENTS_QUEUE, call, async () => {
         if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
-          if (declareQueue === undefined)
-            return { events: events.map(() => ({ job_id: null, is_new: true })) }
+          if (declareQueue === undefined) return withoutQueue(events, await table.read())
           await declareQueue()
         }
         if (token !== null)
@@ -122,6 +121,16 @@ export function eventOperation(
       }) as Promise<unknown>
     },
   )
+}
+
+/**
+ * The queue is missing until a worker has declared a trigger, and if an operator has deleted it.
+ */
+function withoutQueue(events: readonly OutgoingEvent[], triggers: TriggersByEvent): EventsAnswer {
+  if (!events.some(({ name }) => triggers.has(name)))
+    return { events: events.map(() => ({ job_id: null, is_new: true })) }
+  const text = `queue ${EVENTS_QUEUE} does not exist; send the events again when a worker has run`
+  return { events: [], refusal: { code: 'queue_not_found', text } }
 }
 
 function plan(
