@@ -66,7 +66,7 @@ const ENTRIES: readonly Entry[] = [
     name: 'mpreg/react',
     source: 'react',
     about: 'Hooks for React',
-    main: ['createHooks', 'createLiteHooks'],
+    main: ['createHooks', 'createLiteHooks', 'createRunsHook'],
   },
   { name: 'mpreg/next', source: 'next', about: 'The node of a Next.js server', main: [] },
   {

@@ -19,6 +19,11 @@ export interface UserGrantLists {
   readonly jobs?: readonly string[] | undefined
   /** The queues to which the user may submit jobs. They may also follow and cancel their own. */
   readonly submit?: readonly string[] | undefined
+  /**
+   * Like `jobs`, for the queues of workflows, but the user may also list the runs that they may
+   * follow. They then learn the id of each run that `canFollow` allows.
+   */
+  readonly list?: readonly string[] | undefined
 }
 
 const NONE: readonly string[] = []
@@ -38,13 +43,15 @@ export class UserRights {
   readonly #subscribe: readonly string[]
   readonly #jobs: readonly string[]
   readonly #submit: readonly string[]
+  readonly #list: readonly string[]
 
-  constructor({ call, jobs, publish, submit, subscribe }: UserGrantLists) {
+  constructor({ call, jobs, list, publish, submit, subscribe }: UserGrantLists) {
     this.call = copied(call)
     this.#publish = copied(publish)
     this.#subscribe = copied(subscribe)
     this.#jobs = copied(jobs)
     this.#submit = copied(submit)
+    this.#list = copied(list)
   }
 
   mayPublish(topic: string): boolean {
@@ -59,8 +66,12 @@ export class UserRights {
     return coversName(this.#submit, queue)
   }
 
+  mayList(queue: string): boolean {
+    return coversName(this.#list, queue)
+  }
+
   mayFollowJobs(queue: string): boolean {
-    return coversName(this.#jobs, queue) || this.maySubmit(queue)
+    return coversName(this.#jobs, queue) || this.maySubmit(queue) || this.mayList(queue)
   }
 }
 

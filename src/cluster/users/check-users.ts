@@ -83,6 +83,7 @@ const GRANT: OptionRules<UserGrant> = {
   subscribe: is.texts,
   jobs: is.texts,
   submit: is.texts,
+  list: is.texts,
   data: is.anything,
   tags: is.textsByName,
   limits: is.object,

@@ -35,6 +35,7 @@ import { hiddenJobs } from './hidden-jobs.ts'
 import type { LoginRefusal } from './hook-failures.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
+import { RunVerdicts } from './run-verdicts.ts'
 import { StoredRevocations } from './stored-revocations.ts'
 import { UserErrors } from './user-errors.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
@@ -58,7 +59,14 @@ interface Account {
   /** When the user's reads of output will have been paid for, in monotonic milliseconds. */
   readsPaidMs?: number
   /** The answers of `canFollow` hold only for the hooks and the data that it was asked with. */
-  followed?: { readonly source: Logins; readonly data: string; readonly jobs: FollowedJobs }
+  followed?: FollowAnswers
+}
+
+interface FollowAnswers {
+  readonly source: Logins
+  readonly data: string
+  readonly jobs: FollowedJobs
+  listed?: RunVerdicts
 }
 
 class TooManyRevocationsError extends MpregError {
@@ -221,7 +229,7 @@ export class NodeUsers implements Users {
     queue: string,
     ids: readonly string[],
   ): readonly string[] | Promise<readonly string[]> {
-    const followed = () => this.#followedBy(login)
+    const followed = () => this.#followedBy(login).jobs
     return hiddenJobs(
       { login, followed, rateRefusal: () => this.rateRefusal(login, 1) },
       queue,
@@ -229,14 +237,21 @@ export class NodeUsers implements Users {
     )
   }
 
+  /** Returns what `canFollow` has said about the runs in a user's lists. */
+  runVerdicts(login: AdmittedLogin): RunVerdicts {
+    const answers = this.#followedBy(login)
+    answers.listed ??= new RunVerdicts(this.#env.clock, login, answers.jobs)
+    return answers.listed
+  }
+
   /** Over HTTP, each request has a login of its own, so the answers belong to the account. */
-  #followedBy(login: AdmittedLogin): FollowedJobs {
+  #followedBy(login: AdmittedLogin): FollowAnswers {
     const account = this.#accountOf(login)
     const { source, user } = login
     const data = encodeJson(user.data ?? null)
     if (account.followed?.source !== source || account.followed.data !== data)
       account.followed = { source, data, jobs: new FollowedJobs(this.#env.clock) }
-    return account.followed.jobs
+    return account.followed
   }
 
   /** Returns why a login that was admitted a while ago has ended since, if it has. */
@@ -431,9 +446,12 @@ export class NodeUsers implements Users {
   /** An account outlives its connections until its bucket is full, so a reconnect gains nothing. */
   #sweep(): void {
     const now = this.#env.clock.wall()
-    for (const [id, { connections, requests }] of this.#accounts) {
+    for (const [id, { connections, followed, requests }] of this.#accounts) {
       for (const connection of connections) connection.checkDeadlines(now)
-      if (connections.length === 0 && requests.full) this.#accounts.delete(id)
+      if (followed?.listed?.isUnused) delete followed.listed
+      // A list over HTTP has no connection between its requests.
+      if (connections.length === 0 && requests.full && followed?.listed === undefined)
+        this.#accounts.delete(id)
     }
     if (this.#accounts.size > 0) return
     this.#stopSweeping?.()

@@ -117,6 +117,12 @@ export class UserErrors {
     return [start === '' ? HIDDEN : `${start}: ${HIDDEN}`, ...phrases].join('; ')
   }
 
+  /** Logs an error of which a user may see nothing, and returns the text that replaces it. */
+  hide(text: string): string {
+    this.#logWhole(text)
+    return HIDDEN
+  }
+
   #details(details: unknown): unknown {
     if (typeof details !== 'string') return this.#result(details)
     // With `rpc_error_details_stack`, the line of the error follows its whole stack trace.

@@ -26,8 +26,8 @@ export interface UserOptions {
   readonly canSubscribe?: ((user: User, topic: string) => Promised<boolean>) | undefined
   /**
    * Decides whether a user may read the status, the result and the output of a job or a run that is
-   * not their own. It is asked only about the queues under `jobs` and `submit` of their grant, and
-   * again at least every 30 seconds while they follow it. Only `true` allows it.
+   * not their own. It is asked only about the queues under `jobs`, `list` and `submit` of their
+   * grant, and again at least every 30 seconds while they follow it. Only `true` allows it.
    */
   readonly canFollow?: ((user: User, job: FollowedJob) => Promised<boolean>) | undefined
   /** The limits of each user on each node. */

@@ -11,7 +11,7 @@ export {
 } from './call.ts'
 export { directAnswer, failureObject, timeoutError } from './execution/failure-object.ts'
 export { ownCall, ownCaller } from './forwarding/internal-calls.ts'
-export { knownIdentity } from './forwarding/remote-caller.ts'
+export { knownIdentity, knownUser } from './forwarding/remote-caller.ts'
 export {
   bindArguments,
   declaredParameters,

@@ -26,12 +26,13 @@ import { connectWorker, type PostgresWorker } from '../../node/worker/index.ts'
 import { withoutFabric } from './fabric-members.ts'
 import { SCOPE } from './node-keeper.ts'
 
-/** What browsers call. The node has checked the user's right to the job before it runs these. */
+/** What browsers call. The node checks the user's right to each job. */
 const RELAYED = [
   'queue_job_cancel',
   'queue_job_output',
   'queue_job_status',
   'queue_job_submit',
+  'queue_run_list',
 ] as const
 const OF_WORKER: readonly PropertyKey[] = [
   'consume',
@@ -125,6 +126,9 @@ function relay(node: Node, worker: PostgresWorker, fun: (typeof RELAYED)[number]
     try {
       return await worker.relay({ kwargs, signal }, fun)
     } catch (error) {
+      // Like a node, it gives a user an empty list of a workflow that is not declared yet.
+      if (fun === 'queue_run_list' && Object(error).errorCode === 'queue_not_found')
+        return { runs: [], cursor: null }
       const isOutage = [ConnectionLostError, NotConnectedError, RequestTimeoutError].some(
         (kind) => error instanceof kind,
       )

@@ -84,10 +84,12 @@ export type JobFlag = 'cause' | 'isUnhandled'
 
 /**
  * Selects jobs from the most recently submitted one backwards. Only one index is used: that of the
- * ids, or else of one of the tags, of the key, or of the states. The caller applies the other
- * filters.
+ * ids or their prefix, or else of one of the tags, of the key, or of the states. The caller applies
+ * the other filters.
  */
 export interface JobScan {
+  /** That index is not ordered by time, so all jobs with the prefix are read and sorted. */
+  readonly idPrefix?: string | undefined
   readonly ids?: readonly string[] | undefined
   readonly tags?: Tags | undefined
   readonly key?: string | undefined

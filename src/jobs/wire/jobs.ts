@@ -167,6 +167,8 @@ export interface JobQuery {
   readonly key?: string | undefined
   /** Only the jobs that have all of these tags are listed. */
   readonly tags?: Tags | undefined
+  /** Only the jobs that belong to the user with this id are listed. */
+  readonly user?: string | undefined
   /** A part of the error with which the job ended. Case is ignored. */
   readonly error?: string | undefined
   /** The earliest and the latest time of submission, in Unix seconds. Both are inclusive. */

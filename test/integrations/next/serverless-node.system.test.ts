@@ -28,7 +28,12 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
       databaseUrl: database.url,
       settings: { clusterId, defaults: '0.7', detectDependencies: false },
       serverless: { after: (task) => void tasks.push(task), secret: 'secret', forMs },
-      authenticate: () => ({ id: 'ada', call: ['chat.*'], jobs: ['workflow.chat'] }),
+      authenticate: () => ({
+        id: 'ada',
+        call: ['chat.*'],
+        jobs: ['workflow.chat'],
+        list: ['workflow.list*'],
+      }),
       setup,
     })
     onTestFinished(async () => (await mpreg.node()).stop())
@@ -70,6 +75,21 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     await client.call('chat.late')
     await finish()
     expect((await (await mpreg.node()).job('workflow.late', 'a').status()).state).toBe('waiting')
+  })
+
+  it("lists a user's runs", async () => {
+    const { finish, mpreg } = deploy((node) => void node.workflow('listed', () => 1))
+    const { url } = await serve(getRequestListener(mpreg.handlers.POST, OWN_GLOBALS))
+    const client = await connectWith(dialOverHttp('ada'), { url: `${url}/mpreg` })
+    onTestFinished(() => client.close())
+    const { workflows } = await mpreg.node()
+    const { id } = await workflows.start('listed', null, { user: 'ada' })
+    await workflows.start('listed', null, { user: 'bob' })
+    await finish()
+    const { runs } = await client.workflows.list({ workflow: 'listed' })
+    expect(runs).toMatchObject([{ id, state: 'completed' }])
+    expect((await client.workflows.list({ workflow: 'list-later' })).runs).toEqual([])
+    expect(await finish()).toEqual([])
   })
 
   it('streams the answer of a chat, resumes it after a reload, and stops it', async () => {

@@ -22,6 +22,11 @@ export function userJobId(userId: string, id: string): string {
   )
 }
 
+/** Returns the text with which the ids of all jobs of a user begin. Browsers do not bundle it. */
+export function userJobPrefix(userId: string): string {
+  return `${PREFIX}${encodeURIComponent(userId)}/`
+}
+
 /** Returns the user that a job belongs to, or undefined if it belongs to none. */
 export function ownerOfJob(jobId: string): User | undefined {
   const end = jobId.startsWith(PREFIX) ? jobId.indexOf('/', PREFIX.length) : -1

@@ -2,7 +2,7 @@
 
 import type { ErrorForms } from '../../../core/base/index.ts'
 import { hasErrorPattern, hasErrorText } from '../../../core/telemetry/index.ts'
-import { RawJson } from '../../../core/wire/index.ts'
+import { ownerOfJob, RawJson, userJobPrefix } from '../../../core/wire/index.ts'
 import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../storage/index.ts'
 import {
   type DependencyOutcome,
@@ -49,10 +49,18 @@ export async function listJobs(
   query: JobQuery,
   forms?: ErrorForms,
 ): Promise<JobPage> {
-  const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, tags, until } = query
+  const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, tags, until, user } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
   const ids = id === undefined ? running : [id]
-  const filter = { ids, key, tags, states: statesOf(query), sinceMs: millisecondsOf(since) }
+  const idPrefix = user && userJobPrefix(user)
+  const filter = {
+    idPrefix,
+    ids,
+    key,
+    tags,
+    states: statesOf(query),
+    sinceMs: millisecondsOf(since),
+  }
   let before = until === undefined ? LATEST : { ...LATEST, submittedMs: millisecondsOf(until) }
   if (cursor !== undefined) before = positionIn(cursor)
   const isWanted = matcherOf(query, forms)
@@ -233,7 +241,7 @@ function statesOf({ error, open, state }: JobQuery): readonly string[] {
 }
 
 function matcherOf(
-  { error, key, open, state, tags }: JobQuery,
+  { error, key, open, state, tags, user }: JobQuery,
   forms?: ErrorForms,
 ): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
@@ -245,6 +253,7 @@ function matcherOf(
     (state === undefined || job.state === state) &&
     (open !== true || isOpenJob(job.state as JobState)) &&
     (key === undefined || job.key === key) &&
+    (user === undefined || ownerOfJob(job.id)?.id === user) &&
     (tags === undefined || hasTags(job.tags, tags)) &&
     (text === undefined || isSought(formOf(listedError(job))))
 }

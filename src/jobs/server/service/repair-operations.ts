@@ -33,6 +33,10 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
     (value) => checkTagFilter('the list of jobs', value) !== undefined,
     'an object of strings',
   ],
+  user: [
+    (value) => typeof value === 'string' && value !== '' && value.isWellFormed(),
+    'the id of a user',
+  ],
   error: text,
   since: time,
   until: time,

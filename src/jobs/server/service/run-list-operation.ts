@@ -1,6 +1,6 @@
 /** The operation that lists the runs of all workflows. */
 import type { Env } from '../../../core/base/index.ts'
-import { ownCall } from '../../../core/rpc/calls.ts'
+import { knownUser, ownCall } from '../../../core/rpc/calls.ts'
 import { workflowOfQueue, workflowQueue } from '../../../core/wire/index.ts'
 import type { FoundJob, ListedRun, RunQuery } from '../../wire/index.ts'
 import { searchJobs } from '../jobs/search-jobs.ts'
@@ -14,10 +14,16 @@ export function runListOperation(access: QueueAccess, env: Env): Operation {
     const named = workflowQueue(workflow ?? '*')
     const query = queryIn(named, filters)
     const each = ownCall(env, call.caller, 'queue_job_list', call.remainingMs(), call.signal)
+    // No catalog is shown to a user. Their entry node has checked the grant and filters the runs, so
+    // only the namespace rules are left to apply.
+    const isForUser = workflow !== null && knownUser(call.caller) !== undefined
+    const viewer = isForUser ? { ...each, caller: { ...call.caller, user: undefined } } : each
     const queues = (await access.allQueues(call))
       .filter(({ name }) => (workflow === null ? workflowOfQueue(name) : name === named))
-      .filter(({ name }) => access.shows(name, each))
-    if (workflow !== null && queues.length === 0) throw queueNotFound(named, undefined)
+      .filter(({ name }) => access.shows(name, viewer))
+    // A page that is open before the first worker must not count as a stream of failing calls.
+    if (workflow !== null && queues.length === 0 && !isForUser)
+      throw queueNotFound(named, undefined)
     const { cursor, jobs } = await searchJobs(access, queues, each, query)
     return { runs: jobs.map(listedRun), cursor }
   })

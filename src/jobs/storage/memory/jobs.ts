@@ -117,7 +117,8 @@ export class MemoryJobs implements JobTable {
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {
     const { tags } = this.#of(queue)
-    const ids = scan.ids ?? (scan.tags && tags.find(termsOf(scan.tags)))
+    const wanted = scan.idPrefix === undefined ? scan.tags : undefined
+    const ids = scan.ids ?? (wanted && tags.find(termsOf(wanted)))
     return this.#scan(queue, { ...scan, ids }).map((job) => {
       const terms = tags.termsOf(job.id)
       return terms.length === 0 ? job : { ...job, tags: tagsOfTerms(terms) }
@@ -125,8 +126,13 @@ export class MemoryJobs implements JobTable {
   }
 
   #scan(queue: string, scan: JobScan): ScannedJob[] {
-    const { ids, key, states } = scan
+    const { idPrefix, ids, key, states } = scan
     if (ids !== undefined) return scanned(this.readJobs(queue, ids), scan)
+    if (idPrefix !== undefined)
+      return scanned(
+        this.#rows(queue).filter(({ id }) => id.startsWith(idPrefix)),
+        scan,
+      )
     const isWanted = (row: JobRow) =>
       key === undefined ? states.includes(row.state) : row.key === key
     return scanned(this.#rows(queue).filter(isWanted), scan)

@@ -173,6 +173,9 @@ const scanBy = (condition: string) =>
     ORDER BY j.submitted DESC, j.name DESC`)
 
 export const scanByIds = scanBy('queue = @queue AND name = wanted.value')
+export const scanByPrefixes = scanBy(
+  'queue = @queue AND name >= wanted.value AND name < wanted.value || chr(127)',
+)
 export const scanByKeys = scanBy('queue + 0 = @queue AND key = wanted.value')
 export const scanByStates = scanBy('queue + 0 = @queue AND state = wanted.value')
 

@@ -89,9 +89,11 @@ export class PostgresJobTables {
   }
 
   scan(queue: number, scan: JobScan): Promise<readonly sql.PostgresScannedJob[]> {
-    const { before, ids, key, max, sinceMs, states, tags } = scan
+    const { before, idPrefix, ids, key, max, sinceMs, states, tags } = scan
     const bounds = { queue, beforeMs: before.submittedMs, beforeId: before.id, sinceMs, max }
     if (ids !== undefined) return sql.scanByIds(this.#query, { ...bounds, values: ids })
+    if (idPrefix !== undefined)
+      return sql.scanByPrefixes(this.#query, { ...bounds, values: [idPrefix] })
     if (tags !== undefined) return sql.scanByTags(this.#query, { ...bounds, values: termsOf(tags) })
     if (key === undefined) return sql.scanByStates(this.#query, { ...bounds, values: states })
     return sql.scanByKeys(this.#query, { ...bounds, values: [storableText(key)] })

@@ -132,6 +132,7 @@ const STATEMENTS = {
       AND CASE WHEN json_valid(value) THEN value ->> 'suspendedMs' = since END
     GROUP BY reason`,
   byId: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id = ?`,
+  byPrefix: `SELECT ${SCANNED} FROM job WHERE queue = ? AND id >= ? AND id < ? AND ${BACKWARDS}`,
   byKey: `SELECT ${SCANNED} FROM job INDEXED BY job_key WHERE queue = ? AND key = ? AND ${BACKWARDS}`,
   byState: `SELECT ${SCANNED} FROM job INDEXED BY job_state
     WHERE queue = ? AND state = ? AND ${BACKWARDS}`,
@@ -249,8 +250,8 @@ export class SqliteJobTables implements JobTable {
   }
 
   scanJobs(queue: string, scan: JobScan): ScannedJob[] {
-    const { before, ids, key, max, sinceMs, states } = scan
-    const { byId, byKey, byState } = this.#sql
+    const { before, idPrefix, ids, key, max, sinceMs, states } = scan
+    const { byId, byKey, byPrefix, byState } = this.#sql
     const number = this.#numberOf(queue)
     const bounds = [sinceMs, before.submittedMs, before.id, max]
     if (scan.tags !== undefined && !this.#isBackfilled) {
@@ -261,6 +262,8 @@ export class SqliteJobTables implements JobTable {
     }
     let rows: Columns[]
     if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
+    else if (idPrefix !== undefined)
+      rows = byPrefix.all(number, idPrefix, `${idPrefix}\x7f`, ...bounds)
     else if (scan.tags !== undefined) rows = this.#scanTags(number, scan)
     else if (key !== undefined) rows = byKey.all(number, JSON.stringify(key), ...bounds)
     else rows = states.flatMap((state) => byState.all(number, state, ...bounds))

@@ -12,6 +12,7 @@ import {
 } from '../../../../core/wire/index.ts'
 import type { AdmittedRequests } from '../admitted-requests.ts'
 import { decideOnJobs, type JobDecision } from './user-jobs.ts'
+import { answerRunList, isRunList } from './user-runs.ts'
 
 export interface UserRequestDeps {
   readonly env: Env
@@ -42,7 +43,9 @@ export function serveUserRequest(
     respond(encodeRpcResponse(request.u, new Map([[first.name, 'null']]), [], null))
     return true
   }
-  const decided = decideOnJobs(request, login, () => env.random.ulid(), users)
+  const decided = isRunList(request)
+    ? answerRunList({ env, requests, users }, request, { hasEnded, login, source })
+    : decideOnJobs(request, login, () => env.random.ulid(), users)
   if (decided === undefined) return false
   const { inFlight, origin } = source
   function carryOut(decision: JobDecision): void {
