@@ -169,7 +169,7 @@ export type JobChange =
   /** Writes a job's row. A null row deletes the job with its parts. */
   | readonly ['job', id: string, part: '', row: JobRow | null]
   /** Writes a part of a job, or deletes it if the value is null. */
-  | readonly ['jobPart', id: string, part: string, value: string | null]
+  | readonly ['jobPart', id: string, part: string, value: string | null, only?: 'existing']
 
 /** The names of parts, or the prefixes of their names. */
 export const JOB_PARTS = {
@@ -184,6 +184,11 @@ export const JOB_PARTS = {
    * queues need it, because their row keeps the time of its first submission.
    */
   replaced: 'replaced',
+  /**
+   * The `SCHEDULED_HEADER` of a tick in a local queue. Unlike the message, it outlasts the job's
+   * end.
+   */
+  scheduled: 'scheduled',
   /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */
   tag: 'tag/',
   /**

@@ -1,5 +1,5 @@
 /** Sends events, at once or in the application's transaction. */
-import { currentChain } from './event-chain.ts'
+
 import { type Env, optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import { checkByRules, checkName } from '../../core/client/check-options.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
@@ -19,6 +19,7 @@ import {
   type OutgoingEvent,
 } from '../wire/browser.ts'
 import type { EventOptions, Events, NamedEvent, SentEvent } from './event-api.ts'
+import { currentChain } from './event-chain.ts'
 import type { WorkflowsClient } from './workflows.ts'
 
 export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'job'> {
@@ -27,7 +28,10 @@ export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks
   traced<T>(queue: string, send: (headers: OutgoingEvent['headers']) => Promise<T>): Promise<T>
 }
 
-type Sending = Pick<EventOptions, 'transaction'> & { readonly chain?: EventChain }
+type Sending = Pick<EventOptions, 'transaction'> & {
+  readonly chain?: EventChain
+  readonly token?: string | undefined
+}
 
 const EVENT_RULES = { id: is.text, tags }
 const NAMED: OptionRules<NamedEvent> = { name: is.text, data: is.anything, ...EVENT_RULES }
@@ -70,7 +74,12 @@ export class ClientEvents implements Events {
     return client.traced(EVENTS_QUEUE, async (headers) => {
       const events = outgoing.map((one) => ({ ...one, chain, headers }))
       const request = {
-        kwargs: { queue_name: EVENTS_QUEUE, events, prepare_only: pinned !== undefined },
+        kwargs: {
+          queue_name: EVENTS_QUEUE,
+          events,
+          prepare_only: pinned !== undefined,
+          token: options.token,
+        },
         idempotent: true,
         [PREPARED_FOR]: pinned,
       }

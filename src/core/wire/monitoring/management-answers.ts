@@ -1,5 +1,5 @@
 /** Maps each path under `/mgmt/v1` to the schema of its response body. */
-import { eventsReport } from './management-events.ts'
+
 import type { TSchema } from 'typebox'
 import { linkStateBody } from './link-state.ts'
 import {
@@ -31,6 +31,7 @@ import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { systemPage } from './management-systems.ts'
 import { tokenRow } from './management-tokens.ts'
+import { eventsReport } from './management-triggers.ts'
 import { openWorkRow } from './management-waits.ts'
 import {
   listedChange,

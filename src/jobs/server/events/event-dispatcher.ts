@@ -1,12 +1,14 @@
 /** Consumes the queue of events, in every node and worker that has it. */
-import { EventWatch } from './event-watch.ts'
-import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+
 import { backOff, type Env } from '../../../core/base/index.ts'
+import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { errorLine, thrownClassOf } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
+  EVENT_RUN_HEADER,
   EVENTS_QUEUE,
+  SCHEDULED_HEADER,
   type EventOrigin,
   type EventOutcome,
   eventOriginIn,
@@ -23,6 +25,7 @@ import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { Collectors } from './collectors.ts'
 import { type DeliveryParts, deliverEvent } from './event-delivery.ts'
 import { type EventPayload, TOPICS } from './event-jobs.ts'
+import { EventWatch } from './event-watch.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
 
 export interface EventDispatcherDeps {
@@ -49,7 +52,7 @@ export const EVENTS_CONFIG: Partial<QueueConfig> = {
 const RUNNING_MAX = 256
 const EXTENSIONS_PER_TIMEOUT = 3
 const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
-const PASSED_HEADERS = [EVENT_HEADER, 'baggage', 'traceparent', 'tracestate']
+const PASSED_HEADERS = [EVENT_HEADER, EVENT_RUN_HEADER, 'baggage', 'traceparent', 'tracestate']
 
 export class EventDispatcher {
   readonly watch: EventWatch
@@ -176,6 +179,8 @@ export class EventDispatcher {
     const headers = Object.fromEntries(
       Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
     )
+    // Like a tick, the run holds data that the application has given earlier.
+    if (EVENT_RUN_HEADER in headers) headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
     const event = delivery && { ...delivery, origin, tags, headers }
     const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
     return { event: origin, effects: [...effects, ...skipped], others }

@@ -2,8 +2,7 @@
  * Finds, starts, signals and cancels the runs of one workflow and key, wherever its queue is. Each
  * change has an id that follows from its event, so repeating it changes nothing.
  */
-import type { SubmitAnswer } from '../jobs/node-jobs.ts'
-import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
+
 import { backoffMs, type Env } from '../../../core/base/index.ts'
 import { MpregError, type QueueRefusalCode, workflowQueue } from '../../../core/wire/index.ts'
 import {
@@ -21,6 +20,8 @@ import {
   type QueueOutput,
   type Tags,
 } from '../../wire/index.ts'
+import type { SubmitAnswer } from '../jobs/node-jobs.ts'
+import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
 
 /** An event on its way to one workflow. */
@@ -125,6 +126,8 @@ export class TriggeredRuns {
         kwargs,
         CALL,
       )) as StartOrSignalAnswer
+      // The id of an erased run is refused for some minutes, and this event may be newer.
+      if (answer.error_code === 'id_taken') throw new Error(`${answer.error_message}`)
       const effect = answer.is_new ? 'started' : 'signalled'
       if (!answer.is_ending) return refusalIn(workflow, answer) ?? { workflow, effect, runId }
       await new Promise<void>((resolve) =>

@@ -4,20 +4,20 @@
  * for a queue on another node is forwarded to that node (see {@link FabricAccess.at}).
  */
 
-import { ownCaller } from '../../../core/rpc/calls.ts'
-import { triggerOperation } from '../service/trigger-operation.ts'
-import { eventOperation } from '../service/event-operation.ts'
-import { TriggerLeases } from '../events/trigger-leases.ts'
-import { EVENTS_CONFIG, EventDispatcher } from '../events/event-dispatcher.ts'
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
+import { ownCaller } from '../../../core/rpc/calls.ts'
 import { EVENTS_QUEUE, LIMITS_QUEUE } from '../../wire/index.ts'
 import type { Erasures } from '../erasure/erasures.ts'
+import { EVENTS_CONFIG, EventDispatcher } from '../events/event-dispatcher.ts'
+import { TriggerLeases } from '../events/trigger-leases.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { NodeLimits } from '../limits/node-limits.ts'
 import { consumerOperations } from '../service/consumer-operations.ts'
 import { erasureOperation } from '../service/erasure-operations.ts'
+import { eventOperation } from '../service/event-operation.ts'
 import { JobService } from '../service/job-service.ts'
 import { limitOperations } from '../service/limit-operations.ts'
+import { triggerOperation } from '../service/trigger-operation.ts'
 import { FabricAccess, type QueueFunctionsDeps } from '../serving/fabric-access.ts'
 import { JobSearch } from '../serving/job-search.ts'
 import { clusterFunctions } from './cluster-functions.ts'
@@ -62,7 +62,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const { keys } = erasures.host
   const leases = new TriggerLeases({ env, queues, keys })
   service.add([
-    eventOperation(access, service.triggers, declareEvents),
+    eventOperation(env, access, service.triggers, declareEvents),
     triggerOperation(access, leases, declareEvents),
   ])
   const asked = (consumer: string) =>

@@ -1,6 +1,12 @@
 /** The operation with which an application sends events. */
-import { isMessageId } from '../front/config.ts'
-import { optionRules as is, type OptionRules, optionProblem } from '../../../core/base/index.ts'
+
+import { checkParentDelivery } from '../jobs/parent-delivery.ts'
+import {
+  type Env,
+  optionRules as is,
+  type OptionRules,
+  optionProblem,
+} from '../../../core/base/index.ts'
 import type { Call } from '../../../core/rpc/calls.ts'
 import {
   encodeJson,
@@ -31,6 +37,7 @@ import {
   storeEvents,
 } from '../events/store-events.ts'
 import type { TriggersByEvent, TriggerTable } from '../events/trigger-table.ts'
+import { isMessageId } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'
@@ -56,6 +63,7 @@ const RULES: OptionRules<OutgoingEvent> = {
 
 /** @param declareQueue It is undefined in a client that cannot create queues. */
 export function eventOperation(
+  env: Env,
   access: QueueAccess,
   table: TriggerTable,
   declareQueue?: () => Promise<unknown>,
@@ -80,31 +88,40 @@ export function eventOperation(
     }
   }
 
-  return operation('queue_event_send', ({ events, local_only: isLocal, prepare_only }, call) => {
-    const { user, viewerCluster } = call.caller
-    if (user !== undefined || viewerCluster !== access.clusterId)
-      throw new RpcError({
-        code: 403,
-        message: `only a service of cluster ${access.clusterId} can send its events`,
-      })
-    check(events)
-    return access.whenFound(EVENTS_QUEUE, call, async () => {
-      if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
-        if (declareQueue === undefined)
-          return { events: events.map(() => ({ job_id: null, is_new: true })) }
-        await declareQueue()
-      }
-      const run = (queue: Queue) => send(queue, events, call, { prepares: prepare_only })
-      return access.at(
-        EVENTS_QUEUE,
-        isLocal,
-        call,
-        () => ({ events, prepare_only }),
-        run,
-        access.clusterId,
-      )
-    }) as Promise<unknown>
-  })
+  return operation(
+    'queue_event_send',
+    ({ events, local_only: isLocal, prepare_only, token }, call) => {
+      const { user, viewerCluster } = call.caller
+      if (user !== undefined || viewerCluster !== access.clusterId)
+        throw new RpcError({
+          code: 403,
+          message: `only a service of cluster ${access.clusterId} can send its events`,
+        })
+      check(events)
+      return access.whenFound(EVENTS_QUEUE, call, async () => {
+        if (!isLocal && !access.isInCluster(EVENTS_QUEUE)) {
+          if (declareQueue === undefined)
+            return { events: events.map(() => ({ job_id: null, is_new: true })) }
+          await declareQueue()
+        }
+        if (token !== null)
+          await checkParentDelivery(env, access, {
+            queue_name: EVENTS_QUEUE,
+            job_id: `${events[0]?.name}`,
+            token,
+          })
+        const run = (queue: Queue) => send(queue, events, call, { prepares: prepare_only })
+        return access.at(
+          EVENTS_QUEUE,
+          isLocal,
+          call,
+          () => ({ events, prepare_only }),
+          run,
+          access.clusterId,
+        )
+      }) as Promise<unknown>
+    },
+  )
 }
 
 function plan(

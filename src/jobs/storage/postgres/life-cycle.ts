@@ -13,7 +13,7 @@
 import { lookedUp } from '../../../core/storage/postgres/looked-up.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
 import { INTERRUPTED_NOTE } from '../job-table.ts'
-import { factsOf, isJob } from './older-rows.ts'
+import { factsOf, isJob, markOfResult } from './older-rows.ts'
 
 const QUEUED = "'queued'"
 /** The states of the open jobs that have no message. */
@@ -55,16 +55,16 @@ type Ids = 'new' | 'any'
 
 export const EVENTS = {
   block: (rows: string) => `
-    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order, tags)
-    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order, e.tags
+    INSERT INTO mpreg.job (queue, name, state, message, after, key, trace, signals, slot_order, tags, parent)
+    SELECT e.queue, e.name, 'blocked', e.message, e.after, e.key, e.trace, e.signals, e.slot_order, e.tags, e.parent
     FROM ${rows} e
     ON CONFLICT DO NOTHING`,
 
   /** Callers use it through {@link enqueueAdded} or {@link enqueueRedriven}. */
   enqueue: (rows: string, ids: Ids) => `
-    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, deadline)
+    INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, scheduled_ms, deadline)
     SELECT e.queue, e.name, 'queued', coalesce(e.key, nullif(e.fair_key, ''), e.replace_key),
-      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags,
+      e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags, (e.facts->'scheduledMs')::float8,
       clock_timestamp() + (e.facts->>'timeoutMs')::float8 * interval '1 ms'
     FROM ${rows} e ${ids === 'new' ? '' : enqueueAgain(rows)}`,
 
@@ -118,6 +118,7 @@ export const EVENTS = {
     UPDATE mpreg.job
     SET state = 'completed', ended = now(), attempts = e.attempt, results = '{}',
         result = coalesce(e.result, CASE WHEN job.attempts = e.attempt THEN job.result END),
+        after = ${markOfResult('coalesce(e.result, job.result)')},
         ${endAttempt('NULL')}
     ${jobsOf(rows, QUEUED)}`,
 
@@ -177,7 +178,7 @@ export const EVENTS = {
         trace = excluded.trace, signals = excluded.signals, slot_order = excluded.slot_order,
         slot_stage = NULL, slot_key = NULL, slot_id = NULL, slot_depth = 0, submitted = now(),
         attempt_log = '[]', started = NULL, result = NULL, results = '{}', children = NULL,
-        parent = NULL, tags = NULL, is_closed = false, ${FORGET_OUTCOME}
+        parent = NULL, tags = NULL, scheduled_ms = NULL, is_closed = false, ${FORGET_OUTCOME}
     WHERE job.ended = (SELECT e.ended FROM ${row} e)`,
 } as const
 

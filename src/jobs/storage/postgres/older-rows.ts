@@ -4,7 +4,7 @@
  * migration fills the columns, because it would lock the table for a time that grows with its size.
  */
 import { JOB_WAIT_PATTERN } from '../../../core/wire/index.ts'
-import { type DeadLetterReason, ENCRYPTED_HEADER } from '../../wire/index.ts'
+import { type DeadLetterReason, ENCRYPTED_HEADER, ENCRYPTED_JSON } from '../../wire/index.ts'
 
 /** The values of the column `reason_code`, by the words in `reason`. */
 export const REASON_CODES: Readonly<Record<string, string>> = {
@@ -45,19 +45,26 @@ export const DELAY_SECONDS = `coalesce(delay_seconds, substring(
 export const IS_WAIT_FOR_JOB = `coalesce((envelope->'wait'->'isForJob')::boolean,
         envelope->'wait'->>'reason' ~ '${JOB_WAIT_PATTERN.replaceAll("'", "''")}')`
 
-/**
- * The text after a member's name in the message of the blocked job `j`, or an empty text. Release
- * 0.6.0 stores no facts for a blocked job, so this one way serves the rows of every release.
- */
-export const afterMember = (j: string, name: string): string =>
-  `split_part(${j}.message, '"${name}":', 2)`
-
 /** The token of a fetch begins with this if its node recognises encrypted messages. */
 export const KNOWS_ENCRYPTION = '='
 
 /** An older node that copies a message keeps its headers, but no column that it does not know. */
 export const isEncrypted = (body: string): string =>
   `strpos(split_part(${body}, chr(10), 1), '"${ENCRYPTED_HEADER}":"') > 0`
+
+/**
+ * Release 0.6.0 would return a ciphertext as a job's result, and no trigger can refuse a read. But
+ * it parses the column `after` of every job that it reads, which a completed job no longer needs.
+ * With this text there, its request fails with an error that quotes the text. The result itself
+ * must stay JSON, because that release would otherwise crash.
+ */
+const RESULT_MARK = "'encrypted result'"
+
+export const markOfResult = (result: string): string =>
+  `CASE WHEN starts_with(${result}, '${ENCRYPTED_JSON}') THEN ${RESULT_MARK} END`
+
+/** The column `after` of a job that may have completed. */
+export const afterOf = (job: string): string => `nullif(${job}.after, ${RESULT_MARK})`
 
 export const REFUSE_OLDER_WRITER = `RAISE check_violation USING MESSAGE =
       'this work is encrypted, and is left to a process of MPREG 0.7.0 or later that has its key'`

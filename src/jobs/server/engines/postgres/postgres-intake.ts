@@ -12,7 +12,6 @@ import type { PostgresJobFacts, PostgresMessage } from '../../../storage/index.t
 import {
   type ConcreteQueueOptions,
   EncryptionError,
-  JOB_WAITER_HEADER,
   type QueueMessage,
   type QueueMessageGuarantee,
   type QueueSendOptions,
@@ -36,8 +35,10 @@ import type { SentMessage } from '../../front/message-operations.ts'
 import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
+import { scheduledMsOf } from '../../front/ticks.ts'
 import type { PostgresDeliveries } from './postgres-deliveries.ts'
 import type { PostgresRows } from './postgres-rows.ts'
+import { parentOf } from './postgres-tombstones.ts'
 import { PUSH_GRACE_SECONDS } from './pushed-messages.ts'
 
 export class PostgresIntake implements Intake {
@@ -340,13 +341,13 @@ const REPLACES_CHARACTERS_MAX = 2_300
  */
 function jobFactsOf(message: QueueMessage): PostgresJobFacts {
   const { message_id: id, options } = message
-  const { [JOB_WAITER_HEADER]: waiter, [RUN_REPLACES_HEADER]: replaces } = options.headers
   const beforeTime = headStart(message)
   return {
     trace: traceIdOf(options) ?? undefined,
-    parent: waiter ? storableText(waiter.toWellFormed()) : undefined,
-    rivals: rivalsOf(id, replaces),
+    parent: parentOf(options),
+    rivals: rivalsOf(id, options.headers[RUN_REPLACES_HEADER]),
     timeoutMs: timeoutMsOf(options),
+    scheduledMs: scheduledMsOf(options),
     // How the database counts other characters depends on its encoding.
     timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,
     isNested: RUN_NESTED_HEADER in options.headers || undefined,

@@ -18,8 +18,8 @@ import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
 import { decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
-import { InOrder } from './in-order.ts'
 import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { OrderByJob } from './order-by-job.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
@@ -163,7 +163,7 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
 
 function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
   const { signals } = jobs
-  const order = new InOrder()
+  const order = new OrderByJob()
   /** If no job can take the signal, the engine is not asked: a new run may have another key. */
   async function prepare(id: string, signal: NewJobSignal): Promise<NewJobSignal | Signalled> {
     const job = await jobs.stored(id)
