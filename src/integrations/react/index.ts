@@ -2,7 +2,6 @@
 export { createHooks } from './create-hooks.ts'
 export { createLiteHooks } from './create-lite-hooks.ts'
 export { createRunsHook } from './create-runs-hook.ts'
-export type { RunRow, RunsOptions, RunsView, UseRuns } from './runs-api.ts'
 export type {
   Connection,
   Hooks,
@@ -15,3 +14,4 @@ export type {
   SubscriptionOptions,
   SubscriptionView,
 } from './hooks-api.ts'
+export type { RunRow, RunsOptions, RunsView, UseRuns } from './runs-api.ts'

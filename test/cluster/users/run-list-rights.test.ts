@@ -6,7 +6,7 @@ import {
   NonRetryableError,
   type RunPage,
 } from '../../../src/index.ts'
-import { authenticate, startSite, tokenOf } from './users-world.ts'
+import { authenticate, listRuns, startSite, tokenOf } from './users-world.ts'
 import { createWorld } from './virtual-world.ts'
 
 const BOB = { id: 'bob', list: ['workflow.import'] }
@@ -34,7 +34,7 @@ async function listWith(canFollow: AttachOptions['canFollow'], ids: readonly str
 it('needs the right to list, because canFollow may rely on ids that are secret', async () => {
   const { logIn } = await startSite({ canFollow: () => true })
   const client = await logIn({ id: 'bob', call: ['*'], jobs: ['workflow.import'] })
-  await expect(client.workflows.list(QUERY)).rejects.toThrow('under "list"')
+  await expect(listRuns(client, QUERY)).rejects.toThrow('under "list"')
 })
 
 it('refuses the filters that would tell about other runs, and invalid ones', async () => {
@@ -62,7 +62,7 @@ it('has only own runs without a hook, and keeps the server out of their errors',
   })
   for (const user of ['bob', 'ada'])
     await expect((await node.workflows.start('import', null, { user })).result()).rejects.toThrow()
-  const { runs } = await (await logIn(BOB)).workflows.list(QUERY)
+  const { runs } = await listRuns(await logIn(BOB), QUERY)
   expect(runs).toMatchObject([{ state: 'failed', error: expect.stringContaining('log says why') }])
 })
 

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import type { AttachOptions, Node, RunQuery } from '../../../src/index.ts'
 import { newName, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { linked, PEER_TOKENS, type Site, startSite } from './users-world.ts'
+import { linked, listRuns, PEER_TOKENS, type Site, startSite } from './users-world.ts'
 
 const HOOK: AttachOptions = { canFollow: (_user, { id }) => id.startsWith('team') }
 const tags = { tenant: 'acme' }
@@ -21,7 +21,7 @@ async function checkCrowdedList(entry: Site, node: Node): Promise<void> {
   await (await start({ id: 'team-2' })).cancel()
   const client = await entry.logIn({ id: 'bob', list: ['workflow.*'], tags })
   async function ids(query: RunQuery) {
-    const { cursor, runs } = await client.workflows.list({ workflow: 'import', ...query })
+    const { cursor, runs } = await listRuns(client, { workflow: 'import', ...query })
     expect([cursor, ...runs.flatMap((run) => Object.keys(run.tags))]).toEqual([null])
     return runs.map(({ id }) => id)
   }

@@ -4,7 +4,15 @@ import type { Server } from 'node:http'
 import { onTestFinished, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
-import type { AttachOptions, Client, ClientOptions, Node, UserGrant } from '../../../src/index.ts'
+import type {
+  AttachOptions,
+  Client,
+  ClientOptions,
+  Node,
+  RunPage,
+  RunQuery,
+  UserGrant,
+} from '../../../src/index.ts'
 import { createNode, type SettingsInput } from '../../../src/node/app/index.ts'
 import { connected, listen, pagesServer, QUIET } from '../../node/web/web-world.ts'
 
@@ -52,6 +60,10 @@ export async function startSite(
     skippedSeconds += seconds
   }
   return { node, server, host, url, logIn, skip }
+}
+
+export function listRuns(client: Pick<Client, 'call'>, query: RunQuery): Promise<RunPage> {
+  return client.call('queue_run_list', query) as Promise<RunPage>
 }
 
 export async function linked(...nodes: readonly Pick<Node, 'listPeers'>[]): Promise<void> {

@@ -8,6 +8,7 @@ import { serveChat } from '../../../src/ai.ts'
 import { dialOverHttp } from '../../../src/core/client/http-connection.ts'
 import { connectWith } from '../../../src/index.ts'
 import { createNextNode, type NextNodeOptions } from '../../../src/next.ts'
+import { listRuns } from '../../cluster/users/users-world.ts'
 import { clientOf, newName, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { OWN_GLOBALS } from '../../node/web/web-world.ts'
@@ -86,9 +87,9 @@ describe.runIf(isPostgresNeeded)('a serverless node', () => {
     const { id } = await workflows.start('listed', null, { user: 'ada' })
     await workflows.start('listed', null, { user: 'bob' })
     await finish()
-    const { runs } = await client.workflows.list({ workflow: 'listed' })
+    const { runs } = await listRuns(client, { workflow: 'listed' })
     expect(runs).toMatchObject([{ id, state: 'completed' }])
-    expect((await client.workflows.list({ workflow: 'list-later' })).runs).toEqual([])
+    expect((await listRuns(client, { workflow: 'list-later' })).runs).toEqual([])
     expect(await finish()).toEqual([])
   })
 

@@ -81,7 +81,12 @@ describe.skipIf(skipBrowser)('the list of runs in a browser', () => {
     network.isUp = false
     for (const socket of network.sockets) socket.destroy()
     await shows({ state: 'disconnected', rows: [] })
-    await node.workflows.startOrSignal('talk', null, { id: 'ada-1', tags, signal: 'more' })
+    await node.workflows.startOrSignal('talk', null, {
+      id: 'ada-1',
+      tags,
+      signal: 'more',
+      value: 1,
+    })
     network.isUp = true
     await shows({ rows: ['ada-1 suspended'], error: null })
 

@@ -14,8 +14,8 @@ export function runListOperation(access: QueueAccess, env: Env): Operation {
     const named = workflowQueue(workflow ?? '*')
     const query = queryIn(named, filters)
     const each = ownCall(env, call.caller, 'queue_job_list', call.remainingMs(), call.signal)
-    // No catalog is shown to a user. Their entry node has checked the grant and filters the runs, so
-    // only the namespace rules are left to apply.
+    // No catalog is shown to a user. Their entry node has checked the grant and filters the runs,
+    // so only the namespace rules are left to apply.
     const isForUser = workflow !== null && knownUser(call.caller) !== undefined
     const viewer = isForUser ? { ...each, caller: { ...call.caller, user: undefined } } : each
     const queues = (await access.allQueues(call))
