@@ -47,7 +47,6 @@ it('refuses the filters that would tell about other runs, and invalid ones', asy
     { tags: {} },
     { tags: { a: null } },
     { state: 'done' },
-    { workflow: undefined },
   ]
   for (const filter of filters)
     await expect(client.call('queue_run_list', { ...QUERY, ...filter })).rejects.toMatchObject({

@@ -1,5 +1,6 @@
 /** Reads the query with which a user asks for a list of runs. */
 import { optionRules as is, type OptionRules, optionProblem } from '../../../../core/base/index.ts'
+import { forbidden } from '../../../../core/rpc/index.ts'
 import { type Command, RawJson, RpcError } from '../../../../core/wire/index.ts'
 import { JOB_STATES, type RunQuery, tagsProblem } from '../../../../jobs/wire/index.ts'
 
@@ -22,17 +23,18 @@ const RULES: OptionRules<UserRunQuery> = {
   },
 }
 
-/** @throws {RpcError} With code 400 if the query is invalid. */
+/** @throws {RpcError} With code 400 if the query is invalid, or 403 if it names no workflow. */
 export function userRunQueryIn({ args, kwargs }: Command): UserRunQuery {
   const given = args[0] ?? kwargs.query ?? {}
   const query = (given instanceof RawJson ? given.parse() : given) as UserRunQuery
+  if (query?.workflow === undefined)
+    throw forbidden("this user may not call 'queue_run_list' for all workflows: name a workflow")
   const message = optionProblem("a user's list of runs", query, RULES) ?? filterProblem(query)
   if (message !== undefined) throw new RpcError({ code: BAD_REQUEST, message, details: null })
   return { ...query, limit: query.limit ?? LIMIT.usual }
 }
 
-function filterProblem({ tags, workflow }: UserRunQuery): string | undefined {
-  if (workflow === undefined) return "a user's list of runs needs the option 'workflow'"
+function filterProblem({ tags }: UserRunQuery): string | undefined {
   if (tags === undefined) return undefined
   return Object.keys(tags).length === 0 ? 'give at least one tag, or omit tags' : tagsProblem(tags)
 }
