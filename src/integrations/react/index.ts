@@ -1,6 +1,7 @@
 /** The hooks for React. Start reading at hooks-api.ts, then common-hooks.ts. */
 export { createHooks } from './create-hooks.ts'
 export { createLiteHooks } from './create-lite-hooks.ts'
+export { createRunsHook } from './create-runs-hook.ts'
 export type {
   Connection,
   Hooks,
@@ -13,3 +14,4 @@ export type {
   SubscriptionOptions,
   SubscriptionView,
 } from './hooks-api.ts'
+export type { RunRow, RunsOptions, RunsView, UseRuns } from './runs-api.ts'
