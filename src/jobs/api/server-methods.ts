@@ -6,9 +6,7 @@ import type { RunListing } from '../workflows/start-api.ts'
  * What nodes, workers and server-side clients have besides the members of `Node` and `Client`.
  * Applications implement those two in test doubles, so they gain no members.
  * @example
- * function forget(node: Node & ServerMethods, customer: string) {
- *   return node.erase({ tags: { customer } })
- * }
+ * const forget = (node: Node & ServerMethods, id: string) => node.erase({ tags: { customer: id } })
  */
 export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {
   /** Sends the events that start, signal and cancel runs. */

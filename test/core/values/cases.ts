@@ -3,12 +3,20 @@
  * sample, and resolves with a function that reads what has arrived. If the value is stored or has
  * several receivers, that function gets it anew each time.
  */
-import type { Call, Client, Node, QueuedMessage, RunContext } from '../../../src/index.ts'
+import type {
+  Call,
+  Client,
+  EventRunContext,
+  Node,
+  QueuedMessage,
+  SentEvent,
+  ServerMethods,
+} from '../../../src/index.ts'
 import { JOB_HEADER } from '../../../src/jobs/wire/browser.ts'
 import { fleeting, hand, inside, type Sample, sample, spoil, withHeaders } from './receivers.ts'
 
 /** What a case uses. It runs only if the object that is tested has its method. */
-export type Api = Client & Pick<Node, 'commands' | 'ledger' | 'proposals'>
+export type Api = Client & ServerMethods & Pick<Node, 'commands' | 'ledger' | 'proposals'>
 
 export interface Stage {
   readonly api: Api
@@ -61,7 +69,12 @@ async function scheduled({ name, node }: Stage, schedule: () => unknown): Promis
   return resultOf(await node.workflows.triggerSchedule('headers', name))
 }
 
-function runOf({ api }: Stage, work: (run: RunContext, input: never) => unknown) {
+async function triggered({ api }: Stage, sent: SentEvent | undefined): Promise<Read> {
+  const [effect] = (await sent?.effects()) ?? []
+  return resultOf(api.workflows.get('echo', `${effect?.runId}`))
+}
+
+function runOf({ api }: Stage, work: (run: EventRunContext, input: never) => unknown) {
   inside.work = work
   return api.workflows.start('inside', null)
 }
@@ -389,6 +402,20 @@ const WORKFLOWS: Readonly<Record<string, Case>> = {
   'run.child': inRun((run) =>
     hand((value, headers) => run.child('child', 'headers', value, { headers })),
   ),
+  'events.send': async (stage) =>
+    triggered(stage, await hand((value) => stage.api.events.send('said', value))),
+  'events.sendMany': async (stage) =>
+    triggered(
+      stage,
+      (await hand((data) => stage.api.events.sendMany([{ name: 'said', data }])))[0],
+    ),
+  async 'run.sendEvent'(stage) {
+    const run = await runOf(stage, (one) => hand((value) => one.sendEvent('tell', 'said', value)))
+    return triggered(
+      stage,
+      await stage.api.events.send('said', null, { id: `${await run.result()}` }),
+    )
+  },
   'run.continueAsNew': inRun((run, input) => input ?? hand((value) => run.continueAsNew(value))),
   'run.reportProgress': (stage) => progressOf((work) => runOf(stage, work)),
   async 'run.answer'(stage) {

@@ -57,6 +57,7 @@ const ofWorkflow = {
 
 export const SLOW_CONTRACT = defineContract({
   functions: { mirror: { params: [slow], returns: slow }, fleeting: { params: [], returns: slow } },
+  events: { said: slow },
   topics: { 'news.*': slow, question: slow },
   queues: { echo: ofQueue, inside: ofQueue, parked: slow },
   workflows: { echo: ofWorkflow, headers: ofWorkflow, inside: ofWorkflow, waiting: ofWorkflow },
@@ -85,7 +86,7 @@ export async function addReceivers(node: Node): Promise<void> {
   node.consume('inside', (message: QueuedMessage) =>
     inside.work(message as never, undefined as never),
   )
-  await node.workflow('echo', (run, input) => run.step('echo', () => input)).ready
+  await node.workflow('echo', (run, input) => run.step('echo', () => input), { on: 'said' }).ready
   await node.workflow('waiting', (run) => run.waitFor('go')).ready
   await node.workflow('inside', (run, input) => inside.work(run as never, input as never)).ready
 }

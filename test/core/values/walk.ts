@@ -16,11 +16,12 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
     explainTopic finishWork flushSends handOver job listPeers measure open queueNames refresh
     register relay reloadRouting removeMiddleware repeat reportLosses sayGoodbye scope setUp
     skipDatabaseWait snapshot start stats stop stopConsumers stopOnSignals subscriptions system
-    takeContract unregister use usePublish work workWithin`,
+    onceStarted takeContract takeLease traced unregister use usePublish work workWithin`,
   cache: 'counter delete extend invalidate keys notify',
   call: 'now offAbort onAbort progress remainingMs reportTo',
   commands: '',
   coordination: 'delete lead lock',
+  events: 'store waitFor',
   handle: 'cancel retry',
   jobs: 'details list',
   ledger: 'add append govern replace',
@@ -34,7 +35,7 @@ const WITHOUT_VALUES: Readonly<Record<string, string>> = {
   'queues.durable': 'create get remove routeTopic shareTopic unrouteTopic unschedule',
   run: 'now patched race shield sleep uuid',
   step: '',
-  workflows: `backfillSchedule declaring get list pauseSchedule previewFork resumeSchedule
+  workflows: `backfillSchedule declared declaring get list pauseSchedule previewFork resumeSchedule
     triggerSchedule unschedule`,
 }
 
