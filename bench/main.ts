@@ -3,7 +3,7 @@
  * It prints a table, followed by JSON on the last line. bench/README.md explains what each
  * contender does and how to read the numbers.
  */
-import { benchEvents } from './events.ts'
+
 import { parseArgs } from 'node:util'
 import { benchBalancing } from './balancing.ts'
 import { benchCache } from './cache.ts'
@@ -14,6 +14,7 @@ import { benchColdStart } from './cold-start.ts'
 import { benchCoordination } from './coordination.ts'
 import { benchDeployCheck } from './deploy-check.ts'
 import { benchDrivers } from './drivers.ts'
+import { benchEvents } from './events.ts'
 import { benchFabric } from './fabric.ts'
 import { benchFrames } from './frames.ts'
 import { benchIdle } from './idle.ts'

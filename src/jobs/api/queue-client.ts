@@ -28,7 +28,7 @@ import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkerLease } from '../workflows/worker-lease.ts'
-import type { WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
+import type { StepLimits, WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
 import { resolveWorkflow } from '../workflows/workflow-defaults.ts'
 import { type ProgramOptions, SendingClient } from './sending-client.ts'
 
@@ -104,7 +104,7 @@ export abstract class QueueClient extends SendingClient {
   workflow(
     name: string,
     define: (run: never, input: never) => unknown,
-    given: WorkflowOptions<never, boolean> = {},
+    given: WorkflowOptions<never, boolean, StepLimits> = {},
   ): WorkflowWorker {
     const options = given as WorkflowOptions
     checkWorkflow(name, define, given)

@@ -136,7 +136,7 @@ export function checkStepOptions(given: StepOptions<StepLimits>): void {
 export function checkWorkflow(
   name: string,
   define: unknown,
-  options: WorkflowOptions<never, boolean> & TriggerOptions = {},
+  options: WorkflowOptions<never, boolean, StepLimits> & TriggerOptions = {},
 ): void {
   checkName('the name of a workflow', name)
   checkCallback('the second argument of workflow', define)

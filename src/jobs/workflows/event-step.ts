@@ -1,11 +1,11 @@
 /** The step of `run.sendEvent`. */
 
-import { deliveryText } from './job-step.ts'
 import { EVENT_KEY_TAG } from '../wire/browser.ts'
 import { CodeStep } from './code-step.ts'
 import type { NamedEvent } from './event-api.ts'
 import { chainThrough } from './event-chain.ts'
 import { isFinalRefusal } from './final-refusal.ts'
+import { deliveryText } from './job-step.ts'
 import type { StepInit } from './open-step.ts'
 import type { Step, StepOptions } from './workflow-api.ts'
 

@@ -351,7 +351,11 @@ export interface EndedRun<Input = unknown> {
   readonly error: JobError & { readonly cause?: Error }
 }
 
-export interface WorkflowOptions<Input = unknown, Exact extends boolean = false> {
+export interface WorkflowOptions<
+  Input = unknown,
+  Exact extends boolean = false,
+  Limit = StepLimit,
+> {
   /**
    * What `cancel` does. With `unwind`, all that is open rejects with a `CancelledError`, jobs and
    * children are cancelled, and the steps of `catch` and `finally` blocks run. With `stop`, the
@@ -374,7 +378,7 @@ export interface WorkflowOptions<Input = unknown, Exact extends boolean = false>
   /** How many runs this worker drives at the same time. Waiting runs do not count. Default 10. */
   readonly concurrency?: number | undefined
   /** The defaults for the steps of the workflow. */
-  readonly steps?: StepOptions<StepLimits> | undefined
+  readonly steps?: StepOptions<Limit> | undefined
   /** The options of the workflow's queue, such as `keepJobsSeconds` or `fairShare`. */
   readonly queue?: QueueOptions | undefined
   /**
@@ -399,7 +403,7 @@ export interface WorkflowMethods<A = unknown> {
       run: EventRunContext<A, W, NoInfer<Exact>>,
       input: WorkflowInput<A, W, 'output'>,
     ) => WorkflowResult<A, W> | Continuation | PromiseLike<WorkflowResult<A, W> | Continuation>,
-    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact> &
+    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact, StepLimits> &
       TriggerOptions<A, WorkflowInput<A, W, 'input'>>,
   ): WorkflowWorker
   /** Starts, finds and schedules runs. */
@@ -413,7 +417,7 @@ export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
   workflow<Input = unknown, Exact extends boolean = ByDefault>(
     name: string,
     define: (run: EventRunContext<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
-    options?: WorkflowOptions<Input, Exact> & TriggerOptions,
+    options?: WorkflowOptions<Input, Exact, StepLimits> & TriggerOptions,
   ): WorkflowWorker
 }
 

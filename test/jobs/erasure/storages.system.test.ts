@@ -1,4 +1,3 @@
-import { eventErasurePromises } from './events.ts'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,6 +15,7 @@ import {
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
+import { eventErasurePromises } from './events.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { dumpOf, filesIn } from './stored.ts'
 import { successorPromises } from './successors.ts'

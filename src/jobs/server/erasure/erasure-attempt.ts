@@ -159,8 +159,8 @@ export class ErasureAttempt {
   }
 
   /**
-   * No job began at the time 0, so this deletes nothing, and leaves a tombstone where an id is free.
-   * The next pass finds the jobs that have been added before that.
+   * No job began at the time 0, so this deletes nothing, and leaves a tombstone where an id is
+   * free. The next pass finds the jobs that have been added before that.
    */
   async #fenceExpected({ members }: JobFamily): Promise<void> {
     const all = members.flatMap(({ expected = [] }) => expected)

@@ -5,7 +5,6 @@ import {
   EVENT_NAME_TAG,
   EVENT_RUN_HEADER,
   EVENTS_QUEUE,
-  termsOf,
   type EventEffect,
   type EventOrigin,
   type OutgoingEvent,
@@ -13,6 +12,7 @@ import {
   type StoredTrigger,
   type Tags,
   type TriggeredStart,
+  termsOf,
 } from '../../wire/index.ts'
 import { isMessageId } from '../front/config.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'

@@ -14,7 +14,10 @@ it('a shared queue with a rate asks its store again when there may be more, and 
       return { messages: [], waitSeconds: 2 }
     },
     wakes: { wake() {} },
-    jobs: { signals: { followLate: () => () => {} }, steps: { followDue: () => () => {} } },
+    jobs: {
+      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
+      steps: { followDue: () => () => {} },
+    },
   } as unknown as PostgresQueueStore
   const queue = new PostgresQueue({
     env,
@@ -46,7 +49,10 @@ it('a message that returns because its subscriber has gone is no failure of cons
       return { isDead: false }
     },
     wakes: { wake() {} },
-    jobs: { signals: { followLate: () => () => {} }, steps: { followDue: () => () => {} } },
+    jobs: {
+      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
+      steps: { followDue: () => () => {} },
+    },
   } as unknown as PostgresQueueStore
   const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
   const onDelivered = () => {}
