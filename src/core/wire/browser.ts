@@ -129,7 +129,7 @@ export {
   storedError,
   storedErrorText,
 } from './systems/stored-error.ts'
-export { ownerOfJob, userJobId, userJobPrefix } from './systems/user-jobs.ts'
+export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
 export { workflowOfQueue, workflowQueue } from './systems/workflow-names.ts'
 export type { TraceHop } from './trace-context.ts'
 export { traceContextOf } from './trace-context.ts'
