@@ -23,7 +23,7 @@ import {
 import { jobOptions, type StoredJobMessage } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
-import { type StartingSignal, startOrSignal } from './start-or-signal.ts'
+import { type StartingSignal, startingSignal, startOrSignal } from './start-or-signal.ts'
 
 type StartEnv = Pick<Env, 'clock' | 'log' | 'random'>
 /** The payload of a row's member `run`. */
@@ -58,7 +58,7 @@ export async function prepareStart(
   const { cipher, keys } = encryption
   const keyId = cipher.choose(options)
   cipher.remember(id, keyId)
-  const plain = { ...signal, start: `{"input":${payload.text}}` }
+  const plain = startingSignal(signal, payload.text)
   const { start, value } = await keys.encryptWith(keyId, id, plain, (job) => job.signal(plain))
   const call = {
     topic: name,

@@ -101,6 +101,9 @@ export class PostgresSignals implements SignalStore {
     )
     const answer = await unlessErased(beginning)
     if (answer.isNew) this.#jobs.blockedAgain(id)
+    // Other runs are counted by their operation, which knows the caller.
+    if (answer.isNew && signal.outboxPlace !== undefined)
+      this.#state.observer?.meters?.runs.started(this.#state.name, id, undefined)
     return answer
   }
 
