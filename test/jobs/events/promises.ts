@@ -1,7 +1,7 @@
 /** What events promise on every storage, with the sender and the worker on different nodes. */
 import { expect, it } from 'vitest'
 import type { EventOptions, EventRunContext, TriggerOptions } from '../../../src/index.ts'
-import { sender, uniqueName, worker } from '../workflows/flows.ts'
+import { sender, suspended, uniqueName, worker } from '../workflows/flows.ts'
 
 const HOUR = 3_600_000
 
@@ -29,6 +29,21 @@ export function eventPromises(): void {
   startPromises()
   keyPromises()
   collectingPromises()
+  it('reaches a run that a fork has replaced, whether it was open or had ended', async () => {
+    const [event, paid] = [uniqueName('ordered'), uniqueName('paid')]
+    const options = { on: { event, key: 'id' }, receives: paid }
+    const { name } = await define(options, (run) => run.waitFor(paid, { step: 'pay' }))
+    const [started] = await send(event, { id: 'triggered' })
+    await sender.workflows.start(name, null, { id: 'named' })
+    for (const [id, runId] of Object.entries({ triggered: `${started?.runId}`, named: 'named' })) {
+      await suspended(sender.workflows.get(name, runId))
+      for (const n of [1, 2]) {
+        const fork = await sender.workflows.fork(name, runId, { from: 'pay', replace: true })
+        expect(await send(paid, { id, n })).toMatchObject([{ effect: 'signalled', runId }])
+        expect(await fork.result()).toEqual({ id, n })
+      }
+    }
+  })
 }
 
 function startPromises(): void {

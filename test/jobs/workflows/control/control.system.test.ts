@@ -1,6 +1,7 @@
 /** Forks and the control of schedules on real storages, and through the database client. */
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { isPostgresNeeded } from '../../../node/storage/postgres-server.ts'
+import { OPERATOR, startManaged } from '../../../observe/monitoring/job-browser.ts'
 import { startMonitored } from '../../../support/monitored-node.ts'
 import { mpreg } from '../../../support/run-mpreg.ts'
 import { clientOf, useDatabase } from '../../database-client/database.ts'
@@ -47,6 +48,21 @@ it('the commands fork a run and control a schedule, and the audit log has their 
   await expect.poll(audit, { timeout: 10_000 }).toContain('in its own place')
   for (const text of ['triggered', 'backfilled', 'mpreg workflow resume report yearly'])
     expect(await audit()).toContain(text)
+})
+
+it('the action lets a fork replace its original', async () => {
+  const { json, node, stop } = await startManaged('ada')
+  onTestFinished(stop)
+  let writes = 0
+  await node.workflow('report', (run) => run.step('write', () => ++writes)).ready
+  await (await node.workflows.start('report', null, { id: 'a' })).result()
+  const { body } = await json('/mgmt/v1/queue/workflow.report/job-fork', {
+    method: 'POST',
+    headers: { authorization: `Bearer ${OPERATOR}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ job_id: 'a', step: 'write', replace: true }),
+  })
+  expect(JSON.stringify(body)).toContain('in its own place')
+  expect(await node.workflows.get('report', 'a').result()).toBe(2)
 })
 
 describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
