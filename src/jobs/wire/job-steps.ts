@@ -222,10 +222,13 @@ export interface StoredOrigin {
   readonly fork_of?: { readonly job_id: string; readonly step: string } | undefined
   /**
    * Set for a fork that has taken the place of its original. It has the id of that request, and the
-   * jobs of the original that must be cancelled.
+   * jobs of the original that must be cancelled. Those that were being submitted have a relay.
    */
   readonly replacement?:
-    | { readonly id: string; readonly abandoned: readonly NonNullable<StepRecord['job']>[] }
+    | {
+        readonly id: string
+        readonly abandoned: readonly (NonNullable<StepRecord['job']> & Pick<StepRecord, 'relay'>)[]
+      }
     | undefined
 }
 

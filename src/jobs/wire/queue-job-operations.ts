@@ -447,6 +447,7 @@ export const JOB_OPERATIONS = {
     input: {
       ...lateSignal,
       is_starting: optional<boolean>('bool', 'treat it as a signal of startOrSignal', false),
+      token: nullable<string>('str', 'the delivery of the event that sends it, as JSON'),
     },
     output: output<{ readonly state: string }>(),
   },

@@ -78,6 +78,31 @@ it.each([0, 1])(
   },
 )
 
+it.each([0, 1])(
+  'does not let a late signal reach the next run of the key on node %i',
+  async (index) => {
+    const { effectsOf, fabric, node } = await setUpEvents()
+    const options = { on: keyed('said'), receives: ['said', 'typed'], cancelOn: 'left' }
+    await fabric.settle(fabric.node(index).workflow('w', sleep, options).ready)
+    await effectsOf('said')
+    const service = node.system(queueSystem)?.service ?? expect.unreachable()
+    const call = service.call.bind(service)
+    const late: (() => Promise<unknown>)[] = []
+    service.call = async (...request) => {
+      if (request[0] !== 'queue_job_signal') return call(...request)
+      service.call = call
+      late.push(() => call(...request))
+      await node.workflows.get('w', 'x').cancel()
+      throw new Error('timed out')
+    }
+    expect(await effectsOf('typed', 1)).toMatchObject([{ effect: 'none' }])
+    await effectsOf('said', 2)
+    expect(await fabric.settle(Promise.allSettled(late.map((send) => send())))).toHaveLength(1)
+    await effectsOf('typed', 3)
+    expect(await fabric.settle(storedRuns(node, 'w'))).toMatchObject([{ signals: [2, 3] }])
+  },
+)
+
 it.each(['closed', 'other'])(
   'loses no starting event to a run that is ending after %s',
   async (name) => {

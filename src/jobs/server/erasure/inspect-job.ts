@@ -1,5 +1,4 @@
 /** Reads what an erasure must know about one job. It uses only ids, states and MPREG's headers. */
-import { ownerOfJob, userJobId } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
   COLLECTOR_ID,
@@ -21,6 +20,7 @@ import type { StoredJob } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { givenMsOf, scheduledMsOf } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'
+import { withPossibleIds } from '../jobs/planned-jobs.ts'
 
 /**
  * A job that is erased if it exists and meets the conditions. They protect a job that a run has
@@ -145,20 +145,21 @@ function stageOf({ config }: Queue, { failure, state }: StoredJob): InspectedJob
 async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
   const children: Candidate[] = []
   const limits = new Map<string, StepRecord['limit']>()
-  const owner = ownerOfJob(id)?.id
   let original: string | undefined
   let place = 0
   for await (const list of numberedParts(erasure.jobs, id, JOB_PARTS.step)) {
     if (place++ === 0) original = originalIn(list)
-    for (const { at, is_submitted, job, limit, name, relay } of JSON.parse(list) as StepRecord[]) {
+    for (const { at, is_submitted, job, limit, name, origin, relay } of JSON.parse(
+      list,
+    ) as StepRecord[]) {
+      const planned = origin?.replacement?.abandoned.filter((one) => one.relay) ?? []
+      children.push(...planned.flatMap((one) => withPossibleIds(id, one)))
       // The copied steps of a fork name the children of its original.
       if (original !== undefined && at * 1000 <= submittedMs + 1) continue
       limits.set(name, limit)
       if (job === undefined || relay === undefined) continue
-      children.push({ ...job, relay })
-      // A planned id lacks the prefix of the child's user.
-      if (!is_submitted && owner !== undefined)
-        children.push({ ...job, job_id: userJobId(owner, job.job_id), relay })
+      const child = { ...job, relay }
+      children.push(...(is_submitted ? [child] : withPossibleIds(id, child)))
     }
   }
   return { children, original, tickets: [...limits.values()].flatMap((limit) => limit ?? []) }

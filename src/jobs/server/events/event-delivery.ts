@@ -41,7 +41,7 @@ export async function deliverEvent(
   const { event } = attempt
   const { cancels, signals, starts, workflow } = event
   const plan = await planOf(parts, attempt)
-  const effects = signals ? await signalAll(parts, event, plan) : []
+  const effects = signals ? await signalAll(parts, attempt, plan) : []
   if (cancels)
     effects.push(
       ...(await all([
@@ -56,7 +56,7 @@ export async function deliverEvent(
 
 async function signalAll(
   { collectors, runs }: DeliveryParts,
-  event: DeliveredEvent,
+  { claim, event }: DeliveryAttempt,
   plan: Plan,
 ): Promise<EventEffect[]> {
   const { starts, workflow } = event
@@ -65,7 +65,7 @@ async function signalAll(
       ? [{ workflow, effect: 'collected', runId }]
       : runs.signal(event, runId)
   const effects = await all([
-    ...plan.runs.map((id) => runs.signal(event, id)),
+    ...plan.runs.map((id) => runs.signal(event, id, claim)),
     ...plan.collectors.map(keep),
   ])
   return starts && effects.length === 0 ? [await runs.startOrSignal(event)] : effects

@@ -141,13 +141,15 @@ export class TriggeredRuns {
 
   /**
    * Resolves with no effect if the run has ended. An event that could start a run is not lost to
-   * one that is just ending: that run refuses it, or begins again.
+   * one that is just ending: that run refuses it, or begins again. Any other event must not
+   * reach a later run, so it is fenced like a cancellation.
    */
-  async signal(event: DeliveredEvent, runId: string): Promise<EventEffect[]> {
+  async signal(event: DeliveredEvent, runId: string, claim?: StepClaim): Promise<EventEffect[]> {
     const kwargs = {
       ...address(event, runId),
       ...signalOf(event),
       is_starting: event.starts !== undefined,
+      token: claim && !event.starts && runId === event.key ? tokenOfEvent(claim) : null,
     }
     const { state } = await this.#service.call('queue_job_signal', kwargs, CALL)
     return isOpenJob(state as JobState)

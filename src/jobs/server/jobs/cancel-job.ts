@@ -52,27 +52,6 @@ export async function cancelJob(
 }
 
 /**
- * Cancels the run that had this id before `check` passed. Even if this process freezes, that never
- * reaches a run that takes the id later.
- */
-export async function cancelPresentRun(
-  { config, erasure }: Queue,
-  id: string,
-  reason: string,
-  check: () => Promise<void>,
-): Promise<boolean> {
-  const run = await erasure.current(id)
-  await check()
-  if (run === undefined) return false
-  return erasure.withInstance(
-    run,
-    async (jobs) =>
-      (await erasure.current(id))?.beganMs === run.beganMs &&
-      cancelJob({ config, jobs }, id, reason),
-  )
-}
-
-/**
  * Cancels the runs whose `timeoutMs` is over. The node does that, and not a worker, because a run
  * may spend all of its time in the backlog or in the line for a slot.
  *

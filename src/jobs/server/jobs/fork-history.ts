@@ -11,12 +11,12 @@ import { workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type ForkPlan,
   JOB_RELAY_PREFIX,
-  type JobReference,
   LENDERS_SIGNAL,
   REQUEST_SIGNAL_PREFIX,
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
+import type { AbandonedJob } from './planned-jobs.ts'
 
 export interface OriginalRun {
   readonly isOpen: boolean
@@ -40,7 +40,7 @@ export interface ForkedHistory {
   readonly signals: readonly SignalRecord[]
   readonly plan: ForkPlan
   /** The open jobs that only the original needs. A fork adopts those with a chosen id. */
-  readonly abandoned: readonly JobReference[]
+  readonly abandoned: readonly AbandonedJob[]
 }
 
 interface Placed {
@@ -104,7 +104,9 @@ export function forkHistory(
       const { start: _, ...signal } = run.signals[place] as SignalRecord
       return owed.has(place) ? (run.signals[place] as SignalRecord) : signal
     }),
-    abandoned: tied.flatMap(({ job }) => job ?? []),
+    abandoned: tied.flatMap(({ is_submitted, job, relay }) =>
+      job ? { ...job, ...(!is_submitted && { relay }) } : [],
+    ),
     plan: {
       copiedSteps: copied.length,
       repeats: repeated.slice(0, REPEATS_LISTED).map(effectOf),

@@ -37,7 +37,7 @@ import { withTagsHeader } from '../front/tag-options.ts'
 import { NodeOutputs } from '../output/node-outputs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { cancelJob, cancelOverdueRuns, cancelPresentRun } from './cancel-job.ts'
+import { cancelJob, cancelOverdueRuns } from './cancel-job.ts'
 import { followStarts } from './committed-starts.ts'
 import { DeadlockFinder, waitsOf } from './deadlocks.ts'
 import { pruneDescendants } from './descendant-pruning.ts'
@@ -49,7 +49,13 @@ import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.t
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
-import { checkParentDelivery, isFromEvent, type JobRequest } from './parent-delivery.ts'
+import {
+  changePresentRun,
+  checkParentDelivery,
+  isFromEvent,
+  type JobRequest,
+} from './parent-delivery.ts'
+import { type AbandonedJob, fencePlannedJob, withPossibleIds } from './planned-jobs.ts'
 import { replaceRun } from './replace-run.ts'
 import { SlotKeeper } from './slot-keeper.ts'
 import { retryRefusalOf } from './step-history.ts'
@@ -306,7 +312,9 @@ export class NodeJobs {
       { reason, ...(force && { force }), ...fence },
       async (queue) => {
         const cancelled = await (fence
-          ? cancelPresentRun(queue, id, reason, check)
+          ? changePresentRun(queue, id, check, (jobs) =>
+              cancelJob({ config: queue.config, jobs }, id, reason),
+            ).then(Boolean)
           : cancelJob(queue, id, reason, { force }))
         const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
         if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
@@ -405,23 +413,28 @@ export class NodeJobs {
     if (!order.replaces) return forkRun(queue, id, order)
     const { abandoned, ...answer } = await replaceRun(this.#env, queue, id, order)
     if (answer.is_new) this.outputs.forgetJobs(queue, [id])
-    const reason = 'a fork has replaced the run that was waiting for it'
-    for (const { job_id, queue_name } of abandoned)
-      await this.#onceOpen(queue_name, () =>
-        this.cancel(
-          { job_id, queue_name, local_only: false, token: null },
-          this.#ownCall('queue_job_cancel'),
-          reason,
-          false,
-        ),
-      ).catch((error: unknown) =>
+    for (const job of abandoned)
+      await this.#onceOpen(job.queue_name, () => this.#abandon(id, job)).catch((error: unknown) =>
         this.#env.log
           .scope('queue')
           .warn(
-            `a fork has replaced run ${id} of queue ${queue.name}, but its job ${job_id} of queue ${queue_name} goes on until you cancel it: ${errorLine(error)}`,
+            `a fork has replaced run ${id} of queue ${queue.name}, but its job ${job.job_id} of queue ${job.queue_name} may go on until you cancel it: ${errorLine(error)}`,
           ),
       )
     return answer
+  }
+
+  /** A node of release 0.6.0 refuses the fence, but it can still cancel the job. */
+  async #abandon(runId: string, job: AbandonedJob): Promise<void> {
+    const reason = 'a fork has replaced the run that was waiting for it'
+    try {
+      await fencePlannedJob(this.#access, this.#ownCall('queue_erase_step'), job)
+    } finally {
+      for (const { job_id, queue_name } of job.relay ? withPossibleIds(runId, job) : [job]) {
+        const address = { job_id, queue_name, local_only: false, token: null }
+        await this.cancel(address, this.#ownCall('queue_job_cancel'), reason, false)
+      }
+    }
   }
 
   /** See {@link JobDependencies.releaseIfFree}. */

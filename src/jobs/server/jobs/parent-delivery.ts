@@ -1,14 +1,16 @@
 /**
  * Refuses the request of a parent run to cancel or retry its job, if the delivery that sent it is
  * over. Such a request was delayed, and the parent may since have been retried and need the job.
- * The job of an event is checked in the same way when it cancels a run.
+ * The job of an event is checked in the same way when it cancels or signals a run.
  */
 import type { Env } from '../../../core/base/index.ts'
 import { ownCall, ownCaller } from '../../../core/rpc/calls.ts'
 import { MpregError, RawJson } from '../../../core/wire/index.ts'
 import { EVENTS_QUEUE, JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
+import type { CancellingStore } from '../front/jobs/job-store.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
+import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 
 type ParentDelivery = [queue: string, id: string, consumer: string, attempt: number, token: string]
@@ -55,6 +57,26 @@ export async function checkParentDelivery(
     throw new ParentDeliveryEndedError(
       `job ${request.job_id} of queue ${request.queue_name} was not changed, because the request comes from a delivery of run ${id} that has ended`,
     )
+}
+
+/**
+ * Changes the run that had this id before `check` passed, or else resolves with undefined. Even if
+ * this process freezes, the change never reaches a run that takes the id later.
+ * @param change Its store does not encrypt. A signal with data goes to the queue's own store, and
+ *   must name `beganMs`.
+ */
+export async function changePresentRun<T>(
+  { erasure }: Queue,
+  id: string,
+  check: () => Promise<void>,
+  change: (jobs: CancellingStore, beganMs: number) => Promise<T>,
+): Promise<T | undefined> {
+  const run = await erasure.current(id)
+  await check()
+  if (run === undefined) return undefined
+  return erasure.withInstance(run, async (jobs) =>
+    (await erasure.current(id))?.beganMs === run.beganMs ? change(jobs, run.beganMs) : undefined,
+  )
 }
 
 export function tokenOfEvent({ attempt, consumer, id, token = '' }: StepClaim): string {

@@ -11,7 +11,6 @@ import {
   type CancelRequest,
   type ForkAnswer,
   JOB_RETRY_HEADER,
-  type JobReference,
   type QueueSendOptions,
   RESERVED_HEADER_PREFIX,
   RUN_INSTANCE_HEADER,
@@ -31,11 +30,12 @@ import {
   readOriginal,
   storedHistory,
 } from './fork-run.ts'
+import type { AbandonedJob } from './planned-jobs.ts'
 
 type Original = Awaited<ReturnType<typeof readOriginal>>
 
 /** The caller cancels the `abandoned` jobs. A repeated request names them again. */
-type Replaced = ForkAnswer & { readonly abandoned: readonly JobReference[] }
+type Replaced = ForkAnswer & { readonly abandoned: readonly AbandonedJob[] }
 
 /**
  * A step that was stored after the read may have begun a child, which would not be cancelled. So

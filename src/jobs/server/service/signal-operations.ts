@@ -3,7 +3,7 @@
 import { backoffMs, type Env } from '../../../core/base/index.ts'
 import { originOf } from '../../../core/rpc/calls.ts'
 import { encodeJson, RawJson } from '../../../core/wire/index.ts'
-import { JOB_PARTS } from '../../storage/index.ts'
+import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
   JOB_RESULT_CHARACTERS_MAX,
@@ -22,6 +22,7 @@ import type { Queue } from '../front/queue.ts'
 import { applyStarts, prepareStart } from '../jobs/committed-starts.ts'
 import { PRUNING_INTERVAL } from '../jobs/descendant-pruning.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
+import { changePresentRun, checkParentDelivery } from '../jobs/parent-delivery.ts'
 import { outcomeOf, outcomeOrLoss, sendRequest } from '../jobs/run-answers.ts'
 import { SignalLines } from '../jobs/signal-lines.ts'
 import { startingSignal, startOrSignal } from '../jobs/start-or-signal.ts'
@@ -34,6 +35,7 @@ const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
 const CLOSED_MS_MAX = 10_000
 const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
+const NO_RUN = { outcome: 'refused', state: 'unknown' } as const
 
 export function signalOperations(
   access: QueueAccess,
@@ -78,11 +80,8 @@ export function signalOperations(
  * A closed run usually completes. But it goes on if its worker then finds a signal that it wants,
  * or if that worker is lost. So the sender gets its answer only once that delivery has ended.
  */
-function signalOperation(
-  access: QueueAccess,
-  jobs: NodeJobs,
-  { clock, random, timers }: Pick<Env, 'clock' | 'random' | 'timers'>,
-): Operation {
+function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operation {
+  const { clock, random, timers } = env
   const lines = new SignalLines()
   return operation(
     'queue_job_signal',
@@ -94,15 +93,33 @@ function signalOperation(
       // Earlier releases refuse an argument that they do not know.
       const keeping = input.keep_for_retry && { keep_for_retry: true }
       const starting = input.is_starting && { is_starting: true }
-      const kwargs = { name, value: new RawJson(value), signal_id: key, ...keeping, ...starting }
+      const fence = input.token !== null && { token: input.token }
+      const kwargs = {
+        name,
+        value: new RawJson(value),
+        signal_id: key,
+        ...keeping,
+        ...starting,
+        ...fence,
+      }
       const add = async (queue: Queue) => {
         const signal = { key, name: name.toWellFormed(), value }
-        const { outcome, state } = await queue.jobs.signals.add(
-          id,
-          starting ? startingSignal(signal, value) : signal,
-          keeping ? 'senderForRetry' : 'sender',
-          originOf(call)?.caller,
-        )
+        const store = (one: NewJobSignal & { readonly beganMs?: number }) =>
+          queue.jobs.signals.add(
+            id,
+            starting ? startingSignal(one, value) : one,
+            keeping ? 'senderForRetry' : 'sender',
+            originOf(call)?.caller,
+          )
+        const adding = fence
+          ? changePresentRun(
+              queue,
+              id,
+              () => checkParentDelivery(env, access, input),
+              (_, beganMs) => store({ ...signal, beganMs }),
+            )
+          : store(signal)
+        const { outcome, state } = (await adding) ?? NO_RUN
         if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
         return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
       }
@@ -222,7 +239,7 @@ function stateForSender(
  * @throws JobArgumentError
  */
 function checkedSignal(
-  input: Omit<QueueInput<'queue_job_signal'>, 'is_starting' | 'keep_for_retry'>,
+  input: Omit<QueueInput<'queue_job_signal'>, 'is_starting' | 'keep_for_retry' | 'token'>,
   inputCharacters = 0,
 ): string {
   const { name: signalName, queue_name: queueName, signal_id: key } = input
