@@ -409,7 +409,7 @@ export class NodeJobs {
     for (const { job_id, queue_name } of abandoned)
       await this.#onceOpen(queue_name, () =>
         this.cancel(
-          { job_id, queue_name, local_only: false, token: null },
+          { job_id, queue_name, local_only: false },
           this.#ownCall('queue_job_cancel'),
           reason,
           false,
