@@ -33,14 +33,15 @@ const TYPES = {
   postgres: ['$.DatabaseClient', 'Made<typeof $.connect>'],
 }
 
+/** The resolved `settings` of a node have a member for every setting, including a new one. */
 const HELPERS = `
 interface Shop { workflows: { order: { input: string } } }
 type Made<F extends (...args: never[]) => unknown> = Awaited<ReturnType<F>>
 type RequiredKey<T> = { [K in keyof T]-?: object extends Pick<T, K> ? never : K }[keyof T] & string
-type Added<Old, New> = New extends object ? Exclude<RequiredKey<New>, keyof NonNullable<Old>> : never
+type Added<Old, New> = New extends readonly unknown[] ? never : New extends object ? Exclude<RequiredKey<New>, keyof NonNullable<Old>> : never
 type AddedInside<Old, New> = {
   [K in keyof Old & keyof New & string]: \`\${K}.\${Added<Old[K], New[K]>}\`
-}[keyof Old & keyof New & string]
+}[Exclude<keyof Old & keyof New & string, 'settings'>]
 declare function none<_ extends never>(): void
 `
 

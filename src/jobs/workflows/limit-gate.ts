@@ -118,7 +118,9 @@ export class LimitGate {
     const { signal } = this.#asking
     const taking = this.#takeAll(permits, waiter, this.#placeOf(waiting))
     const taken = await unlessAborted(taking, signal).catch((error: unknown) => {
-      if (!signal.aborted) throw error
+      if (signal.aborted) return
+      for (const granted of permits.slice(0, -1)) void granted.release()
+      throw error
     })
     const answer = taken?.answer
     if (answer?.isGranted && !store.isCurrent) await store.read()

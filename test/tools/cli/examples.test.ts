@@ -32,6 +32,8 @@ const MAY_FAIL = new Map([
   ['raft hand-over', /No member can take over/],
   // Only a node with `defaults: '0.7'` sets queues aside.
   ['queue discard', /queue_discard/],
+  // Only a node with the setting development sends test events.
+  ['event send', /Nothing can be changed/],
   // This node has cluster discovery turned off.
   ['explain cluster', /switched off/],
   // On a busy machine these findings are correct.
