@@ -1,5 +1,5 @@
 import type { User } from '../../core/base/index.ts'
-import { type Tags, tagsIn } from '../wire/browser.ts'
+import { EVENT_KEY_TAG, type Tags, tagsIn } from '../wire/browser.ts'
 import type { JobDependency } from './job-api.ts'
 import { JobOutputError, type OutputWriter } from './output/output-api.ts'
 import { problemText } from './problem-texts.ts'
@@ -82,7 +82,11 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   }
 
   get tags(): Tags | undefined {
-    return tagsIn(this.headers)
+    const all = tagsIn(this.headers)
+    if (all?.[EVENT_KEY_TAG] === undefined) return all
+    // Applications pass these tags on, and other work must not get the events of this run.
+    const { [EVENT_KEY_TAG]: _, ...others } = all
+    return Object.keys(others).length === 0 ? undefined : others
   }
 
   get signal(): AbortSignal {

@@ -134,7 +134,7 @@ export class PostgresClient extends SendingClient {
   }
 
   /** A worker sets up the schema and its queues before its first call. */
-  protected async beforeCall(): Promise<void> {}
+  protected async beforeCall(_fun?: string): Promise<void> {}
 
   async #close(): Promise<void> {
     this.flushSends()
@@ -199,7 +199,7 @@ export class PostgresClient extends SendingClient {
   }
 
   async #run(options: CallOptions, fun: string, given: DirectCall): Promise<unknown> {
-    await this.beforeCall()
+    await this.beforeCall(fun)
     const queues = await this.#queuesFor(options)
     const { after, queue_name: name = given.args[0] } = given.kwargs
     try {

@@ -1,6 +1,5 @@
 /** The step of `run.sendEvent`. */
 
-import { EVENT_KEY_TAG } from '../wire/browser.ts'
 import { CodeStep } from './code-step.ts'
 import type { NamedEvent } from './event-api.ts'
 import { chainThrough } from './event-chain.ts'
@@ -26,7 +25,7 @@ const RETRIES: StepOptions = {
 export function eventStep(init: StepInit, event: NamedEvent): CodeStep {
   const { deps, store } = init.host
   const send = async ({ idempotencyKey }: Step): Promise<string> => {
-    const { tags: { [EVENT_KEY_TAG]: _, ...inherited } = {} } = store.message
+    const { tags: inherited } = store.message
     const chain = chainThrough(init.host)
     const { id = idempotencyKey } = event
     await deps.client.events?.store([{ ...event, id, tags: { ...inherited, ...event.tags } }], {

@@ -233,13 +233,15 @@ export class ChildJobStep extends OpenStep {
     const { client, workflow } = this.host.deps
     const { queue_name, job_id: messageId } = planned.job
     const { isDetached, options, payload } = this.#init
-    const starter = (this.#tags ?? options.tags) && {
+    const { tags } = this.host.store.message
+    const starter = (tags ?? options.tags) && {
       [STARTER_HEADER]: JSON.stringify([workflow, this.host.store.message.messageId, isDetached]),
     }
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
     const headers = {
       ...options.headers,
-      ...this.#tags,
+      // Inherited tags travel as a header, so that release 0.6.0 does not refuse the job.
+      ...(tags && { [TAGS_HEADER]: JSON.stringify(tags) }),
       ...starter,
       ...waiter,
       ...this.#lending?.headers(),
@@ -248,8 +250,8 @@ export class ChildJobStep extends OpenStep {
     return this.#relay(planned, { queue_name, job_id: id })
   }
 
-  /** Inherited tags travel as a header, so that a node of release 0.6.0 does not refuse the job. */
-  get #tags(): object | undefined {
+  /** A relay recognises its run by all of that run's stored tags. */
+  get #relayTags(): object | undefined {
     const text = this.host.store.message.headers[TAGS_HEADER]
     return text ? { [TAGS_HEADER]: text } : undefined
   }
@@ -272,7 +274,7 @@ export class ChildJobStep extends OpenStep {
     const answer = await message.ask('queue_job_submit', {
       job_id: planned.relay,
       payload: null,
-      options: { headers: { ...this.#tags, [JOB_RELAY_HEADER]: message.messageId } },
+      options: { headers: { ...this.#relayTags, [JOB_RELAY_HEADER]: message.messageId } },
       after: [job],
       on_dependency_failure: 'run',
     })

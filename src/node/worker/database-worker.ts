@@ -168,8 +168,7 @@ export class PostgresWorker extends PostgresClient {
       // Work may have come while the invocation was ending.
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
-    // Workflows repeat their declarations after an outage, so only a refusal rejects here.
-    for (const one of this.#workflows.values()) if (this.#definitions.has(one)) await one.declared
+    await this.#workflowsDeclared()
     return result
   }
 
@@ -193,7 +192,7 @@ export class PostgresWorker extends PostgresClient {
     await Promise.all([super.close(), this.#declaring])
   }
 
-  protected override async beforeCall(): Promise<void> {
+  protected override async beforeCall(fun?: string): Promise<void> {
     await (this.#settingUp ?? this.#declaring)
     while (this.#hasUndeclared) {
       this.#settingUp ??= this.#declareMissing().finally(() => {
@@ -201,6 +200,13 @@ export class PostgresWorker extends PostgresClient {
       })
       await this.#settingUp
     }
+    // An event would silently miss a workflow whose declaration was refused.
+    if (fun === 'queue_event_send') await this.#workflowsDeclared()
+  }
+
+  /** Workflows repeat their declarations after an outage, so only a refusal rejects here. */
+  async #workflowsDeclared(): Promise<void> {
+    for (const one of this.#workflows.values()) if (this.#definitions.has(one)) await one.declared
   }
 
   get #caller(): Invocation | undefined {

@@ -119,3 +119,34 @@ it('lets a test begin at a date, and shows each error of a step once', async () 
   expect(await fabric.settle(run.result())).toMatch(/^2030-03-29T16:00/)
   expect(warn.mock.calls).toEqual([[expect.stringMatching(/step 'mail'.*no address/)]])
 })
+
+it('does not pass the key of a run on to its children and events', async () => {
+  const { fabric, node } = await setUp({ defaults: '0.7' })
+  const seen: unknown[] = []
+  node.workflow(
+    'sync',
+    async (run, input) => {
+      seen.push(run.tags)
+      await run.sendEvent('tell', 'begun', null, { tags: run.tags })
+      await (input ? run.child('folder', 'sync', null) : run.waitFor('changed'))
+    },
+    { on: { event: 'asked', key: 'id' }, receives: 'changed' },
+  )
+  await fabric.settle(node.events.send('asked', { id: 1 }, { tags: { a: 'b' } }))
+  await fabric.advance(1_000)
+  expect(seen).toEqual([{ a: 'b' }, { a: 'b' }])
+  const sent = await fabric.settle(node.events.send('changed', { id: 1 }))
+  expect(await fabric.settle(sent.effects())).toMatchObject([{ effect: 'signalled' }])
+})
+
+it('takes a bigint as a key', async () => {
+  const contract = defineContract({
+    richValues: true,
+    events: { paid: z.object({ id: z.bigint() }) },
+  })
+  using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
+  const node = fabric.node(0)
+  node.workflow('order', () => {}, { on: { event: 'paid', key: 'id' }, receives: 'paid' })
+  const sent = await fabric.settle(node.events.send('paid', { id: 17n }))
+  expect(await fabric.settle(sent.effects())).toMatchObject([{ runId: '17' }])
+})

@@ -196,6 +196,12 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
     })
   })
 
+  it('are refused, and not dropped, if the workflow of their sender was refused', async () => {
+    const worker = await clientOf(newCluster())
+    worker.workflow('w', echo, { on: 'a', queue: { maxSize: -1 }, onError() {} })
+    await expect(worker.events.send('a', 0)).rejects.toThrow('maxSize')
+  })
+
   it('have the new triggers of a server that is deployed before its separate workers', async () => {
     const settings = newCluster()
     await (await startNode(mpreg, settings)).workflow('w', echo, { on: 'old' }).ready

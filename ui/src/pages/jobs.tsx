@@ -14,7 +14,7 @@ import {
 } from '../parts/job-parts.tsx'
 import { JobRows } from '../parts/job-rows.tsx'
 import { Name } from '../parts/links.tsx'
-import { TagsFilter, tagsPage } from '../parts/tag-search.tsx'
+import { hasTagsPage, TagsFilter, tagsPage } from '../parts/tag-search.tsx'
 import { isRangeChosen, rangeName, rangeTitle, wholeRangeQuery } from '../range.ts'
 import { capitalized, visible } from '../words.ts'
 
@@ -86,7 +86,7 @@ export function Jobs(queue: QueueProps) {
       <JobActions {...queue} inputs={{ 'job-retry': canRetry && retried }}>
         <span class="quiet">{`All ${state} jobs that match:`}</span>
       </JobActions>
-      {tags !== undefined && (
+      {tags !== undefined && hasTagsPage(cluster) && (
         <nav class="filters" aria-label="Tags">
           <a href={tagsPage(tags)}>Show, cancel or retry these tags in all queues</a>
         </nav>

@@ -146,7 +146,10 @@ function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
             <bdi>{named(key)}</bdi>
           </a>,
         ],
-        job.tags !== undefined && ['Tags', <TagLinks key="" tags={job.tags} />],
+        job.tags !== undefined && [
+          'Tags',
+          <TagLinks key="" cluster={queue.cluster} tags={job.tags} />,
+        ],
         trace !== null && ['Trace', <Name key="" kind="call" id={trace} />],
       ]}
     </Facts>

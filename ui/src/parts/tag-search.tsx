@@ -2,7 +2,7 @@
 import { type Tags, tagsText } from '../../../src/jobs/wire/tags.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
-import { now } from '../data/fabric.ts'
+import { now, who } from '../data/fabric.ts'
 import { clock, named, visible } from '../words.ts'
 import { Actions } from './actions.tsx'
 import { Asked } from './asked.tsx'
@@ -13,6 +13,9 @@ const EVERY_MS = 5_000
 const PAGE_SIZE = 50
 
 export const tagsPage = (tags: string): string => link('/workflows', { tags })
+
+/** That page searches and changes only the cluster of the node that serves the dashboard. */
+export const hasTagsPage = (cluster: string): boolean => who.value?.node.cluster_id === cluster
 
 /** It applies its text only on Enter or on leaving, because half of a tag is no valid filter. */
 export function TagsFilter() {
@@ -32,12 +35,12 @@ export function TagsFilter() {
   )
 }
 
-export function TagLinks({ tags }: { readonly tags: Tags }) {
+export function TagLinks({ cluster, tags }: { readonly cluster: string; readonly tags: Tags }) {
   return (
     <>
       {Object.entries(tags).map(([name, value]) => (
         <div key={name}>
-          <a href={tagsPage(tagsText({ [name]: value }))}>
+          <a href={hasTagsPage(cluster) ? tagsPage(tagsText({ [name]: value })) : undefined}>
             <bdi>{visible(`${name}=${value}`)}</bdi>
           </a>
         </div>

@@ -171,7 +171,9 @@ export function noEffect(workflow: string, reason: string): EventEffect {
 }
 
 function keyAt(data: unknown, field: string | undefined): string | undefined {
-  const value = field === undefined ? undefined : valueAt(data, field)
+  const found = field === undefined ? undefined : valueAt(data, field)
+  // A contract with `richValues` sends a bigint as `{ $mpreg: ['bigint', digits] }`.
+  const value = valueAt(found, '$mpreg.0') === 'bigint' ? valueAt(found, '$mpreg.1') : found
   const isKey = value !== '' && ['string', 'number', 'bigint'].includes(typeof value)
   return isKey ? String(value) : undefined
 }
