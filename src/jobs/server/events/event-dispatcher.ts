@@ -1,6 +1,6 @@
 /** Consumes the queue of events, in every node and worker that has it. */
 
-import { backOff, type Env } from '../../../core/base/index.ts'
+import { backOff, type Env, pause } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { errorLine, thrownClassOf, workflowQueue } from '../../../core/wire/index.ts'
 import {
@@ -118,8 +118,7 @@ export class EventDispatcher {
         for (const message of messages) this.#begin(parts, subscriberId, message, signal)
         failures = 0
         // In memory, no call waits for I/O, so the event loop needs a turn.
-        if (queue.shared === undefined || messages.length === 0)
-          await new Promise<void>((resolve) => env.timers.after(0, resolve))
+        if (queue.shared === undefined || messages.length === 0) await pause(env.timers, 0, signal)
       } catch (error) {
         // An outage of the storage is reported elsewhere.
         env.log.scope('queue').debug(`events not received ${errorLine(error)}`)
