@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
+import type { Queue } from '../../src/jobs/server/front/queue.ts'
 import { queueSystem } from '../../src/jobs/server/system.ts'
 import { jobWaiterHeaders } from '../../src/jobs/wire/index.ts'
 import { stateOf, WAIT } from '../jobs/erasure/promises.ts'
@@ -67,3 +68,17 @@ it.runIf(isPostgresNeeded)(
     expect((await node.workflows.list()).runs).toEqual([])
   },
 )
+
+it.runIf(isPostgresNeeded)('a late fork by release 0.6.0 does not bring a run back', async () => {
+  const storage = await inPostgres()
+  const node = await startNode(current, storage)
+  await node.workflow('order', (run) => run.step('last', () => 0)).ready
+  const old = await startNode(release, storage)
+  await (await node.workflows.start('order', 0, { id: 'run', tags })).result()
+  const jobs = old.queues?.get('workflow.order')?.jobs as Queue['jobs']
+  const block = jobs.block.bind(jobs)
+  jobs.block = (...given) => node.erase({ tags }).then(() => block(...given))
+  await expect(old.workflows.fork('order', 'run', { from: 'last' })).rejects.toThrow()
+  expect(await stateOf(node.workflows.get('order', 'run'))).toBe('unknown')
+  expect((await node.workflows.list()).runs).toEqual([])
+})

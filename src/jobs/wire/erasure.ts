@@ -22,7 +22,31 @@ export class ErasureIncompleteError extends MpregError {
 
 /** For this long, the id of an erased job is refused, because its submission may be repeated. */
 export const ERASED_ID_SECONDS = 600
-/** For this long, a worker that was frozen cannot submit the children of an erased run. */
-export const ERASED_RELAY_SECONDS = 604_800
+/** For this long, a process that was frozen cannot bring back erased data. */
+export const FENCE_SECONDS = 604_800
 export const ERASED_REFUSAL =
   'the job or its parent was erased; choose another id, or wait ten minutes from the erasure'
+export const LATE_FORK_REFUSAL = 'it was erased, replaced or pruned while it was being copied'
+
+/**
+ * This prefix and an id name a second tombstone, which ends {@link FENCE_SECONDS} after the first.
+ * It tells until when the id was refused. No id contains a tab.
+ */
+export const PAST_TOMBSTONE = 'past\t'
+/** See {@link forkFence}. */
+export const FORK_FENCE = 'forks\t'
+
+/**
+ * Names the tombstone that refuses the forks of one run, but not those of a later run with its id.
+ */
+export function forkFence({ beganMs, id }: { beganMs: number; id: string }): string {
+  return `${FORK_FENCE}${id}\t${Math.floor(beganMs)}`
+}
+
+/**
+ * A fork copies the first match from its original, and a later run with that id has other times.
+ */
+export const STEP_START = /"started_at":[0-9.]+/
+
+/** The reserved signals have the same prefix, but they contain a space. */
+export const RELAY_ID = /mpreg-relay[/][0-9A-Za-z_]+/

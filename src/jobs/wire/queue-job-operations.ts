@@ -67,6 +67,7 @@ const signal = {
   signal_id: nullable<string>('str', 'a run takes one signal under each id'),
   local_only,
 }
+const asOfMs = nullable<number>('int', 'when the delivery of its event began, in Unix milliseconds')
 const lateSignal = {
   ...signal,
   keep_for_retry: optional<boolean>('bool', 'a failed or expired run stores it too', false),
@@ -439,6 +440,7 @@ export const JOB_OPERATIONS = {
       payload: optional<unknown>('Any', 'the input of a new run', null),
       options,
       is_from_hook: optional<boolean>('bool', 'whether the hook of the ended run calls', false),
+      as_of_ms: asOfMs,
     },
     output: output<object>(),
   },
@@ -448,6 +450,7 @@ export const JOB_OPERATIONS = {
       ...lateSignal,
       is_starting: optional<boolean>('bool', 'treat it as a signal of startOrSignal', false),
       token: nullable<string>('str', 'the delivery of the event that sends it, as JSON'),
+      as_of_ms: asOfMs,
     },
     output: output<{ readonly state: string }>(),
   },

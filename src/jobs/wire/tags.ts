@@ -13,7 +13,10 @@ export const TAGS_HEADER = 'x-mpreg-tags'
  */
 export const STARTER_HEADER = 'x-mpreg-starter'
 
-/** When a schedule with tags was set, in Unix milliseconds. Its ticks have the header too. */
+/**
+ * When a schedule with tags was set, in Unix milliseconds. Its ticks have the header too. In the
+ * run of an event, it is when the event was sent.
+ */
 export const SCHEDULED_HEADER = 'x-mpreg-scheduled'
 
 /** Returns the tags of a message. A sender can set the header, so it may contain anything. */

@@ -250,7 +250,7 @@ export class ChildJobStep extends OpenStep {
     return this.#relay(planned, { queue_name, job_id: id })
   }
 
-  /** A relay recognises its run by all of that run's stored tags. */
+  /** A relay holds an outcome for a while, so an erasure must find it by its run's tags. */
   get #relayTags(): object | undefined {
     const text = this.host.store.message.headers[TAGS_HEADER]
     return text ? { [TAGS_HEADER]: text } : undefined

@@ -1,10 +1,11 @@
 /** Erasures through crashes and outages, in virtual time. */
 
 import { expect, it, onTestFinished } from 'vitest'
-import type { Node, ServerMethods } from '../../../src/index.ts'
+import type { EventRunContext, Node, ServerMethods } from '../../../src/index.ts'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 import { pause as pauseIn, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
+import { freeze, TRIGGERS } from './events.ts'
 import { checkErasures } from './generated.ts'
 import { NOTHING, stateOf } from './promises.ts'
 
@@ -173,3 +174,35 @@ it('continues repeated calls for one target as one erasure', async () => {
   await fabric.settle(pause(5_000))
   expect(await fabric.settle(node.erase({ tags }))).toEqual({ ...NOTHING, jobs: 1 })
 })
+
+it.each(
+  Object.entries(TRIGGERS).flatMap(([kind, triggers]) =>
+    [false, true].map((returns) => ({ kind, returns, triggers })),
+  ),
+)(
+  'refuses the $kind of an event that was frozen for long, with a new run: $returns',
+  async ({ returns, triggers }) => {
+    const { fabric, node, pause } = await setUp()
+    const seen: unknown[] = []
+    const work = async (run: EventRunContext, input: unknown) => {
+      seen.push(input)
+      for (let count = 0; ; count++) seen.push(await run.waitFor('changed', { step: `${count}` }))
+    }
+    await fabric.settle(node.workflow('cart', work, triggers('changed')).ready)
+    const send = (text: string) =>
+      fabric.settle(node.events.send('changed', { id: 'c', text }, { tags }))
+    const freezing = freeze(node, 'queue_job_submit', 'queue_job_start_or_signal')
+    await send('erased')
+    const thaw = await fabric.settle(freezing)
+    await fabric.settle(node.erase({ tags }))
+    await fabric.settle(pause(700_000), 800_000)
+    if (returns) await send('new')
+    await fabric.settle(
+      pause(2_000)
+        .then(thaw)
+        .then(() => pause(2_000)),
+    )
+    expect(JSON.stringify(seen)).not.toContain('erased')
+    expect(seen.length > 0).toBe(returns)
+  },
+)

@@ -6,7 +6,7 @@ import type { QueueApi } from '../../../src/jobs/server/serving/queue-api.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { type Site, WAIT } from './promises.ts'
 
-const TRIGGERS = {
+export const TRIGGERS = {
   start: (event: string) => ({ on: event }),
   'start or signal': (event: string) => ({ on: { event, key: 'id' }, receives: event }),
   batch: (event: string) => ({ on: { event, batch: { max: 1, maxMs: 1_000 } } }),
@@ -30,30 +30,15 @@ export function eventErasurePromises(site: () => Site): void {
     return { eraser, isStored, name, node, runs, send, tags }
   }
 
-  /** Freezes the next of these operations, and resolves with a function that lets it finish. */
-  function freeze(...names: string[]) {
-    const { service } = site().node.system(queueSystem) as QueueApi
-    const run = service.run.bind(service)
-    return new Promise<() => Promise<unknown>>((frozen) => {
-      service.run = (operation, ...rest) => {
-        if (!names.includes(operation.name)) return run(operation, ...rest)
-        service.run = run
-        const { promise, resolve } = Promise.withResolvers<void>()
-        const answer = promise.then(() => run(operation, ...rest))
-        frozen(() => Promise.allSettled([resolve(), answer]))
-        return answer
-      }
-    })
-  }
-
   it.each(Object.entries(TRIGGERS))(
     'refuses the late %s of an erased event',
     async (_, triggers) => {
       const { eraser, isStored, runs, send, tags } = await setUp(triggers)
-      const freezing = freeze('queue_job_submit', 'queue_job_start_or_signal')
+      const freezing = freeze(site().node, 'queue_job_submit', 'queue_job_start_or_signal')
       await send()
       const thaw = await freezing
       await eraser.erase({ tags })
+      await site().freeErasedIds?.()
       await thaw()
       expect([await runs(), await isStored()]).toEqual([[], false])
     },
@@ -63,7 +48,7 @@ export function eventErasurePromises(site: () => Site): void {
     const { eraser, name, node, tags } = await setUp(TRIGGERS.start, (run) =>
       run.sendEvent('tell', 'late', null),
     )
-    const freezing = freeze('queue_event_send')
+    const freezing = freeze(site().node, 'queue_event_send')
     await node.workflows.start(name, null, { tags })
     const thaw = await freezing
     await eraser.erase({ tags }, { cleanupMs: 0 })
@@ -80,5 +65,21 @@ export function eventErasurePromises(site: () => Site): void {
       jobs: 1,
     })
     expect(await isStored()).toBe(false)
+  })
+}
+
+/** Freezes the next of these operations, and resolves with a function that lets it finish. */
+export function freeze(node: Site['node'], ...names: string[]) {
+  const { service } = node.system(queueSystem) as QueueApi
+  const run = service.run.bind(service)
+  return new Promise<() => Promise<unknown>>((frozen) => {
+    service.run = (operation, ...rest) => {
+      if (!names.includes(operation.name)) return run(operation, ...rest)
+      service.run = run
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const answer = promise.then(() => run(operation, ...rest))
+      frozen(() => Promise.allSettled([resolve(), answer]))
+      return answer
+    }
   })
 }

@@ -12,6 +12,8 @@ export interface Site {
   readonly eraser: Erasing
   /** Returns all that is stored. Memory has nothing to read. */
   readonly stored?: () => Promise<string>
+  /** Does what ten minutes would do. The tests of local queues use virtual time for that. */
+  readonly freeErasedIds?: () => Promise<unknown>
 }
 
 export const WAIT = { timeout: 30_000, interval: 20 }

@@ -15,7 +15,7 @@ import {
   type PostgresServer,
 } from '../../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
-import { eventErasurePromises } from './events.ts'
+import { eventErasurePromises, freeze, TRIGGERS } from './events.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
 import { dumpOf, filesIn } from './stored.ts'
 import { successorPromises } from './successors.ts'
@@ -130,7 +130,9 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     await server.start()
     const node = await start({ databaseUrl: server.url })
     const eraser = await connectClient()
-    site = { node, eraser, stored: () => dumpOf(server) }
+    const freeErasedIds = () =>
+      openPool().query("DELETE FROM mpreg.fingerprint WHERE ends < now() + interval '11 minutes'")
+    site = { node, eraser, freeErasedIds, stored: () => dumpOf(server) }
     return async () => {
       await Promise.all([eraser.close(), node.stop()])
       await server.dispose()
@@ -145,6 +147,23 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     onTestFinished(() => pool.end())
     return pool
   }
+
+  it('keeps an erased event from the next run of its key', async () => {
+    const { eraser, freeErasedIds, node } = site
+    const tags = { customer: 'returning' }
+    const triggers = TRIGGERS['start or signal']('changed')
+    await node.workflow('cart', (run) => run.waitFor('never'), triggers).ready
+    const send = () => node.events.send('changed', { id: 'c', text: 'an erased text' }, { tags })
+    await (await send()).effects()
+    const freezing = freeze(node, 'queue_job_signal')
+    await send()
+    const thaw = await freezing
+    await eraser.erase({ tags })
+    await freeErasedIds?.()
+    await node.workflows.start('cart', null, { id: 'c' })
+    await thaw()
+    expect((await dumpOf(server)).includes('an erased text')).toBe(false)
+  })
 
   it('refuses the late release of a blocked job', async () => {
     const { node } = site

@@ -1,14 +1,16 @@
 /** What keeps the work of an erased customer apart from later work with the same id or tags. */
+
 import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 import type { Node } from '../../../src/index.ts'
 import type { Queue } from '../../../src/jobs/server/front/queue.ts'
+import { QueueRegistry } from '../../../src/jobs/server/registry/queue-registry.ts'
 import type { QueueApi } from '../../../src/jobs/server/serving/queue-api.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { JOB_RELAY_HEADER } from '../../../src/jobs/wire/index.ts'
 import { suspended } from '../workflows/flows.ts'
-import { NOTHING, type Site, stateOf, WAIT } from './promises.ts'
+import { NOTHING, type Site, WAIT } from './promises.ts'
 
 export function successorPromises(site: () => Site): void {
   function setUp() {
@@ -78,24 +80,81 @@ export function successorPromises(site: () => Site): void {
     expect(await eraser.erase({ tags: bob })).toEqual({ ...NOTHING, runs: 1 })
   })
 
-  it('does not store the result of an earlier job in a successor', async () => {
-    const { name, node, relay } = await replacedParent()
-    await using _ = node.consume(name, () => 'a private result')
-    await expect.poll(() => stateOf(relay), WAIT).toBe('unknown')
-    const history = await node.call('queue_job_history', relay.queue, 'desk')
+  it.each([
+    ['has other tags', true],
+    ['has the first tags', false],
+  ])('does not store a late result in a successor that %s', async (_, isTagged) => {
+    const { ada, api, begin, bob, define, name, node } = setUp()
+    await node.declareQueue(name)
+    define(name, (run, isFirst) =>
+      isFirst ? run.job('job', name, 0, { detached: true }) : run.waitFor('end'),
+    )
+    const first = await node.workflows.start(name, true, { id: 'desk', tags: isTagged ? ada : {} })
+    await suspended(first)
+    const { signals } = (api.get(first.queue) as Queue).jobs
+    const add = signals.add.bind(signals)
+    const relayed = Promise.withResolvers<unknown>()
+    signals.add = async (...given) => {
+      signals.add = add
+      await first.cancel()
+      await suspended(await begin(bob))
+      const adding = add(...given)
+      relayed.resolve(adding)
+      return adding
+    }
+    await using _consumer = node.consume(name, () => 'a private result')
+    await relayed.promise
+    const history = await node.call('queue_job_history', first.queue, 'desk')
     expect(JSON.stringify(history)).not.toContain('a private result')
   })
 
-  it('does not give a successor a late fork', async () => {
-    const { ada, api, begin, bob, define, eraser, name, node } = setUp()
+  async function completedRun() {
+    const all = setUp()
+    const { ada, api, begin, define, name, node } = all
     define(name, (run) => run.step('last', () => 0))
     const first = await begin(ada)
     await first.result()
-    const { jobs } = api.get(first.queue) as Queue
-    const block = jobs.block.bind(jobs)
-    jobs.block = (...given) => begin(bob).then(() => block(...given))
-    await (await node.workflows.fork(name, 'desk', { from: 'last' })).result()
-    expect(await eraser.erase({ tags: bob })).toEqual({ ...NOTHING, runs: 1 })
+    const fork = () => node.workflows.fork(name, 'desk', { from: 'last' })
+    return { ...all, fork, queue: api.get(first.queue) as Queue }
+  }
+
+  it.each(['replaced', 'erased'])('refuses the late fork of a run that was %s', async (how) => {
+    const { ada, begin, bob, eraser, fork, queue } = await completedRun()
+    const block = queue.jobs.block.bind(queue.jobs)
+    queue.jobs.block = async (...given) => {
+      await (how === 'erased' ? eraser.erase({ tags: ada }) : (await begin(bob)).result())
+      return block(...given)
+    }
+    await expect(fork()).rejects.toThrow('was erased, replaced or pruned')
+  })
+
+  it('refuses a fork between the search for descendants and the deletion', async () => {
+    const { fork, name, node, queue } = await completedRun()
+    const eraseJobs = queue.erasure.eraseJobs.bind(queue.erasure)
+    queue.erasure.eraseJobs = (jobs) => Promise.allSettled([fork()]).then(() => eraseJobs(jobs))
+    await node.erase({ workflow: name, id: 'desk' })
+    expect((await node.workflows.list({ workflow: name })).runs).toEqual([])
+  })
+
+  it.each([
+    ['other', 0],
+    ['the same', 1],
+  ])('judges a schedule again that is set with %s tags during its removal', async (_, count) => {
+    const { ada, api, bob, name, node } = setUp()
+    await node.declareQueue(name)
+    const schedule = (tags: typeof ada, payload: number) =>
+      node.anywhere.queues.schedule(name, 'rare', { cron: '0 0 29 2 *', payload, tags })
+    await schedule(ada, 1)
+    const { prototype } = QueueRegistry
+    const { unschedule } = prototype
+    prototype.unschedule = async function (...given) {
+      prototype.unschedule = unschedule
+      await schedule(count === 0 ? bob : ada, 2)
+      return unschedule.apply(this, given)
+    }
+    const selection = { tags: ada, isDryRun: false, untilMs: Number.MAX_SAFE_INTEGER }
+    expect(await api.erasures.steps.unschedule(api.get(name) as Queue, selection)).toBe(count)
+    expect(await node.anywhere.queues.unschedule(name, 'rare')).toBe(count === 0)
   })
 
   it('follows a run to a child of another user, in an earlier generation', async () => {

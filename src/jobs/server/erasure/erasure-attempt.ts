@@ -1,7 +1,7 @@
 /** One attempt to erase a target from all queues. It keeps no state that a later attempt needs. */
 import { type Env, pause } from '../../../core/base/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
-import { type Erased, JOB_RELAY_PREFIX, type Tags } from '../../wire/index.ts'
+import { type Erased, forkFence, JOB_RELAY_PREFIX, type Tags } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueLocation } from '../registry/queue-access.ts'
 import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
@@ -198,11 +198,17 @@ export class ErasureAttempt {
 
   /**
    * Ends the rest by force. A run stores the id of a child before it submits it, so the steps of an
-   * ended run name every child that a slow worker could still submit.
+   * ended run name every child that a slow worker could still submit. A fork is either found
+   * after its original's fence, or refused.
    * @returns The keys of the runs whose cleanup was cut short.
    */
   async #stop(family: JobFamily): Promise<Set<string>> {
     const unfinished = new Set<string>()
+    const fenced = new Map<string, number>()
+    const forkable = () =>
+      family.members.filter(
+        ({ beganMs, key, queue }) => kindOf(queue) === 'runs' && fenced.get(key) !== beganMs,
+      )
     const open = () => family.members.filter(({ stage }) => stage === 'open')
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       for (const { instances, members, queue } of byQueue(open())) {
@@ -210,13 +216,18 @@ export class ErasureAttempt {
         for (const { candidate, key } of members)
           if (cut?.includes(candidate.job_id)) unfinished.add(key)
       }
+      for (const { instances, members, queue } of byQueue(forkable())) {
+        await this.#queues.ask(queue, 'fence', { names: instances.map(forkFence) })
+        for (const { beganMs, key } of members) fenced.set(key, beganMs)
+      }
       await family.explore(
         family.members.map(({ candidate }) => candidate),
         { fences: true },
       )
-      if (open().length === 0) return unfinished
+      if (open().length + forkable().length === 0) return unfinished
     }
-    throw new Error(`job ${open()[0]?.candidate.job_id} keeps being started again; stop its sender`)
+    const [last] = [...open(), ...forkable()]
+    throw new Error(`job ${last?.candidate.job_id} keeps being started again; stop its sender`)
   }
 }
 

@@ -9,7 +9,7 @@ import {
   type Tags,
   tagsIn,
 } from '../../wire/index.ts'
-import type { JobInstance, NamedOptions, TagSelection } from '../front/erasure-store.ts'
+import type { JobInstance, SeenSchedule, TagSelection } from '../front/erasure-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
 import { cancelJob } from '../jobs/cancel-job.ts'
@@ -21,6 +21,7 @@ import type { ErasureHost } from './erasure-host.ts'
 import { type Candidate, inspectJob } from './inspect-job.ts'
 
 const REASON = 'its data is being erased'
+const UNSCHEDULE_TRIES = 10
 const FOUND_AT_ONCE = 1_000
 const REWRITES_KEPT = 1_000
 
@@ -68,17 +69,28 @@ export class ErasureSteps {
   }
 
   /** Removes the schedules with these tags, and returns their number. */
-  async unschedule(queue: Queue, { isDryRun, tags, untilMs }: TagSelection) {
+  async unschedule(queue: Queue, selection: TagSelection) {
+    const { isDryRun, tags, untilMs } = selection
+    if (isDryRun) return (await this.#schedulesIn(queue, selection)).length
+    // Like a schedule, a committed start would add a run after the search for runs.
+    await queue.erasure.jobs.signals.outbox?.dropTagged(tags, untilMs)
+    let removed = 0
+    for (let tries = 0; tries < UNSCHEDULE_TRIES; tries++) {
+      const meant = await this.#schedulesIn(queue, selection)
+      if (meant.length === 0) return removed
+      for (const one of meant)
+        if (await this.#queues.unschedule(queue.name, one.name, one)) removed++
+    }
+    throw new Error('a schedule with these tags keeps being set again; stop its sender')
+  }
+
+  async #schedulesIn(queue: Queue, { tags, untilMs }: TagSelection): Promise<SeenSchedule[]> {
     const all = await (queue.erasure.schedules?.() ?? this.#ownSchedules(queue))
-    const meant = all.filter(
+    return all.filter(
       ({ options }) =>
         hasTags(tagsIn(options.headers ?? undefined), tags) &&
         (scheduledMsOf(options) ?? 0) <= untilMs,
     )
-    if (!isDryRun) for (const { name } of meant) await this.#queues.unschedule(queue.name, name)
-    // Like a schedule, a committed start would add a run after the search for runs.
-    if (!isDryRun) await queue.erasure.jobs.signals.outbox?.dropTagged(tags, untilMs)
-    return meant.length
   }
 
   /** Returns a page of the jobs with these tags, and the position of the next page. */
@@ -100,13 +112,19 @@ export class ErasureSteps {
     }
   }
 
+  /** See `ErasureStore.fence`. */
+  async fence({ erasure }: Queue, { names }: { names: readonly string[] }) {
+    await erasure.fence(names)
+    return true
+  }
+
   /** With `fences`, a descendant that is not found can no longer be submitted either. */
   async inspect(
     queue: Queue,
     { candidates, fences }: { candidates: readonly Candidate[]; fences: boolean },
   ) {
     const relays = fences ? candidates.flatMap(({ relay }) => relay ?? []) : []
-    if (relays.length > 0) await queue.erasure.fenceRelays([...new Set(relays)])
+    if (relays.length > 0) await queue.erasure.fence([...new Set(relays)])
     return Promise.all(candidates.map((candidate) => inspectJob(queue, candidate)))
   }
 
@@ -182,8 +200,8 @@ export class ErasureSteps {
     return true
   }
 
-  async #ownSchedules({ name: queue }: Queue): Promise<NamedOptions[]> {
-    const all: NamedOptions[] = []
+  async #ownSchedules({ name: queue }: Queue): Promise<SeenSchedule[]> {
+    const all: SeenSchedule[] = []
     for (const { name } of this.#queues.info(queue)?.schedules ?? []) {
       const found = await this.#queues.findSchedule(queue, name)
       if (found !== undefined) all.push(found.schedule)

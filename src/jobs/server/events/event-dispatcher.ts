@@ -105,8 +105,6 @@ export class EventDispatcher {
 
   async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
     const { asked, env, service } = this.#deps
-    const runs = new TriggeredRuns(env, service)
-    const parts = { queue, runs, collectors: new Collectors(queue, runs) }
     const subscriberId = `dispatcher_${env.random.ulid()}`
     for (let failures = 0; !signal.aborted; ) {
       try {
@@ -114,6 +112,8 @@ export class EventDispatcher {
         if (signal.aborted) return
         const max = RUNNING_MAX - this.#running.size
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
+        const runs = new TriggeredRuns(env, service)
+        const parts = { queue, runs, collectors: new Collectors(queue, runs) }
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
         for (const message of messages) this.#begin(parts, subscriberId, message, signal)
         failures = 0
@@ -202,7 +202,7 @@ export class EventDispatcher {
       Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
     )
     // Like a tick, the run holds data that the application has given earlier.
-    if (EVENT_RUN_HEADER in headers) headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
+    headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
     const event = delivery && { ...delivery, origin, tags, headers }
     const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
     return { event: origin, effects: [...effects, ...skipped], others }

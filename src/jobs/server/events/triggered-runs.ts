@@ -67,8 +67,11 @@ const ENDING_TRIES = 30
 export class TriggeredRuns {
   readonly #env: Env
   readonly #service: RunService
+  readonly #asOfMs: number
 
+  /** It serves only the events that are fetched after this call. See `NewJobSignal.asOfMs`. */
   constructor(env: Env, service: RunService) {
+    this.#asOfMs = Math.floor(1000 * env.clock.wall())
     this.#env = env
     this.#service = service
   }
@@ -121,6 +124,7 @@ export class TriggeredRuns {
       ...signalOf(event),
       payload,
       options: optionsOf(event),
+      as_of_ms: this.#asOfMs,
     }
     for (let tries = 1; tries <= ENDING_TRIES; tries++) {
       const answer = (await this.#service.call(
@@ -148,6 +152,7 @@ export class TriggeredRuns {
     const kwargs = {
       ...address(event, runId),
       ...signalOf(event),
+      as_of_ms: event.starts && runId === event.key ? this.#asOfMs : null,
       is_starting: event.starts !== undefined,
       token: claim && !event.starts && runId === event.key ? tokenOfEvent(claim) : null,
     }

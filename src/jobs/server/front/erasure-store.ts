@@ -20,8 +20,9 @@ export interface ErasureStore {
   withInstance<T>(instance: JobInstance, cancel: (jobs: CancellingStore) => Promise<T>): Promise<T>
   /**
    * From now on, the queue refuses these relays, and the jobs that announce one as their waiter.
+   * A name from `forkFence` refuses the forks of its run.
    */
-  fenceRelays(relays: readonly string[]): Promise<void>
+  fence(names: readonly string[]): Promise<void>
   /**
    * Deletes ended jobs with their parts, messages and dead letters, and refuses their ids for a
    * while. Returns the ids of those that had a record. It leaves an id alone if a later job has it.
@@ -30,12 +31,14 @@ export interface ErasureStore {
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
   eraseMessages(selection: TagSelection): Promise<ErasedMessages>
   /** Only a queue whose schedules other nodes change too has it. */
-  readonly schedules?: (() => Promise<readonly NamedOptions[]>) | undefined
+  readonly schedules?: (() => Promise<readonly SeenSchedule[]>) | undefined
 }
 
-export interface NamedOptions {
+export interface SeenSchedule {
   readonly name: string
   readonly options: QueueSendOptions
+  /** Its row in PostgreSQL had this body. */
+  readonly body?: string | undefined
 }
 
 /** One of the jobs that have had an id. A retry or a new generation is the same instance. */

@@ -2,21 +2,30 @@
  * The ids of erased jobs and relays, which a local queue refuses so that no late request brings
  * them back. PostgreSQL does the same in storage/postgres/functions/erasure.ts.
  */
+
 import type { Clock } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
-import { ERASED_REFUSAL, JOB_WAITER_HEADER, type QueueSendOptions } from '../../wire/index.ts'
+import {
+  ERASED_REFUSAL,
+  FENCE_SECONDS,
+  JOB_WAITER_HEADER,
+  PAST_TOMBSTONE,
+  type QueueSendOptions,
+  RUN_INSTANCE_HEADER,
+} from '../../wire/index.ts'
 import { relayIn } from './jobs/descendant-parts.ts'
+import { scheduledMsOf } from './ticks.ts'
 
 /** A tombstone is stored among the fingerprints, with this prefix. */
 export const TOMBSTONE_PREFIX = 'erased\n'
 /** Beyond this number, the oldest tombstones end early. */
-const TOMBSTONES_MAX = 200_000
+const TOMBSTONES_MAX = 400_000
 
 export class Tombstones {
-  readonly #clock: Pick<Clock, 'monotonic'>
+  readonly #clock: Clock
   readonly #endsMs = new Map<string, number>()
 
-  constructor(clock: Pick<Clock, 'monotonic'>) {
+  constructor(clock: Clock) {
     this.#clock = clock
   }
 
@@ -25,7 +34,7 @@ export class Tombstones {
     this.#endsMs.delete(id)
     this.#endsMs.set(id, endsMs)
     for (const oldest of this.#endsMs.keys()) {
-      if (this.#has(oldest) && this.#endsMs.size <= TOMBSTONES_MAX) return
+      if (this.has(oldest) && this.#endsMs.size <= TOMBSTONES_MAX) return
       this.#endsMs.delete(oldest)
     }
   }
@@ -40,11 +49,23 @@ export class Tombstones {
 
   refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {
     if (this.#endsMs.size === 0) return undefined
-    const isErased = this.#has(id) || this.#has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
+    // The id of a startOrSignal is used again, so it is judged by its signal's `asOfMs` instead.
+    const givenMs = options.headers?.[RUN_INSTANCE_HEADER] ? undefined : scheduledMsOf(options)
+    const isErased =
+      this.has(id) ||
+      this.wasRefusedAt(id, givenMs) ||
+      this.has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
     return isErased ? { code: 'id_taken', text: ERASED_REFUSAL } : undefined
   }
 
-  #has(id = ''): boolean {
+  /** Returns whether the id was refused at this time or later. The time is in Unix milliseconds. */
+  wasRefusedAt(id = '', atMs?: number): boolean {
+    if (atMs === undefined || !this.has(PAST_TOMBSTONE + id)) return false
+    const leftMs = (this.#endsMs.get(PAST_TOMBSTONE + id) as number) - this.#clock.monotonic()
+    return atMs < 1000 * (this.#clock.wall() - FENCE_SECONDS) + leftMs
+  }
+
+  has(id = ''): boolean {
     return (this.#endsMs.get(id) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
   }
 }

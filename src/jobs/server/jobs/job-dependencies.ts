@@ -28,7 +28,6 @@ import {
   type JobReference,
   type JobReport,
 } from '../../wire/index.ts'
-import { hasChangedHands } from '../front/jobs/descendant-parts.ts'
 import {
   dependencyPart,
   type InheritedError,
@@ -271,7 +270,7 @@ export class JobDependencies {
     // The id becomes the name of the signal. Without the prefix, any sender of jobs could
     // send a signal that a workflow waits for, such as an approval.
     if (target !== undefined && id.startsWith(JOB_RELAY_PREFIX))
-      return this.#relay(queue, id, target, job)
+      return this.#relay(queue, id, target)
     return this.#enqueue({ id, queue, stopped }, job)
   }
 
@@ -305,10 +304,10 @@ export class JobDependencies {
   }
 
   /** Signals the outcome of a blocked job's dependency to the job `target` of the same queue. */
-  async #relay(queue: Queue, id: string, target: string, relay: BlockedJob): Promise<void> {
+  async #relay(queue: Queue, id: string, target: string): Promise<void> {
     const { jobs } = queue
     const [part] = await jobs.parts(id, JOB_PARTS.dependency, '')
-    if (part !== undefined && !(await hasChangedHands(jobs, target, relay))) {
+    if (part !== undefined) {
       const signal = { key: id, name: id, value: encodeJson(outcomeIn(part.value)) }
       const { outcome, state } = await jobs.signals.add(target, signal, 'node')
       if (state === 'unknown' && this.#source.isDivided(queue))

@@ -27,8 +27,7 @@ export async function fencePlannedJob(
 ): Promise<void> {
   const { queue_name: name, relay } = job
   if (relay === undefined) return
-  const kwargs = { step: 'inspect', input: { candidates: [job], fences: true } }
+  const kwargs = { step: 'fence', input: { names: [relay] } }
   for (const queue of await access.allQueues(call))
-    if (queue.name === name)
-      await queue.ask(call, kwargs, ({ erasure }) => erasure.fenceRelays([relay]))
+    if (queue.name === name) await queue.ask(call, kwargs, ({ erasure }) => erasure.fence([relay]))
 }

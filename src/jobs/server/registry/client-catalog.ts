@@ -10,6 +10,7 @@ import type { ClientStore, FoundQueue } from '../../storage/index.ts'
 import type { QueueSchedule } from '../../wire/index.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { QUEUES_PRESETS, storedConfig } from '../front/config.ts'
+import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { OpenQueues } from './open-queues.ts'
 import type { FoundSchedule, QueueCatalog, QueueTriggers } from './queue-catalog.ts'
@@ -103,9 +104,11 @@ export class ClientCatalog implements QueueCatalog {
     return (await this.#schedulesOf(name)).find(name, schedule)
   }
 
-  async unschedule(name: string, schedule: string): Promise<boolean> {
+  async unschedule(name: string, schedule: string, seen?: SeenSchedule): Promise<boolean> {
     const queue = this.get(name)
-    return queue !== undefined && this.#deps.store.tables.unschedule(queue.number, schedule)
+    return (
+      queue !== undefined && this.#deps.store.tables.unschedule(queue.number, schedule, seen?.body)
+    )
   }
 
   restore(): void {}

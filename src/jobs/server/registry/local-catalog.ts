@@ -21,6 +21,7 @@ import {
   storedConfig,
 } from '../front/config.ts'
 import { encryptSchedule } from '../front/encryption/encrypted-sends.ts'
+import type { SeenSchedule } from '../front/erasure-store.ts'
 import { checkFairKey } from '../front/key-options.ts'
 import type { Queue } from '../front/queue.ts'
 import { sendResult } from '../front/send-result.ts'
@@ -187,7 +188,8 @@ export class LocalCatalog implements QueueCatalog {
     return this.#schedules.add(name, this.#salted(encryptSchedule(queue.encryption.cipher, init)))
   }
 
-  unschedule(name: string, schedule: string): boolean {
+  unschedule(name: string, schedule: string, seen?: SeenSchedule): boolean {
+    if (seen && this.#schedules.find(name, schedule)?.options !== seen.options) return false
     return this.#schedules.remove(name, schedule)
   }
 

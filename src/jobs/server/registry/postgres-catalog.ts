@@ -17,6 +17,7 @@ import type {
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
+import type { SeenSchedule } from '../front/erasure-store.ts'
 import { SharedQueueError } from '../front/errors.ts'
 import { OpenQueues, type QueuesDeps } from './open-queues.ts'
 import { changesBetween, isUnchanged, updatedConfig } from './option-changes.ts'
@@ -175,9 +176,10 @@ export class PostgresCatalog implements QueueCatalog {
     return this.#schedules.of(name).find((one) => one.name === init.name)
   }
 
-  async unschedule(name: string, schedule: string): Promise<boolean> {
+  async unschedule(name: string, schedule: string, seen?: SeenSchedule): Promise<boolean> {
     const queue = this.#queues.get(name)
-    const wasThere = queue !== undefined && (await this.#store.unschedule(queue.number, schedule))
+    const wasThere =
+      queue !== undefined && (await this.#store.unschedule(queue.number, schedule, seen?.body))
     await this.reload()
     return wasThere
   }

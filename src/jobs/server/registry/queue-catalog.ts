@@ -5,6 +5,7 @@
  *
  * A catalog opens an engine for each of its queues, and keeps the node's `OpenQueues` up to date.
  */
+
 import type {
   QueueConfig,
   QueueMessageGuarantee,
@@ -12,6 +13,7 @@ import type {
   QueueSchedule,
   RouteShare,
 } from '../../wire/index.ts'
+import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { MaybePromise } from '../front/intake.ts'
 import type { Queue } from '../front/queue.ts'
 import type { OpenQueues } from './open-queues.ts'
@@ -34,7 +36,8 @@ export interface QueueCatalog {
   route(name: string, route: RouteInit): MaybePromise<boolean>
   unroute(name: string, pattern: string): MaybePromise<boolean>
   schedule(name: string, init: ScheduleInit): MaybePromise<QueueSchedule | undefined>
-  unschedule(name: string, schedule: string): MaybePromise<boolean>
+  /** With `seen`, a schedule stays if it has been set again since that read. */
+  unschedule(name: string, schedule: string, seen?: SeenSchedule): MaybePromise<boolean>
   setSchedulePaused(
     name: string,
     schedule: string,

@@ -15,6 +15,7 @@ import type {
   QueueTotals,
 } from '../../wire/index.ts'
 import { checkGuarantee } from '../front/config.ts'
+import type { SeenSchedule } from '../front/erasure-store.ts'
 import type { MaybePromise, OutgoingMessage } from '../front/intake.ts'
 import type { OutcomeLimits } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -180,8 +181,8 @@ export class QueueRegistry {
   }
 
   /** Removes a schedule. Resolves with whether it existed. */
-  async unschedule(name: string, schedule: string): Promise<boolean> {
-    return this.#catalog.unschedule(name, schedule)
+  async unschedule(name: string, schedule: string, seen?: SeenSchedule): Promise<boolean> {
+    return this.#catalog.unschedule(name, schedule, seen)
   }
 
   /** Resolves with whether that has changed the schedule, or with undefined if there is none. */

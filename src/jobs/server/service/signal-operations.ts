@@ -1,6 +1,6 @@
 /** The operations with which callers send signals and requests to runs. */
 
-import { backoffMs, type Env } from '../../../core/base/index.ts'
+import { backoffMs, defined, type Env } from '../../../core/base/index.ts'
 import { originOf } from '../../../core/rpc/calls.ts'
 import { encodeJson, RawJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
@@ -93,6 +93,7 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
       // Earlier releases refuse an argument that they do not know.
       const keeping = input.keep_for_retry && { keep_for_retry: true }
       const starting = input.is_starting && { is_starting: true }
+      const asOfMs = input.as_of_ms ?? undefined
       const fence = input.token !== null && { token: input.token }
       const kwargs = {
         name,
@@ -101,9 +102,10 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
         ...keeping,
         ...starting,
         ...fence,
+        ...defined({ as_of_ms: asOfMs }),
       }
       const add = async (queue: Queue) => {
-        const signal = { key, name: name.toWellFormed(), value }
+        const signal = { key, name: name.toWellFormed(), value, asOfMs }
         const store = (one: NewJobSignal & { readonly beganMs?: number }) =>
           queue.jobs.signals.add(
             id,
@@ -153,6 +155,7 @@ function startOrSignalOperation(
       const { job_id: id, name, options, queue_name: queueName, signal_id: key } = input
       const payload = rawOf(input.payload)
       const value = checkedSignal(input, payload.text.length)
+      const asOfMs = input.as_of_ms ?? undefined
       const isKnown = deps.queues.get(queueName) !== undefined
       if (!isKnown && (await access.isMissing(queueName, APPEARING_MS))) return notFound(queueName)
       const kwargs = {
@@ -162,6 +165,7 @@ function startOrSignalOperation(
         payload,
         options,
         is_from_hook: input.is_from_hook,
+        ...defined({ as_of_ms: asOfMs }),
       }
       return jobs.change(input, call, kwargs, async (queue) => {
         if (access.isMerging(queue)) throw new JobMovingError(queueName, id)
@@ -170,7 +174,7 @@ function startOrSignalOperation(
         // The starts that are ahead of this call may be waiting for the hook that makes it.
         if (input.is_from_hook) await applyStarts(deps.host.env, queue, id, { isFromHook: true })
         const answer = await startOrSignal(deps.host.env, queue, id, {
-          signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value },
+          signal: { key: key ?? jobs.newId(), name: name.toWellFormed(), value, asOfMs },
           payload,
           options: ofRun,
           isFromHook: input.is_from_hook,
@@ -239,7 +243,10 @@ function stateForSender(
  * @throws JobArgumentError
  */
 function checkedSignal(
-  input: Omit<QueueInput<'queue_job_signal'>, 'is_starting' | 'keep_for_retry' | 'token'>,
+  input: Omit<
+    QueueInput<'queue_job_signal'>,
+    'as_of_ms' | 'is_starting' | 'keep_for_retry' | 'token'
+  >,
   inputCharacters = 0,
 ): string {
   const { name: signalName, queue_name: queueName, signal_id: key } = input

@@ -4,7 +4,7 @@
  */
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { ERASED_ID_SECONDS, ERASED_RELAY_SECONDS, type Tags } from '../../wire/index.ts'
+import { ERASED_ID_SECONDS, FENCE_SECONDS, PAST_TOMBSTONE, type Tags } from '../../wire/index.ts'
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
@@ -55,17 +55,18 @@ const fence = <Input extends Jobs>(ids: string, tombstones: string) =>
   ORDER BY text
   ON CONFLICT (queue, text) DO UPDATE SET message = excluded.message, ends = greatest(f.ends, excluded.ends)`)
 
-const fenceRelays = fence<Jobs>('@ids::text[]', `('erased ' || id, '', ${ERASED_RELAY_SECONDS})`)
+const fenceNames = fence<Jobs>('@ids::text[]', `('erased ' || id, '', ${FENCE_SECONDS})`)
 
 const fenceJobs = fence<Instances>(
   MEANT,
   `
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
+    ('erased ${PAST_TOMBSTONE}' || id, '', ${ERASED_ID_SECONDS + FENCE_SECONDS}),
     ('id ' || id, id, ${ERASED_ID_SECONDS})`,
 )
 
 /** These tombstones stop a node that has read a blocked job, and is about to release it. */
-const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${ERASED_RELAY_SECONDS})`)
+const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${FENCE_SECONDS})`)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
@@ -152,8 +153,8 @@ export class PostgresErasureTables {
     this.#query = query
   }
 
-  async fenceRelays(queue: number, ids: readonly string[]): Promise<void> {
-    await fenceRelays(this.#query, { queue, ids })
+  async fence(queue: number, ids: readonly string[]): Promise<void> {
+    await fenceNames(this.#query, { queue, ids })
     await awaitInserts(this.#query, { queue })
   }
 

@@ -6,6 +6,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
+import { wasRefusedAt } from './functions/erasure.ts'
 import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
@@ -20,6 +21,11 @@ export interface NewJobSignal {
   readonly start?: string | undefined
   /** Set for a committed start. It begins a run only while the outbox has this row. */
   readonly outboxPlace?: string | undefined
+  /**
+   * When the delivery of an event began, in Unix milliseconds. If the run's id was refused then or
+   * later, the event may have been erased, and the signal is refused too.
+   */
+  readonly asOfMs?: number | undefined
 }
 
 interface Signalling extends NewJobSignal, OneInstance {
@@ -54,6 +60,12 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
+const IS_TOO_LATE = wasRefusedAt('@queue', '@id::text', '@asOfMs::float8')
+
+const signalAsOf = statement<Signalling & Rules, Signalled>(`
+  SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)
+  WHERE NOT ${IS_TOO_LATE}`)
+
 const signalInstance = statement<Signalling & Rules, Signalled>(`
   WITH locked AS MATERIALIZED (
     SELECT name FROM mpreg.job WHERE queue = @queue AND name = @id AND ${IS_INSTANCE} FOR NO KEY UPDATE)
@@ -69,6 +81,7 @@ const OUTBOX_ROW =
  */
 const BEGIN_JOB = `
   SELECT CASE
+    WHEN ${IS_TOO_LATE} THEN mpreg.refuse_erased()
     WHEN @outboxPlace::bigint IS NOT NULL AND NOT EXISTS (SELECT FROM ${OUTBOX_ROW} FOR KEY SHARE) THEN false
     WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
       @key, @name, @value, @start, @inherited::text[]) THEN false
@@ -106,7 +119,8 @@ export class PostgresJobSignals {
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
-    const add = signal.beganMs === undefined ? addSignal : signalInstance
+    const toAnyInstance = signal.asOfMs === undefined ? addSignal : signalAsOf
+    const add = signal.beganMs === undefined ? toAnyInstance : signalInstance
     const [row] = await add(this.#query, { ...stored(signal), ...rules })
     return row ?? { outcome: 'refused', state: 'unknown', wait: null }
   }

@@ -108,7 +108,7 @@ const STARTED = `coalesce(j.started,
 /**
  * A time is compared for equality later, so it travels as exact decimal text, and not as a float.
  */
-const milliseconds = (time: string) =>
+export const milliseconds = (time: string) =>
   `(round(extract(epoch FROM ${time}) * 1000000)::bigint * 0.001)`
 export const timeAt = (ms: string) =>
   `'epoch'::timestamptz + round(${ms}::numeric * 1000)::bigint * interval '1 us'`
@@ -352,7 +352,7 @@ export interface NewBlockedJob
     Pick<ScannedJob, 'key' | 'tags' | 'traceId'> {
   /** The reference to the job that will wait for this one. */
   readonly parent?: string | undefined
-  /** The run of a relay, or the original of a fork. See `descendantPart`. */
+  /** The run of a relay. See `descendantPart`. */
   readonly ancestor?: string | undefined
 }
 
@@ -393,13 +393,6 @@ export const insertFork = statement<
     INSERT INTO mpreg.job_part (queue, job, name, value)
     SELECT job.queue, job.name, part.name, part.value
     FROM job, unnest(@names::text[], @values::text[]) AS part (name, value)
-  ), link AS (
-    INSERT INTO mpreg.job_part (queue, job, name, value)
-    SELECT queue, name, ${LINK}, @after FROM mpreg.job original
-    WHERE EXISTS (SELECT FROM job) AND queue = @queue AND name = @ancestor
-      AND (tags IS NULL OR tags <@ @tags::jsonb)
-    FOR SHARE
-    ON CONFLICT DO NOTHING
   )
   SELECT name FROM job`)
 

@@ -196,8 +196,8 @@ export class PostgresQueueTables {
   }
 
   /** Resolves with false if there is no such schedule. */
-  unschedule(queue: number, name: string): Promise<boolean> {
-    return isOne(queues.deleteSchedule(this.#query, { queue, name }))
+  unschedule(queue: number, name: string, body?: string): Promise<boolean> {
+    return isOne(queues.deleteSchedule(this.#query, { queue, name, body }))
   }
 
   /**

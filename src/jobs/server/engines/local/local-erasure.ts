@@ -4,7 +4,8 @@ import { RawJson } from '../../../../core/wire/index.ts'
 import { hasEnded, JOB_PARTS } from '../../../storage/index.ts'
 import {
   ERASED_ID_SECONDS,
-  ERASED_RELAY_SECONDS,
+  FENCE_SECONDS,
+  PAST_TOMBSTONE,
   type QueueMessage,
   type QueueSendOptions,
 } from '../../../wire/index.ts'
@@ -51,24 +52,22 @@ export class LocalErasure implements ErasureStore {
     this.#parts = parts
   }
 
-  async fenceRelays(relays: readonly string[]): Promise<void> {
-    for (const id of relays) this.#state.addTombstone(id, ERASED_RELAY_SECONDS * 1000)
+  async fence(names: readonly string[]): Promise<void> {
+    for (const name of names) this.#state.addTombstone(name, FENCE_SECONDS * 1000)
     await this.#state.journal?.written()
   }
 
   async current(id: string) {
-    const [job, [replaced], [scheduled]] = await Promise.all([
-      this.jobs.stored(id),
-      this.jobs.parts(id, JOB_PARTS.replaced, ''),
+    const [job, [scheduled]] = await Promise.all([
+      this.jobs.instance(id),
       this.jobs.parts(id, JOB_PARTS.scheduled, ''),
     ])
     if (job === undefined) return undefined
-    const beganMs = Number(replaced?.value ?? job.submittedMs)
     // Release 0.6.0 stores a tick without the part.
     const scheduledMs = scheduled
       ? Number(scheduled.value)
       : scheduledMsOf(job.message?.options ?? {})
-    return { ...job, beganMs, givenMs: givenMsOf(beganMs, scheduledMs) }
+    return { ...job, givenMs: givenMsOf(job.beganMs, scheduledMs) }
   }
 
   withInstance<T>({ id }: JobInstance, cancel: (jobs: LocalJobs) => Promise<T>): Promise<T> {
@@ -92,7 +91,10 @@ export class LocalErasure implements ErasureStore {
       if (latest && !hasEnded(latest)) throw new Error(`job ${id} has just been started again`)
     }
     const ids = meant.map(({ id }) => id)
-    for (const id of ids) this.#state.addTombstone(id, ERASED_ID_SECONDS * 1000)
+    for (const id of ids) {
+      this.#state.addTombstone(id, ERASED_ID_SECONDS * 1000)
+      this.#state.addTombstone(PAST_TOMBSTONE + id, (ERASED_ID_SECONDS + FENCE_SECONDS) * 1000)
+    }
     const contents = meant.flatMap(({ job }) => job?.message ?? [])
     this.#forgetFingerprints(
       ids,

@@ -4,7 +4,7 @@ import type {
   ErasedMessages,
   ErasureStore,
   JobInstance,
-  NamedOptions,
+  SeenSchedule,
   TagSelection,
 } from '../../front/erasure-store.ts'
 import type { CancellingStore } from '../../front/jobs/job-store.ts'
@@ -25,8 +25,8 @@ export class PostgresErasure implements ErasureStore {
     this.#rows = rows
   }
 
-  fenceRelays(relays: readonly string[]): Promise<void> {
-    return this.#rows.store.erasure.fenceRelays(this.#rows.number, relays)
+  fence(names: readonly string[]): Promise<void> {
+    return this.#rows.store.erasure.fence(this.#rows.number, names)
   }
 
   async current(id: string) {
@@ -71,9 +71,9 @@ export class PostgresErasure implements ErasureStore {
     return erased
   }
 
-  async schedules(): Promise<NamedOptions[]> {
+  async schedules(): Promise<SeenSchedule[]> {
     const all = await this.#rows.store.erasure.schedules(this.#rows.number)
-    return all.map(({ body, name }) => ({ name, options: JSON.parse(body).options ?? {} }))
+    return all.map(({ body, name }) => ({ body, name, options: JSON.parse(body).options ?? {} }))
   }
 
   /** Returns the rows that an earlier schedule has sent since an interrupted erasure began. */

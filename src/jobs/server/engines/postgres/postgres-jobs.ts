@@ -188,7 +188,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     const problem = this.blockProblem(job)
     if (problem !== undefined) return { isNew: false, problem }
     const { options } = job
-    const ancestor = descendantPart(id, job, history)?.id
+    const ancestor = descendantPart(id, job)?.id
     const row = {
       ...textsOf(job),
       tags: tagsIn(options.headers ?? undefined),

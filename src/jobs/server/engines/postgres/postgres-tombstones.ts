@@ -2,7 +2,12 @@
  * What a new job needs, because the database refuses erased jobs and the children of erased runs.
  */
 import { storableText } from '../../../../core/storage/index.ts'
-import { ERASED_REFUSAL, JOB_WAITER_HEADER, type QueueSendOptions } from '../../../wire/index.ts'
+import {
+  ERASED_REFUSAL,
+  JOB_WAITER_HEADER,
+  LATE_FORK_REFUSAL,
+  type QueueSendOptions,
+} from '../../../wire/index.ts'
 import type { BlockAnswer } from '../../front/jobs/job-store.ts'
 
 /** Returns the value of the column `parent`. */
@@ -16,7 +21,8 @@ export async function unlessErased(blocking: Promise<boolean>): Promise<BlockAns
   try {
     return { isNew: await blocking }
   } catch (error) {
-    if (!String(error).includes(ERASED_REFUSAL)) throw error
-    return { isNew: false, problem: ERASED_REFUSAL }
+    const problem = [ERASED_REFUSAL, LATE_FORK_REFUSAL].find((text) => String(error).includes(text))
+    if (problem === undefined) throw error
+    return { isNew: false, problem }
   }
 }

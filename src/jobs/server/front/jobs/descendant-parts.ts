@@ -6,22 +6,18 @@
 
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import {
-  hasTags,
   JOB_RELAY_HEADER,
   JOB_RELAY_PREFIX,
   type JobReference,
+  RELAY_ID,
   type StepRecord,
-  tagsIn,
 } from '../../../wire/index.ts'
-import type { JobStore } from './job-store.ts'
 import type { BlockedJob, CopiedHistory } from './stored-job.ts'
-
-const RELAY = /mpreg-relay\/\w+/
 
 /**
  * Returns the part that a new blocked job gives to its ancestor. Another customer's run may have
  * taken that id by now. A relay therefore only corrects a part from {@link plannedParts}, and a
- * fork is listed only if it has all tags of the run.
+ * fork is refused.
  */
 export function descendantPart(
   id: string,
@@ -47,21 +43,6 @@ export function plannedParts(records: readonly StepRecord[]): JobPart[] {
   )
 }
 
-/**
- * Returns whether a run with other tags has replaced the run of a relay. It must not get the
- * outcome, because an erasure of the earlier tags would not find it there.
- */
-export async function hasChangedHands(
-  jobs: JobStore,
-  run: string,
-  { options }: BlockedJob,
-): Promise<boolean> {
-  const earlier = tagsIn(options.headers ?? undefined)
-  if (earlier === undefined) return false
-  const { tags = earlier } = (await jobs.stored(run)) ?? {}
-  return !hasTags(tags, earlier)
-}
-
 /** Reads such a part of a run in this queue. A fork has no relay. */
 export function descendantIn(
   queue: string,
@@ -79,5 +60,5 @@ export function originalIn(list = '[]'): string | undefined {
 
 /** Returns the relay that the text of a waiter names. */
 export function relayIn(waiter: string | undefined): string | undefined {
-  return RELAY.exec(waiter ?? '')?.[0]
+  return RELAY_ID.exec(waiter ?? '')?.[0]
 }

@@ -44,7 +44,8 @@ export interface SignalStore {
   readonly outbox?: StartOutbox | undefined
   /**
    * Adds a signal, and resumes the job if it is suspended. A run that is being cancelled takes no
-   * signal with `start`, because that is meant for the next run.
+   * signal with `start`, because that is meant for the next run. For a relay, a later run with
+   * the same id counts as unknown, unless it has taken over the descendants of the relay's run.
    * @param caller The work that sends it, for the measurements.
    */
   add(id: string, signal: NewJobSignal, origin: SignalOrigin, caller?: string): Promise<Signalled>

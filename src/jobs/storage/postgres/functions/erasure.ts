@@ -1,15 +1,72 @@
 /**
- * Keeps erased jobs from coming back, whichever release writes.
- * The trigger runs only for blocked jobs and for the children of runs. Any other job with an id
- * meets its tombstone as a repeat key, which its insert checks anyway.
+ * Keeps erased jobs from coming back, whichever release writes. The trigger runs only for blocked
+ * jobs, the children of runs, ticks and the runs of events. Any other job with an id meets its
+ * tombstone as a repeat key, which its insert checks anyway.
  */
-import { ERASED_REFUSAL, JOB_RELAY_PREFIX } from '../../../wire/index.ts'
+
+import {
+  ERASED_REFUSAL,
+  FENCE_SECONDS,
+  FORK_FENCE,
+  LATE_FORK_REFUSAL,
+  PAST_TOMBSTONE,
+  RELAY_ID,
+  STEP_START,
+} from '../../../wire/index.ts'
+import { JOB_PARTS } from '../../job-table.ts'
+import { milliseconds } from '../job-statements.ts'
 import { APPLIES_EVENTS, IS_OLDER_WRITER } from '../life-cycle.ts'
+import { leadingId } from './fragments.ts'
 
 /** With this lock, either a new job sees its tombstone, or the erasure then sees the job. */
 export const TOMBSTONE_LOCK = "hashtext('mpreg tombstones')"
 
+/** When the tombstone with this name ends, or null. */
+const endOf = (queue: string, name: string): string =>
+  `(SELECT ends FROM mpreg.fingerprint WHERE queue = ${queue} AND text = ('erased ' || ${name}) COLLATE "default")`
+
+/** Whether the id was refused at this time or later. The time is in Unix milliseconds, or null. */
+export const wasRefusedAt = (queue: string, id: string, atMs: string): string => `(
+    ${atMs} IS NOT NULL AND (${endOf(queue, `'${PAST_TOMBSTONE}' || ${id}`)}
+      > greatest(now(), to_timestamp(${atMs} / 1000 + ${FENCE_SECONDS}))) IS TRUE)`
+
 export const ERASURE_FUNCTIONS = `
+CREATE OR REPLACE FUNCTION mpreg.refuse_erased() RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+  RAISE '${ERASED_REFUSAL}';
+END $$;
+
+CREATE OR REPLACE FUNCTION mpreg.is_in_steps(of_queue integer, run text, wanted text) RETURNS boolean
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM mpreg.job_part
+    WHERE queue = of_queue AND job = run AND name >= 'step/' AND name < 'step0' AND strpos(value, wanted) > 0);
+END $$;
+
+-- Lists a fork under its original, or refuses it if no erasure of that run would find it.
+CREATE OR REPLACE FUNCTION mpreg.link_fork(of_queue integer, fork text) RETURNS void
+  LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+  list text := (SELECT value FROM mpreg.job_part WHERE queue = of_queue AND job = fork AND name = 'step/00000000');
+  original text := ${leadingId(`substring(list FROM '.*"fork_of":[{]"job_id":(.*)')`)};
+  began_ms bigint;
+BEGIN
+  IF original IS NULL THEN
+    RETURN;
+  END IF;
+  SELECT floor(${milliseconds('submitted')}) INTO began_ms
+  FROM mpreg.job WHERE queue = of_queue AND name = original FOR SHARE;
+  IF NOT mpreg.is_in_steps(of_queue, original, coalesce(substring(list FROM '${STEP_START.source}'), ''))
+    OR ${endOf('of_queue', `'${FORK_FENCE}' || original || chr(9) || began_ms`)} > now()
+  THEN
+    RAISE '${LATE_FORK_REFUSAL}';
+  END IF;
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  VALUES (of_queue, original, '${JOB_PARTS.descendant}' || fork, '[]')
+  ON CONFLICT DO NOTHING;
+END $$;
+
 CREATE OR REPLACE FUNCTION mpreg.job_was_added() RETURNS trigger LANGUAGE plpgsql
 SET enable_seqscan = off AS $$
 DECLARE
@@ -19,12 +76,15 @@ BEGIN
   IF NEW.state = 'blocked' AND ${IS_OLDER_WRITER} THEN
     parent := mpreg.older_job_blocked(NEW);
   END IF;
-  IF EXISTS (
-    SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${JOB_RELAY_PREFIX}[0-9A-Za-z_]+')]) id
-    WHERE (SELECT ends FROM mpreg.fingerprint WHERE queue = NEW.queue AND text = 'erased ' || id COLLATE "default") > now())
+  IF NEW.after = '[]' THEN
+    PERFORM mpreg.link_fork(NEW.queue, NEW.name COLLATE "default");
+  END IF;
+  IF ${wasRefusedAt('NEW.queue', 'NEW.name', 'NEW.scheduled_ms')} OR EXISTS (
+    SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${RELAY_ID.source}')]) id
+    WHERE ${endOf('NEW.queue', 'id')} > now())
   THEN
     IF NEW.state = 'blocked' THEN
-      RAISE '${ERASED_REFUSAL}';
+      PERFORM mpreg.refuse_erased();
     END IF;
     -- An error would also fail the other messages of this statement.
     DELETE FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND ${APPLIES_EVENTS};
@@ -36,5 +96,6 @@ END $$;
 -- Triggers run in the order of their names, and this one must follow job_tags_added.
 DROP TRIGGER IF EXISTS job_was_added ON mpreg.job;
 CREATE TRIGGER job_was_added AFTER INSERT ON mpreg.job FOR EACH ROW
-  WHEN (NEW.after IS NOT NULL OR NEW.parent IS NOT NULL) EXECUTE FUNCTION mpreg.job_was_added();
+  WHEN (NEW.after IS NOT NULL OR NEW.parent IS NOT NULL OR NEW.scheduled_ms IS NOT NULL)
+  EXECUTE FUNCTION mpreg.job_was_added();
 `

@@ -60,3 +60,7 @@ export const DEADLINE = `CASE WHEN m.job_facts ? 'timeoutMs' THEN (
 
 /** Whether a row of `mpreg.pending_signal` comes from `startOrSignal`. */
 export const IS_START = "prepared->'run' IS NOT NULL"
+
+/** The id with which a JSON text begins. An id has only visible ASCII characters. */
+export const leadingId = (text: string): string =>
+  String.raw`substring(${text} FROM $re$^"(?:[^"\\]|\\["\\])*"$re$)::json #>> '{}'`

@@ -31,7 +31,7 @@ import {
   REFUSE_OLDER_WRITER,
   reasonCodeOf,
 } from '../older-rows.ts'
-import { BY_LOOKUP, DELIVERED_AT } from './fragments.ts'
+import { BY_LOOKUP, DELIVERED_AT, leadingId } from './fragments.ts'
 
 /** The delivery that an update has ended or extended. */
 const DELIVERY = `(
@@ -211,10 +211,6 @@ CREATE TRIGGER job_deleted AFTER DELETE ON mpreg.message REFERENCING OLD TABLE A
 /** The text after a member's name in the message of the blocked job `j`, or an empty text. */
 const afterMember = (name: string): string => `split_part(j.message, '"${name}":', 2)`
 
-/** The id with which a JSON text begins. An id has only visible ASCII characters. */
-const leadingId = (text: string): string =>
-  String.raw`substring(${text} FROM $re$^"(?:[^"\\]|\\["\\])*"$re$)::json #>> '{}'`
-
 /** These releases do not list the descendants of a run, which an erasure needs. */
 export const OLDER_DESCENDANT_FUNCTIONS = `
 -- Another run may have taken the id, so a step must name the relay. That is usually the latest one.
@@ -230,20 +226,12 @@ BEGIN
   ON CONFLICT (queue, job, name) DO UPDATE SET value = excluded.value;
 END $$;
 
--- Lists a relay or a fork under its run. It returns the text that begins with the job's waiter.
+-- Lists a relay under its run. It returns the text that begins with the job's waiter.
 CREATE OR REPLACE FUNCTION mpreg.older_job_blocked(j mpreg.job) RETURNS text
   LANGUAGE plpgsql SET enable_seqscan = off AS $$
 BEGIN
   IF starts_with(j.name, '${JOB_RELAY_PREFIX}') THEN
     PERFORM mpreg.link_older_plan(j.queue, ${leadingId(afterMember(JOB_RELAY_HEADER))}, j.name COLLATE "default", j.after);
-  ELSIF ${afterMember('x-mpreg-run-fork')} <> '' THEN
-    INSERT INTO mpreg.job_part (queue, job, name, value)
-    SELECT queue, name, '${JOB_PARTS.descendant}' || j.name, j.after FROM mpreg.job
-    WHERE queue = j.queue AND name = (
-      SELECT ${leadingId(`split_part(value, '"fork_of":{"job_id":', 2)`)}
-      FROM mpreg.job_part WHERE queue = j.queue AND job = j.name AND name = 'step/00000000')
-    FOR KEY SHARE
-    ON CONFLICT DO NOTHING;
   END IF;
   RETURN ${afterMember(JOB_WAITER_HEADER)};
 END $$;

@@ -1,6 +1,6 @@
 /** The functions that give signals to runs, also from the transactions of applications. */
 
-import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID } from '../../../wire/index.ts'
+import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID, RELAY_ID } from '../../../wire/index.ts'
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 import { isEncrypted, keyIdIn, REFUSE_OLDER_WRITER } from '../older-rows.ts'
@@ -47,6 +47,17 @@ BEGIN
     ELSE 'stored' END;
   IF outcome <> 'stored' THEN
     RETURN;
+  END IF;
+  -- This is the outcome of a relay, and another customer's run may have taken the id.
+  -- Older releases name a relay only in a step.
+  IF origin = 'node' AND signal_name ~ '^"${RELAY_ID.source}"$' THEN
+    PERFORM FROM mpreg.job_part
+    WHERE queue = of_queue AND job = job_id AND name = '${JOB_PARTS.descendant}' || btrim(signal_name, '"');
+    IF NOT FOUND AND NOT mpreg.is_in_steps(of_queue, job_id, signal_name) THEN
+      outcome := 'refused';
+      state := 'unknown';
+      RETURN;
+    END IF;
   END IF;
   -- Workers order signals by their times, so a signal is never older than the one before it.
   IF sent_at IS NOT NULL THEN

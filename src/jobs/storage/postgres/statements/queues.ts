@@ -148,9 +148,13 @@ export const upsertSchedule = statement<PostgresSchedule & { queue: number }>(`
   SET due = CASE WHEN @keepsDue::boolean THEN s.due ELSE excluded.due END, body = excluded.body
   WHERE s.body <> excluded.body`)
 
-export const deleteSchedule = statement<{ queue: number; name: string }>(`
+export const deleteSchedule = statement<{
+  queue: number
+  name: string
+  body?: string | undefined
+}>(`
   DELETE FROM mpreg.schedule
-  WHERE queue = @queue AND name = @name
+  WHERE queue = @queue AND name = @name AND body = coalesce(@body::text, body)
   RETURNING name`)
 
 /** While a schedule is paused, the trigger `schedule_held` overrides its due time. */

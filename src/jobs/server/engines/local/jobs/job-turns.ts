@@ -83,6 +83,11 @@ export class JobTurns {
     return jobs.archive.table.jobParts(name, id, prefix, afterName)
   }
 
+  /** Returns whether the stored records of a run contain this text. */
+  async isInSteps(id: string, text: string): Promise<boolean> {
+    return (await this.allParts(id, JOB_PARTS.step)).some(({ value }) => value.includes(text))
+  }
+
   async allParts(id: string, prefix: string): Promise<JobPart[]> {
     const { jobs, name } = this.#state
     const all = [...(await this.parts(id, prefix))]

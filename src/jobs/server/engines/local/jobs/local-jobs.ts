@@ -13,16 +13,18 @@ import {
   waitOf,
 } from '../../../../storage/index.ts'
 import {
-  hasTags,
+  forkFence,
   type JobReference,
   type JobReport,
   type JobState,
   type JobsSummary,
+  LATE_FORK_REFUSAL,
   referenceText,
+  STEP_START,
   type Tags,
-  tagsIn,
   tagsOfTerms,
 } from '../../../../wire/index.ts'
+import type { JobInstance } from '../../../front/erasure-store.ts'
 import { descendantPart } from '../../../front/jobs/descendant-parts.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
@@ -204,15 +206,26 @@ export class LocalJobs implements JobStore, JobMessages {
     if (letter !== undefined) this.#state.journal?.record(['forget', letter])
   }
 
+  /** Returns the job that has this id now. A run that replaces another keeps its `submittedMs`. */
+  async instance(id: string): Promise<(StoredJob & JobInstance) | undefined> {
+    const [job, [replaced]] = await Promise.all([
+      this.stored(id),
+      this.parts(id, JOB_PARTS.replaced, ''),
+    ])
+    return job && { ...job, beganMs: Number(replaced?.value ?? job.submittedMs) }
+  }
+
   block(id: string, job: BlockedJob, history?: CopiedHistory): Promise<BlockAnswer> {
     const link = descendantPart(id, job, history)
     if (link === undefined) return this.#block(id, job, history)
     const change = ['jobPart', link.id, link.name, link.value] as const
     if (history === undefined) return this.#block(id, job, history, [...change, 'existing'])
     return this.#records.archive.pin([link.id], async () => {
-      const { tags = {} } = (await this.stored(link.id)) ?? {}
-      const isOwn = hasTags(tagsIn(job.options.headers ?? undefined), tags)
-      return this.#block(id, job, history, isOwn ? change : undefined)
+      const [start = ''] = STEP_START.exec(history.parts[0]?.value ?? '') ?? []
+      const original = await this.instance(link.id)
+      if (original === undefined || !(await this.#turns.isInSteps(link.id, start)))
+        return { isNew: false, problem: LATE_FORK_REFUSAL }
+      return this.#block(id, job, history, change, forkFence(original))
     })
   }
 
@@ -221,6 +234,7 @@ export class LocalJobs implements JobStore, JobMessages {
     job: BlockedJob,
     history: CopiedHistory | undefined,
     link?: JobChange,
+    fence?: string,
   ): Promise<BlockAnswer> {
     const records = this.#records
     const [known] = await this.#rows([id])
@@ -228,6 +242,7 @@ export class LocalJobs implements JobStore, JobMessages {
       await this.reports([id])
       return { isNew: false }
     }
+    if (this.#state.tombstones.has(fence)) return { isNew: false, problem: LATE_FORK_REFUSAL }
     const problem =
       this.#state.tombstones.refusalOf(id, job.options)?.text ??
       this.#state.blockProblem(records.blocked.size, job)

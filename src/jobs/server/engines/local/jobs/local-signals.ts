@@ -1,4 +1,5 @@
 /** The signals of jobs in a queue that one node has. */
+
 import { copiedText } from '../../../../../core/base/index.ts'
 import {
   JOB_PARTS,
@@ -11,12 +12,14 @@ import {
 } from '../../../../storage/index.ts'
 import {
   type Closing,
+  ERASED_REFUSAL,
   GENERATED_SIGNAL_ID,
   hasTags,
   type JobState,
   type Tags,
   tagsIn,
 } from '../../../../wire/index.ts'
+import { relayIn } from '../../../front/jobs/descendant-parts.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import {
@@ -52,10 +55,11 @@ export class LocalSignals implements SignalStore {
     const [records, turns] = [this.#records, this.#turns]
     const runs = origin !== 'node' ? observer?.meters?.runs : undefined
     return turns.inTurn(id, async () => {
-      const [count, [repeated], waits] = await Promise.all([
+      const [count, [repeated], waits, isMeant] = await Promise.all([
         turns.signalCount(id),
         turns.parts(id, keyPart(signal)),
         runs && turns.parts(id, JOB_PARTS.wait),
+        origin !== 'node' || this.#isMeantFor(id, signal),
       ])
       const job = await turns.row(id)
       if (turns.isMoving(job)) throw new JobMovingError(name, id)
@@ -64,6 +68,8 @@ export class LocalSignals implements SignalStore {
       if (repeated !== undefined) return { outcome: 'repeated', state }
       const outcome = SIGNAL_OUTCOMES[stage][origin]
       if (job === undefined || outcome !== 'stored') return { outcome, state }
+      if (!isMeant || this.#state.tombstones.wasRefusedAt(id, signal.asOfMs))
+        return { outcome: 'refused', state: 'unknown' }
       if (signal.start !== undefined && records.slots?.isCancelling(id))
         return { outcome: 'ending', state }
       if (count >= SIGNALS_MAX[origin]) return { outcome: 'full', state }
@@ -74,6 +80,15 @@ export class LocalSignals implements SignalStore {
       runs?.signalled(name, signal.name, waitOf(job, waits?.[0]?.value), caller)
       return { outcome, state }
     })
+  }
+
+  /**
+   * Older releases name a relay only in a step.
+   */
+  async #isMeantFor(id: string, { name }: NewJobSignal): Promise<boolean> {
+    if (relayIn(name) !== name) return true
+    const [link] = await this.#turns.parts(id, JOB_PARTS.descendant + name)
+    return link !== undefined || this.#turns.isInSteps(id, JSON.stringify(name))
   }
 
   close(claim: StepClaim, signalsSeen: number): Promise<Closing> {
@@ -95,7 +110,7 @@ export class LocalSignals implements SignalStore {
     signal: NewJobSignal,
     ended?: Predecessor,
   ): Promise<BlockAnswer> {
-    const { deadLetters, journal, messages, name } = this.#state
+    const { journal, name } = this.#state
     const [records, turns] = [this.#records, this.#turns]
     return turns.inTurn(id, async () => {
       const keys = await turns.allParts(id, JOB_PARTS.signalKey)
@@ -104,10 +119,8 @@ export class LocalSignals implements SignalStore {
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
       const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
       const isRepeated = keys.some((key) => key.name === keyPart(signal))
-      const isInUse =
-        messages.get(id) !== undefined || deadLetters.isReserved(id) || records.archive.isPinned(id)
-      if (!isSame || isRepeated || isInUse) return { isNew: false }
-      const problem = this.#state.blockProblem(records.blocked.size, job)
+      if (!isSame || isRepeated || this.#isInUse(id)) return { isNew: false }
+      const problem = this.#problemOf(id, job, signal)
       if (problem !== undefined) return { isNew: false, problem }
       const kept = changesTags(ended?.job.tags, job)
         ? KEPT_BY_NEW_RUN
@@ -135,6 +148,16 @@ export class LocalSignals implements SignalStore {
       await journal?.written()
       return { isNew: true }
     })
+  }
+
+  #problemOf(id: string, job: BlockedJob, { asOfMs }: NewJobSignal): string | undefined {
+    if (this.#state.tombstones.wasRefusedAt(id, asOfMs)) return ERASED_REFUSAL
+    return this.#state.blockProblem(this.#records.blocked.size, job)
+  }
+
+  #isInUse(id: string): boolean {
+    const { deadLetters, jobs, messages } = this.#state
+    return messages.get(id) !== undefined || deadLetters.isReserved(id) || jobs.archive.isPinned(id)
   }
 
   followEnded(listener: (id: string) => void): void {
