@@ -14,7 +14,7 @@ export interface ArchivedWork {
   readonly archive: {
     open(keys: Keys): Promise<void>
     add(replicaId: string, keys: Keys): Promise<void>
-    readWorkers(pairs: PostgresStorage['workerHistory']): Promise<void>
+    readWorkers(pairs: NonNullable<PostgresStorage['workerHistory']>): Promise<void>
     close(): void
   }
   forgetOwn(): void
@@ -64,7 +64,7 @@ export class EndedReplicas {
         await table.forget(replica)
         this.#log.info(`replica removed from the registry id=${replica.urls[0] ?? replica.id}`)
       }
-      await archive?.readWorkers(workerHistory)
+      if (workerHistory) await archive?.readWorkers(workerHistory)
     } catch (error) {
       if (this.#log.debugOn) this.#log.debug(`ended replicas remain: ${errorLine(error)}`)
     } finally {

@@ -963,7 +963,10 @@ export const settingFields = {
 }
 
 /** The settings that a node runs with. They are complete, validated and normalised. */
-export interface Settings extends Resolved<typeof settingFields> {}
+export interface Settings extends Resolved<Omit<typeof settingFields, 'withholdErrorMessages'>> {
+  /** A node always has this member. It is optional so that test doubles do not need it. */
+  readonly withholdErrorMessages?: boolean | null | undefined
+}
 
 /**
  * The settings that an application passes to create a node. Every setting is optional. Undefined

@@ -93,7 +93,7 @@ export interface PostgresStorage extends StateStorage {
   readonly settings: SettingTable
   readonly statistics: DatabaseStatistics
   /** The measurements of the cluster's workers that are no nodes. */
-  readonly workerHistory: SharedPairs
+  readonly workerHistory?: SharedPairs | undefined
   /** Sets the id by which other nodes know this node. */
   identify(nodeId: string): void
   /** Returns how many connections the node has needed in the last seconds. */

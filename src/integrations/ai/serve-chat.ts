@@ -1,6 +1,7 @@
 /** Defines the workflow of a chat, and the functions that a browser calls. */
 
 import type { ToolSet } from 'ai'
+import type { WorkflowWorker } from '../../client.ts'
 import { defaultFlagsOf, type User } from '../../core/base/index.ts'
 import type { Call } from '../../core/rpc/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
@@ -28,13 +29,19 @@ const CONCURRENCY = 200
 export function serveChat<Tools extends ToolSet = ToolSet>(
   node: Pick<Node, 'untyped'>,
   options: ChatOptions<Tools>,
-): ChatWorker {
+): ChatWorker
+/** A mock of this function takes its type from the last overload, which therefore never grows. */
+export function serveChat<Tools extends ToolSet = ToolSet>(
+  node: Pick<Node, 'untyped'>,
+  options: ChatOptions<Tools>,
+): WorkflowWorker
+export function serveChat(node: Pick<Node, 'untyped'>, options: object): ChatWorker {
   checkSdkVersion()
   if (typeof node?.untyped?.register !== 'function')
     throw new InvalidOptionError(
       'serveChat needs a node, because browsers call its functions. On a serverless host, call it in the setup of createNextNode',
     )
-  return serve(node.untyped, options as unknown as ChatOptions)
+  return serve(node.untyped, options as ChatOptions)
 }
 
 function serve(node: Node, options: ChatOptions): ChatWorker {

@@ -37,6 +37,7 @@ export interface LocalQueueStorage extends Storage {
 }
 
 export interface PostgresQueueStorage extends PostgresStorage {
+  readonly workerHistory: NonNullable<PostgresStorage['workerHistory']>
   readonly shared: PostgresQueueStore
   /** The queues that existed when the storage was opened. */
   readonly found: readonly PostgresQueueState[]
