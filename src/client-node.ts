@@ -37,6 +37,7 @@ export * from './client.ts'
 export { setAttribute } from './core/base/index.ts'
 export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
+export { isEncryptionError } from './jobs/client/is-encryption-error.ts'
 export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 
 let network: SocketNetwork | undefined

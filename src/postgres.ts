@@ -26,6 +26,7 @@ export {
 export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
 export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
+export { isEncryptionError } from './jobs/client/is-encryption-error.ts'
 export {
   JobCancelledError,
   JobError,

@@ -59,6 +59,16 @@ export class EncryptionError extends MpregError {
   }
 }
 
+/** An {@link EncryptionError} of which a job's report has only the name and the message. */
+export class ReportedEncryptionError extends MpregError {
+  override readonly name = 'EncryptionError'
+  readonly code = 'encryption_failed'
+
+  constructor(line: string) {
+    super(line.replace(/^EncryptionError: /, ''))
+  }
+}
+
 export function keyIdIn(ciphertext: string): string {
   if (!ciphertext.startsWith(CIPHERTEXT_START)) return ''
   const start = CIPHERTEXT_START.length

@@ -56,7 +56,10 @@ export async function askRun(
       throw new OperationRefusedError(problemText('node is too old', request), {
         cause: error,
       })
-    if (!mayPass(error) || thrownClassOf(error) === 'QueueNotFoundError') throw error
+    const thrown = thrownClassOf(error)
+    if (!mayPass(error) || thrown === 'QueueNotFoundError') throw error
+    // A run that may have the request can still handle it, so its caller goes on waiting.
+    if (thrown === 'EncryptionError' && !isSent && !cause) throw error
     cause = error
     return { outcome: 'unsent' }
   }

@@ -127,6 +127,20 @@ it.each(['tags', 'id'])(
   },
 )
 
+it('a request that its run already has is answered when the key is back', async () => {
+  const { fabric, node, pause, vault } = await setUp()
+  const work = () => pause(70_000).then(() => 'done')
+  const worker = node.workflow('ask', (run) => run.answer('go', () => run.step('work', work)))
+  await fabric.settle(worker.ready)
+  const run = await fabric.settle(node.workflows.start('ask', null, ACME))
+  const asked = run.request('go', 1, { timeoutMs: 400_000 })
+  await fabric.advance(1_000)
+  vault.fault = FAULTS.lacks
+  await fabric.advance(120_000)
+  vault.fault = undefined
+  expect(await fabric.settle(asked, 300_000)).toBe('done')
+})
+
 it('a send that waits for its key is not overtaken', async () => {
   const { fabric, node } = await setUp()
   await fabric.settle(node.declareQueue('line'))

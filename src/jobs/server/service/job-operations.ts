@@ -11,6 +11,7 @@ import {
   JOBS_PER_CALL_MAX,
   type JobReference,
   type QueueInput,
+  ReportedEncryptionError,
 } from '../../wire/index.ts'
 import { checkMessageId, isMessageId } from '../front/config.ts'
 import { measuredSend } from '../front/counts/measured-sends.ts'
@@ -170,7 +171,7 @@ function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       const reports = await jobs.search.status(queueName, isLocal, call, request)
       // A call about several jobs must still report the others.
       const unreadable = ids.length === 1 && !isLocal && reports[0]?.unreadable
-      if (unreadable) throw Object.assign(new Error(unreadable), { name: 'EncryptionError' })
+      if (unreadable) throw new ReportedEncryptionError(unreadable)
       // In the answer to a wait, an end that the caller has seen says that no node could wait.
       return isLocal || waitSeconds > 0
         ? reports

@@ -118,7 +118,7 @@ export class QueueEncryption {
     const refusal = this.refusalOf(id, { result, message: (await jobs.stored(id))?.message })
     if (refusal === undefined) return report
     // Release 0.6.0 ignores `unreadable`, and must not take a ciphertext for the outcome.
-    return { ...jobReport(id, 'waiting'), unreadable: refusal.message }
+    return { ...jobReport(id, 'waiting'), unreadable: String(refusal) }
   }
 }
 
