@@ -3,7 +3,7 @@ import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { QueueEntry } from '../../../core/wire/index.ts'
 import { UnavailableQueues } from './unavailable-queues.ts'
 
-it('remembers a queue in memory for ten minutes after its node was lost, and one in storage for longer', async () => {
+function setUp() {
   const env = createVirtualEnv({ seed: 1 })
   const absent = new UnavailableQueues({
     env,
@@ -15,6 +15,18 @@ it('remembers a queue in memory for ten minutes after its node was lost, and one
     },
     storage: () => undefined,
   })
+  return { absent, env }
+}
+
+it('accepts the report of a node whose queues have not joined the fabric', () => {
+  const { absent } = setUp()
+  absent.learn({ storage_id: null })
+  expect(absent.report()).toEqual({ absent: [], deleted: [] })
+  absent.close()
+})
+
+it('remembers a queue in memory for ten minutes after its node was lost, and one in storage for longer', async () => {
+  const { absent, env } = setUp()
   const entry = (queue_name: string, metadata: QueueEntry['metadata']) =>
     ({ cluster_id: 'c', node_id: 'ws://lost:1', queue_name, metadata }) as QueueEntry
   const gone_ms = env.clock.wall() * 1000

@@ -232,8 +232,11 @@ export class UnavailableQueues {
     return { absent, deleted: [...this.#deleted] }
   }
 
-  /** Merges the report of another node. */
-  learn({ absent, deleted, storage_id }: UnavailableReport, from?: string): void {
+  /** Merges the report of another node. It has no lists until that node's queues have joined. */
+  learn(
+    { absent = [], deleted = [], storage_id }: Partial<UnavailableReport>,
+    from?: string,
+  ): void {
     const { clusterId, fabric } = this.#deps
     if (from !== undefined && storage_id !== undefined) this.#replaced.seen(from, storage_id)
     for (const [claim, ms] of deleted) this.#noteDeleted(claim, ms)
