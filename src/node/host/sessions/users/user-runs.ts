@@ -69,7 +69,8 @@ export async function answerRunList(
   const limited = users.rateRefusal(login, login.limits.requestsPerSecond / LISTS_PER_SECOND)
   if (limited !== undefined) throw refusal(RPC_CODES.rateLimited, limited)
   const found = await new UserRunSearch(deps, asker, query).newest()
-  // The right to follow a run does not include its tags, or the details of its error.
+  // Like a status, a row has no tags and no details of its error. Tags are not secret, though: the
+  // user may filter by any of them.
   const runs = found.map((run) => ({
     ...run,
     tags: {},
