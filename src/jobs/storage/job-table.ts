@@ -249,13 +249,16 @@ export const REWOUND_PARTS = [
 
 /** What was read of a run. It is rewound only if all of this still holds. */
 export interface SeenRun {
-  readonly submittedMs: number
+  /** It tells the run from a later one with its id. See `JobInstance`. */
+  readonly beganMs: number
   readonly endedMs: number | undefined
   /** What {@link INTERRUPTED_NOTE}'s pattern finds in its first list, or an empty text. */
   readonly generation: string
   readonly signalCount: number
-  /** The name of the list of records that would come next. If undefined, it may have any more. */
-  readonly nextList: string | undefined
+  /** The name of the list of records that would come next. */
+  readonly nextList: string
+  /** No list from `nextList` on may contain this text. An empty text allows no further list. */
+  readonly conflictingText: string
 }
 
 export function numberedPart(prefix: string, place: number): string {

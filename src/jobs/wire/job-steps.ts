@@ -125,6 +125,8 @@ export interface StepRecord {
   /** The place of the job's signal with which the step has ended. */
   readonly signal?: number | undefined
   readonly job?: { readonly queue_name: string; readonly job_id: string } | undefined
+  /** The user whose prefix the submission adds to the id of `job`. Release 0.6.0 omits it. */
+  readonly user?: string | undefined
   /** The name of the signal that will bring the outcome of `job`. */
   readonly relay?: string | undefined
   /** Whether `job` is known to have been submitted. */

@@ -187,7 +187,14 @@ export class ChildJobStep extends OpenStep {
     const id = deps.env.random.ulid()
     const job = { queue_name: queue, job_id: options.messageId ?? id }
     const tie = isDetached ? {} : ({ is_tied: true } as const)
-    return { state: 'waiting', started_at: store.now(), job, relay: JOB_RELAY_PREFIX + id, ...tie }
+    return {
+      state: 'waiting',
+      started_at: store.now(),
+      job,
+      relay: JOB_RELAY_PREFIX + id,
+      user: options.user,
+      ...tie,
+    }
   }
 
   /**
@@ -370,8 +377,15 @@ export class ChildJobStep extends OpenStep {
 }
 
 /** What each record of a waiting step takes over from the previous one. */
-function waitingFor({ is_submitted, is_tied, job, relay, started_at }: StepChange): StepChange {
-  return { state: 'waiting', started_at, job, relay, is_tied, is_submitted }
+function waitingFor({
+  is_submitted,
+  is_tied,
+  job,
+  relay,
+  started_at,
+  user,
+}: StepChange): StepChange {
+  return { state: 'waiting', started_at, job, relay, user, is_tied, is_submitted }
 }
 
 /** Cancels a job of a run, and resolves with the state that the job then has. */

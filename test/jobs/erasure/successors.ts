@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
-import type { Node } from '../../../src/index.ts'
+import type { Node, RunContext } from '../../../src/index.ts'
 import type { Queue } from '../../../src/jobs/server/front/queue.ts'
 import { QueueRegistry } from '../../../src/jobs/server/registry/queue-registry.ts'
 import type { QueueApi } from '../../../src/jobs/server/serving/queue-api.ts'
@@ -134,6 +134,82 @@ export function successorPromises(site: () => Site): void {
     queue.erasure.eraseJobs = (jobs) => Promise.allSettled([fork()]).then(() => eraseJobs(jobs))
     await node.erase({ workflow: name, id: 'desk' })
     expect((await node.workflows.list({ workflow: name })).runs).toEqual([])
+  })
+
+  it('does not let a late fork replace a successor', async () => {
+    const { ada, api, begin, bob, define, name, node } = setUp()
+    define(name, async (run, isFirst) => [
+      await run.step('who', () => isFirst),
+      await run.waitFor('end'),
+    ])
+    const run = await begin(ada)
+    await suspended(run)
+    const { jobs } = api.get(run.queue) as Queue
+    const rewind = jobs.rewind.bind(jobs)
+    jobs.rewind = async (...given) => {
+      jobs.rewind = rewind
+      await run.cancel()
+      await suspended(await begin(bob))
+      return rewind(...given)
+    }
+    await expect(node.workflows.fork(name, 'desk', { from: 'end', replace: true })).rejects.toThrow(
+      'was erased, replaced or pruned',
+    )
+    await run.signal('end', 0)
+    expect(await run.result()).toEqual([false, 0])
+  })
+
+  it('does not let a fork reopen a run while its child cleans up', async () => {
+    const { define, eraser, name, node } = setUp()
+    const outcomes: string[] = []
+    async function replace() {
+      const fork = node.workflows.fork(name, 'desk', { from: 'child', replace: true })
+      outcomes.push(await fork.then(() => 'reopened', String))
+    }
+    const waiter = (run: RunContext) =>
+      run.waitFor('end').finally(() => run.step('clean up', replace))
+    await define(`${name}-child`, waiter, { cancellation: 'unwind' }).ready
+    define(name, (run) => run.child('child', `${name}-child`, 0, { id: 'c', detached: true }))
+    const run = await node.workflows.start(name, 0, { id: 'desk' })
+    await suspended(run)
+    await suspended(node.workflows.get(`${name}-child`, 'c'))
+    await run.cancel()
+    await eraser.erase({ workflow: name, id: 'desk' })
+    expect(outcomes).toEqual([expect.stringContaining('was erased, replaced or pruned')])
+  })
+
+  it('lets a fork replace a busy run, and cancel the child that it has begun meanwhile', async () => {
+    const { api, define, name, node } = setUp()
+    await node.declareQueue(name)
+    const gates: (() => void)[] = []
+    const gate = () => new Promise<void>((resolve) => gates.push(resolve))
+    define(
+      name,
+      async (run) => {
+        if (await run.step('is fork', () => gates.length > 0)) return
+        for (let n = 0; n < 9; n++) {
+          if (n === 4) run.job('job', name, 0).catch(() => {})
+          await run.step(`${n}`, gate)
+        }
+      },
+      { cancellation: 'unwind', onError() {} },
+    )
+    const run = await node.workflows.start(name, 0)
+    const states = async () => (await node.jobs.list(name)).jobs.map(({ state }) => state)
+    await expect.poll(() => gates, WAIT).toHaveLength(1)
+    const { jobs } = api.get(run.queue) as Queue
+    const rewind = jobs.rewind.bind(jobs)
+    jobs.rewind = async (...given) => {
+      const { length } = gates
+      gates.at(-1)?.()
+      await expect.poll(() => gates, WAIT).toHaveLength(length + 1)
+      if (length === 4) await expect.poll(states, WAIT).toEqual(['waiting'])
+      return rewind(...given)
+    }
+    await node.workflows
+      .fork(name, run.id, { from: 'is fork', replace: true })
+      .finally(() => gates.at(-1)?.())
+    expect(await states()).toEqual(['cancelled'])
   })
 
   it.each([

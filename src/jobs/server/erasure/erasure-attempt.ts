@@ -130,6 +130,7 @@ export class ErasureAttempt {
     await family.explore(roots)
     if (this.#order.request.isDryRun) return this.#preview(family)
     await this.#order.noteFound(family.members.map(({ beganMs }) => beganMs))
+    await this.#fenceForks(family)
     await this.#awaitCleanups(family)
     const unfinished = await this.#stop(family)
     await this.#order.touch(
@@ -178,6 +179,14 @@ export class ErasureAttempt {
     }
   }
 
+  /** From now on, no fork can copy one of these runs, or reopen it by taking its place. */
+  async #fenceForks(family: JobFamily): Promise<void> {
+    for (const { instances, members, queue } of byQueue(family.forkable())) {
+      await this.#queues.ask(queue, 'fence', { names: instances.map(forkFence) })
+      family.noteFenced(members)
+    }
+  }
+
   /** Cancels the family from the top down, until all of it has ended or the time is over. */
   async #awaitCleanups(family: JobFamily): Promise<void> {
     const { env, signal } = this.#deps
@@ -204,11 +213,6 @@ export class ErasureAttempt {
    */
   async #stop(family: JobFamily): Promise<Set<string>> {
     const unfinished = new Set<string>()
-    const fenced = new Map<string, number>()
-    const forkable = () =>
-      family.members.filter(
-        ({ beganMs, key, queue }) => kindOf(queue) === 'runs' && fenced.get(key) !== beganMs,
-      )
     const open = () => family.members.filter(({ stage }) => stage === 'open')
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       for (const { instances, members, queue } of byQueue(open())) {
@@ -216,17 +220,14 @@ export class ErasureAttempt {
         for (const { candidate, key } of members)
           if (cut?.includes(candidate.job_id)) unfinished.add(key)
       }
-      for (const { instances, members, queue } of byQueue(forkable())) {
-        await this.#queues.ask(queue, 'fence', { names: instances.map(forkFence) })
-        for (const { beganMs, key } of members) fenced.set(key, beganMs)
-      }
+      await this.#fenceForks(family)
       await family.explore(
         family.members.map(({ candidate }) => candidate),
         { fences: true },
       )
-      if (open().length + forkable().length === 0) return unfinished
+      if (open().length + family.forkable().length === 0) return unfinished
     }
-    const [last] = [...open(), ...forkable()]
+    const [last] = [...open(), ...family.forkable()]
     throw new Error(`job ${last?.candidate.job_id} keeps being started again; stop its sender`)
   }
 }

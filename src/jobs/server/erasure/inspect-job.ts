@@ -14,7 +14,7 @@ import {
   type Tags,
   tagsIn,
 } from '../../wire/index.ts'
-import { descendantIn, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
+import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
@@ -149,9 +149,9 @@ async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
   let place = 0
   for await (const list of numberedParts(erasure.jobs, id, JOB_PARTS.step)) {
     if (place++ === 0) original = originalIn(list)
-    for (const { at, is_submitted, job, limit, name, origin, relay } of JSON.parse(
-      list,
-    ) as StepRecord[]) {
+    for (const record of JSON.parse(list) as StepRecord[]) {
+      const { at, is_submitted, limit, name, origin, relay } = record
+      const job = jobOfStep(record)
       const planned = origin?.replacement?.abandoned.filter((one) => one.relay) ?? []
       children.push(...planned.flatMap((one) => withPossibleIds(id, one)))
       // The copied steps of a fork name the children of its original.

@@ -1,4 +1,5 @@
 /** Some jobs with all their descendants, as an erasure has found them so far. */
+import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { type JobReference, referenceText } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueLocation } from '../registry/queue-access.ts'
@@ -25,6 +26,8 @@ export class JobFamily {
   readonly #members = new Map<string, FamilyMember>()
   /** The candidates that have met their conditions. Only these tie a job to its ancestor. */
   readonly #proven = new Set<string>()
+  /** The `beganMs` of the runs whose forks are refused, by their keys. */
+  readonly #fenced = new Map<string, number>()
 
   constructor(queues: ClusterQueues, jobs: Pick<NodeJobs, 'isInOtherCluster'>, host: ErasureHost) {
     this.#host = host
@@ -54,6 +57,18 @@ export class JobFamily {
         return !seen.has(key) && (fences || !this.#proven.has(key))
       })
     }
+  }
+
+  /** Returns the runs whose forks are not refused yet. */
+  forkable(): FamilyMember[] {
+    return this.members.filter(
+      ({ beganMs, key, queue }) =>
+        workflowOfQueue(queue.name) !== undefined && this.#fenced.get(key) !== beganMs,
+    )
+  }
+
+  noteFenced(runs: readonly FamilyMember[]): void {
+    for (const { beganMs, key } of runs) this.#fenced.set(key, beganMs)
   }
 
   /**

@@ -8,6 +8,7 @@
  */
 import { counted } from '../../../core/base/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
+import { jobOfStep } from '../front/jobs/descendant-parts.ts'
 import {
   type ForkPlan,
   JOB_RELAY_PREFIX,
@@ -104,9 +105,10 @@ export function forkHistory(
       const { start: _, ...signal } = run.signals[place] as SignalRecord
       return owed.has(place) ? (run.signals[place] as SignalRecord) : signal
     }),
-    abandoned: tied.flatMap(({ is_submitted, job, relay }) =>
-      job ? { ...job, ...(!is_submitted && { relay }) } : [],
-    ),
+    abandoned: tied.flatMap((record) => {
+      const job = jobOfStep(record)
+      return job ? { ...job, ...(!record.is_submitted && { relay: record.relay }) } : []
+    }),
     plan: {
       copiedSteps: copied.length,
       repeats: repeated.slice(0, REPEATS_LISTED).map(effectOf),

@@ -1,7 +1,8 @@
 /** The jobs that a step has planned, and whose submission it has not recorded. */
 import type { Call } from '../../../core/rpc/calls.ts'
-import { ownerOfJob, userJobId } from '../../../core/wire/index.ts'
+import { ownerOfJob } from '../../../core/wire/index.ts'
 import type { JobReference } from '../../wire/index.ts'
+import { withUser } from '../front/jobs/descendant-parts.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 
 /** A job of a run that a fork has replaced. */
@@ -10,10 +11,10 @@ export interface AbandonedJob extends JobReference {
   readonly relay?: string | undefined
 }
 
-/** A planned id lacks the prefix of the child's user, who is usually the owner of the run. */
+/** A plan of release 0.6.0 does not name the job's user, who is usually the owner of the run. */
 export function withPossibleIds<Job extends JobReference>(runId: string, job: Job): Job[] {
-  const owner = ownerOfJob(runId)?.id
-  return owner === undefined ? [job] : [job, { ...job, job_id: userJobId(owner, job.job_id) }]
+  const owned = ownerOfJob(job.job_id) ? job : withUser(job, ownerOfJob(runId)?.id)
+  return owned === job ? [job] : [job, owned]
 }
 
 /**

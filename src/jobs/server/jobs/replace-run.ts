@@ -38,11 +38,13 @@ type Original = Awaited<ReturnType<typeof readOriginal>>
 type Replaced = ForkAnswer & { readonly abandoned: readonly AbandonedJob[] }
 
 /**
- * A step that was stored after the read may have begun a child, which would not be cancelled. So
- * only a run that has changed during each of this many tries is replaced despite new steps.
+ * The plan does not list the steps that were stored after the read. So only a run that has changed
+ * during each of this many tries is replaced despite new steps.
  */
 const EXACT_TRIES = 3
 const TRIES_MAX = 6
+/** A new step with this text always needs another try, because its job must be cancelled. */
+const TIED_JOB = '"is_tied":true'
 
 /** Rejects like `forkRun`. The id of the order only tells a repeated request. */
 export async function replaceRun(
@@ -57,12 +59,16 @@ export async function replaceRun(
   if ((order.timeoutMs ?? order.headers) !== undefined)
     throw refuse('a fork that replaces it keeps its timeoutMs and headers; leave those options out')
   checkMessageId(name, order.id)
+  // All tries mean the run that has the id now. If there is none, no run matches the time 0.
+  const beganMs = (await queue.erasure.current(id))?.beganMs ?? 0
   for (let tries = 1; tries <= TRIES_MAX; tries++) {
     if (tries > EXACT_TRIES + 1) await backOff(env, tries - EXACT_TRIES)
-    const answer = await tryToReplace(queue, id, order, { isExact: tries <= EXACT_TRIES })
+    const answer = await tryToReplace(queue, id, order, { beganMs, isExact: tries <= EXACT_TRIES })
     if (answer !== undefined) return answer
   }
-  throw refuse('it keeps getting signals, or its last handler is still running; try again')
+  throw refuse(
+    'it keeps getting signals or starting jobs, or its last handler is still running; try again',
+  )
 }
 
 /** Returns undefined if the run has changed between the read and the write. */
@@ -70,7 +76,7 @@ async function tryToReplace(
   queue: Queue,
   id: string,
   order: ForkOrder,
-  { isExact }: { readonly isExact: boolean },
+  { beganMs, isExact }: { readonly beganMs: number; readonly isExact: boolean },
 ): Promise<Replaced | undefined> {
   const { jobs, name } = queue
   const refuse = (why: string) => new RunNotForkableError(name, id, why)
@@ -99,16 +105,17 @@ async function tryToReplace(
   if (order.isDryRun) return { job_id: id, is_new: false, plan, abandoned: [] }
   if (queue.moves?.isLeaving === true) throw new JobMovingError(name, id)
   const seen = {
-    submittedMs: job.submittedMs,
+    beganMs,
     endedMs: original.isOpen ? undefined : job.sinceMs,
     generation: INTERRUPTED_NOTE.generation.exec(lists[0] ?? '')?.[1] ?? '',
     signalCount: original.signals.length,
-    nextList: isExact ? numberedPart(JOB_PARTS.step, lists.length) : undefined,
+    nextList: numberedPart(JOB_PARTS.step, lists.length),
+    conflictingText: isExact ? '' : TIED_JOB,
   }
   const stored = storedHistory(nextGeneration(read, order), history.signals)
-  if (await jobs.rewind(id, seen, stored, { ...message, payload, after: [] }))
-    return { job_id: id, is_new: true, plan, abandoned }
-  return undefined
+  const { isNew, problem } = await jobs.rewind(id, seen, stored, { ...message, payload, after: [] })
+  if (problem !== undefined) throw refuse(problem)
+  return isNew ? { job_id: id, is_new: true, plan, abandoned } : undefined
 }
 
 function isCancelling({ original, started }: Original): boolean {

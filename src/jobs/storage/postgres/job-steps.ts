@@ -167,8 +167,9 @@ const restartJob = statement<Restarting, { ms: number | null }>(`
     AS ms`)
 
 const rewindJob = statement<Rewinding, { isRewound: boolean }>(`
-  SELECT mpreg.rewind_job(@queue, @id, ${timeAt('@submittedMs')}, ${timeAt('@endedMs')}, @generation,
-    @signalCount, @nextList, @names::text[], @values::text[], @signalsKept, @message) AS "isRewound"`)
+  SELECT mpreg.rewind_job(@queue, @id, ${timeAt('@beganMs')}, ${timeAt('@endedMs')}, @generation,
+    @signalCount, @nextList, @conflictingText, @names::text[], @values::text[], @signalsKept, @message)
+    AS "isRewound"`)
 
 const closeJobs = statement<Columns, { outcome: Closing }>(`
   SELECT mpreg.close_job(queue, job, consumer, attempt, token, seen) AS outcome

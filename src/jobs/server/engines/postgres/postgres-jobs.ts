@@ -214,8 +214,8 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     seen: SeenRun,
     history: CopiedHistory,
     job: BlockedJob,
-  ): Promise<boolean> {
-    const isRewound = await this.#store.steps.rewind({
+  ): Promise<BlockAnswer> {
+    const rewinding = this.#store.steps.rewind({
       ...seen,
       queue: this.#queue.number,
       id,
@@ -224,9 +224,10 @@ export class PostgresJobs implements JobStore, SignalledJobs {
       signalsKept: history.signalCount,
       message: textsOf(job).message,
     })
-    if (isRewound && seen.endedMs !== undefined) this.blockedAgain(id)
-    else if (isRewound) this.#queue.changed()
-    return isRewound
+    const answer = await unlessErased(rewinding)
+    if (answer.isNew && seen.endedMs !== undefined) this.blockedAgain(id)
+    else if (answer.isNew) this.#queue.changed()
+    return answer
   }
 
   blockedAgain(id: string): void {

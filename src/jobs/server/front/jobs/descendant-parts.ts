@@ -4,6 +4,7 @@
  * that job, so it is an empty list for a fork.
  */
 
+import { userJobId } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import {
   JOB_RELAY_HEADER,
@@ -33,14 +34,35 @@ export function descendantPart(
 
 /**
  * Returns the parts for the jobs that these records plan. Such a job may be submitted and never get
- * its relay. Otherwise the relay corrects its id, to which the submission may have added a user.
+ * its relay. Otherwise the relay corrects its id, in case the plan has not named its user.
  */
 export function plannedParts(records: readonly StepRecord[]): JobPart[] {
-  return records.flatMap(({ at, is_submitted, job, refusals, relay }) =>
-    job && relay && !is_submitted && !refusals
+  return records.flatMap((record) => {
+    const { at, is_submitted, refusals, relay } = record
+    const job = jobOfStep(record)
+    return job && relay && !is_submitted && !refusals
       ? { name: JOB_PARTS.descendant + relay, value: JSON.stringify([{ ...job, planned_at: at }]) }
-      : [],
-  )
+      : []
+  })
+}
+
+/** Returns the job of a step, with the id that it has after its submission. */
+export function jobOfStep({
+  is_resumed,
+  is_submitted,
+  job,
+  user,
+}: StepRecord): JobReference | undefined {
+  return job && !is_submitted && !is_resumed ? withUser(job, user) : job
+}
+
+/** Leaves the id alone if the user does not fit into it, because no such job can be submitted. */
+export function withUser<Job extends JobReference>(job: Job, user: string | undefined): Job {
+  try {
+    return user === undefined ? job : { ...job, job_id: userJobId(user, job.job_id) }
+  } catch {
+    return job
+  }
 }
 
 /** Reads such a part of a run in this queue. A fork has no relay. */

@@ -107,10 +107,11 @@ export interface JobStore {
   /**
    * Gives a run another history, in one write. An open run keeps its message, its slot and its
    * deadline: a delivery in flight ends as by the event `restart`, and a suspended run is woken. An
-   * ended run gets the event `start`, with `job` as its message. Returns false if the run has
-   * changed since it was read, or if the handler of the ended run still holds its key.
+   * ended run gets the event `start`, with `job` as its message. `isNew` is false if the run has
+   * changed since it was read, or if the handler of the ended run still holds its key. The answer
+   * has a problem if the run is being erased, or no longer has this id.
    */
-  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<boolean>
+  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<BlockAnswer>
   /** Returns the jobs that have failed because of a dependency, in the order of their ids. */
   failedParents(afterId: string, max: number): Promise<readonly FailedParent[]>
   /**

@@ -30,6 +30,10 @@ export const wasRefusedAt = (queue: string, id: string, atMs: string): string =>
     ${atMs} IS NOT NULL AND (${endOf(queue, `'${PAST_TOMBSTONE}' || ${id}`)}
       > greatest(now(), to_timestamp(${atMs} / 1000 + ${FENCE_SECONDS}))) IS TRUE)`
 
+/** Whether an erasure refuses the forks of the run that was submitted at this time. */
+export const refusesForks = (queue: string, id: string, submitted: string): string =>
+  `${endOf(queue, `'${FORK_FENCE}' || ${id} || chr(9) || floor(${milliseconds(submitted)})::bigint`)} > now()`
+
 export const ERASURE_FUNCTIONS = `
 CREATE OR REPLACE FUNCTION mpreg.refuse_erased() RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
@@ -50,15 +54,14 @@ CREATE OR REPLACE FUNCTION mpreg.link_fork(of_queue integer, fork text) RETURNS 
 DECLARE
   list text := (SELECT value FROM mpreg.job_part WHERE queue = of_queue AND job = fork AND name = 'step/00000000');
   original text := ${leadingId(`substring(list FROM '.*"fork_of":[{]"job_id":(.*)')`)};
-  began_ms bigint;
+  began timestamptz;
 BEGIN
   IF original IS NULL THEN
     RETURN;
   END IF;
-  SELECT floor(${milliseconds('submitted')}) INTO began_ms
-  FROM mpreg.job WHERE queue = of_queue AND name = original FOR SHARE;
+  SELECT submitted INTO began FROM mpreg.job WHERE queue = of_queue AND name = original FOR SHARE;
   IF NOT mpreg.is_in_steps(of_queue, original, coalesce(substring(list FROM '${STEP_START.source}'), ''))
-    OR ${endOf('of_queue', `'${FORK_FENCE}' || original || chr(9) || began_ms`)} > now()
+    OR ${refusesForks('of_queue', 'original', 'began')}
   THEN
     RAISE '${LATE_FORK_REFUSAL}';
   END IF;

@@ -4,6 +4,8 @@
  * or the signal sees what they have done.
  */
 
+import { LATE_FORK_REFUSAL } from '../../../wire/index.ts'
+import { refusesForks, TOMBSTONE_LOCK } from './erasure.ts'
 import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { factsOf, timeOffsetOf } from '../older-rows.ts'
@@ -127,18 +129,26 @@ END $$;
 -- parameters that begin with "seen".
 CREATE OR REPLACE FUNCTION mpreg.rewind_job(
   of_queue integer, job_id text, seen_submitted timestamptz, seen_ended timestamptz, seen_generation text,
-  seen_signals integer, seen_next_list text, names text[], texts text[], signal_count integer, job_message text
+  seen_signals integer, seen_next_list text, seen_conflicting_text text, names text[], texts text[],
+  signal_count integer, job_message text
 ) RETURNS boolean LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
   held mpreg.message;
   run mpreg.job;
 BEGIN
+  PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, of_queue);
   SELECT * INTO held FROM mpreg.message WHERE queue = of_queue AND name = job_id FOR UPDATE;
   SELECT * INTO run FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
-  IF (run.submitted, run.ended, run.signals) IS DISTINCT FROM (seen_submitted, seen_ended, seen_signals)
+  IF run.submitted IS DISTINCT FROM seen_submitted OR ${refusesForks('of_queue', 'job_id', 'run.submitted')} THEN
+    RAISE '${LATE_FORK_REFUSAL}';
+  END IF;
+  IF (run.ended, run.signals) IS DISTINCT FROM (seen_ended, seen_signals)
     -- The run has been resumed between the two locks, or its last handler still holds its key.
     OR (run.state = 'queued') <> (held.id IS NOT NULL AND held.died IS NULL)
-    OR EXISTS (SELECT FROM mpreg.job_part WHERE queue = of_queue AND job = job_id AND name = seen_next_list)
+    OR EXISTS (
+      SELECT FROM mpreg.job_part
+      WHERE queue = of_queue AND job = job_id AND name >= seen_next_list AND name < 'step0'
+        AND strpos(value, seen_conflicting_text) > 0)
     OR seen_generation <> coalesce((
       SELECT substring(value FROM $re$${INTERRUPTED_NOTE.generation.source}$re$) FROM mpreg.job_part
       WHERE queue = of_queue AND job = job_id AND name = 'step/00000000'), '')

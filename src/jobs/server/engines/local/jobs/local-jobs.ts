@@ -275,7 +275,7 @@ export class LocalJobs implements JobStore, JobMessages {
     return true
   }
 
-  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<boolean> {
+  rewind(id: string, seen: SeenRun, history: CopiedHistory, job: BlockedJob): Promise<BlockAnswer> {
     return this.steps.rewind(id, seen, partsOf(history), job)
   }
 

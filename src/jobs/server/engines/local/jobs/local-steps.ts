@@ -17,16 +17,18 @@ import {
   type StoredWait,
   type WaitPart,
 } from '../../../../storage/index.ts'
-import type {
-  JobHistoryPage,
-  JobReference,
-  QueueMessage,
-  Suspension,
+import {
+  forkFence,
+  LATE_FORK_REFUSAL,
+  type JobHistoryPage,
+  type JobReference,
+  type QueueMessage,
+  type Suspension,
 } from '../../../../wire/index.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
-import type { BlockedJob } from '../../../front/jobs/stored-job.ts'
+import type { BlockAnswer, BlockedJob } from '../../../front/jobs/stored-job.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
@@ -177,7 +179,12 @@ export class LocalSteps implements StepStore {
   }
 
   /** See `JobStore.rewind`. */
-  rewind(id: string, seen: SeenRun, parts: readonly JobPart[], job: BlockedJob): Promise<boolean> {
+  rewind(
+    id: string,
+    seen: SeenRun,
+    parts: readonly JobPart[],
+    job: BlockedJob,
+  ): Promise<BlockAnswer> {
     const { deadLetters, journal, messages, name } = this.#state
     const [records, turns] = [this.#records, this.#turns]
     return turns.inTurn(id, async () => {
@@ -188,9 +195,11 @@ export class LocalSteps implements StepStore {
       const { archive } = records
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)
-      if (!this.#isAsSeen(row, seen)) return false
+      if (row === undefined || !this.#isForkable(row, seen))
+        return { isNew: false, problem: LATE_FORK_REFUSAL }
+      if (!this.#isAsSeen(row, seen)) return { isNew: false }
       if (hasEnded(row) && (stored || deadLetters.isReserved(id) || archive.isPinned(id)))
-        return false
+        return { isNew: false }
       // An ended run must not bring back its old claim to a slot, or its deadline.
       const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
       const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
@@ -206,23 +215,32 @@ export class LocalSteps implements StepStore {
       } else if (consumer) await this.#requeue(stored, consumer, after)
       else records.wake(row)
       await journal?.written()
-      return true
+      return { isNew: true }
     })
+  }
+
+  /** Blocks the process. It tells the runs of one id apart as `LocalJobs.instance` does. */
+  #isForkable({ id, submittedMs }: JobRow, { beganMs }: SeenRun): boolean {
+    return (
+      Number(this.#records.archive.partNow(id, JOB_PARTS.replaced) ?? submittedMs) === beganMs &&
+      !this.#state.tombstones.has(forkFence({ beganMs, id }))
+    )
   }
 
   /** Blocks the process. */
   #isAsSeen(
-    row: JobRow | undefined,
-    { endedMs, generation, nextList, signalCount }: SeenRun,
-  ): row is JobRow {
-    if (row === undefined) return false
-    const read = (name: string) => this.#records.archive.partNow(row.id, name) ?? ''
+    row: JobRow,
+    { conflictingText, endedMs, generation, nextList, signalCount }: SeenRun,
+  ): boolean {
+    const { archive } = this.#records
+    const read = (name: string) => archive.partNow(row.id, name) ?? ''
+    const lists = archive.now.jobPartSizes(this.#state.name, row.id, JOB_PARTS.step)
     const first = read(numberedPart(JOB_PARTS.step, 0))
     return (
       (hasEnded(row) ? row.sinceMs : undefined) === endedMs &&
       (INTERRUPTED_NOTE.generation.exec(first)?.[1] ?? '') === generation &&
       Number(read(JOB_PARTS.signalCount)) === signalCount &&
-      (nextList === undefined || read(nextList) === '')
+      !lists.some(({ name }) => name >= nextList && read(name).includes(conflictingText))
     )
   }
 
