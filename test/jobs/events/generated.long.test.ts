@@ -2,9 +2,11 @@ import { it } from 'vitest'
 import { STORAGES } from '../../releases/nodes.ts'
 import { seeds } from '../../support/sweeps.ts'
 import { checkStream } from './generated.ts'
+import { checkMerge } from './merges.ts'
 import { checkSimulated, connectionTo, inProcesses } from './worlds.ts'
 
 it.each(seeds(120))('events agree with the model in the simulator with seed %i', checkSimulated)
+it.each(seeds(30))('events have each effect once during a merge with seed %i', checkMerge)
 
 // A case in real time takes a minute, so a small sample has none.
 for (const [name, create] of STORAGES)

@@ -35,6 +35,7 @@ interface Committed extends Omit<Delivered, 'effects'> {
 }
 
 const MODELLED = ['stopping', 'unwinding'] as const
+const QUEUE = { defaultVisibilityTimeoutSeconds: 5, maxRetries: 100 }
 const SENDS_PER_PHASE = 6
 /** It outlasts a delivery of an event. */
 const FREEZE_MS = 13_000
@@ -78,7 +79,10 @@ class Stream {
     for (const [name, times] of Object.entries(COLLECTING))
       await this.#define(name, (_, input) => input, { on: { ...on, [name]: times } })
     await this.#define('chat', (run) => this.#answer(run), { on, receives: 'a' })
-    for (const name of MODELLED) await this.#deploy(name)
+    for (const [index, name] of MODELLED.entries()) {
+      await this.clients[index]?.declareQueue(`workflow.${name}`, QUEUE)
+      await this.#deploy(name)
+    }
     for (let round = 0; round < (this.#options.rounds ?? 4); round++) {
       await this.#deploy(this.#pick(MODELLED))
       await this.#sendSome()
@@ -124,34 +128,41 @@ class Stream {
     name: string,
     work: (run: EventRunContext, input: unknown) => unknown,
     options: TriggerOptions & WorkflowOptions,
+    client = this.#pick(this.clients),
   ): Promise<void> {
-    const queue = { defaultVisibilityTimeoutSeconds: 5, maxRetries: 100 }
-    const worker = this.#pick(this.clients).workflow(name, work, {
+    const worker = client.workflow(name, work, {
       onError() {},
-      queue,
+      queue: QUEUE,
       ...options,
     })
     this.#workers.set(name, worker)
     await worker.ready
   }
 
-  /** Events go on while the old and the new worker both run. */
+  /** Events and faults go on while the old and the new worker both run. */
   async #deploy(name: (typeof MODELLED)[number]): Promise<void> {
     const [model, old] = [this.#models[name], this.#workers.get(name)]
     const names = [...'abc'].filter(() => this.#random.next() < 0.85)
     const rules = Object.fromEntries(
       names.map((event): [string, Rule] => [event, this.#pick(RULES)]),
     )
-    await this.#define(name, waitForCancellation, {
-      ...optionsOf(rules),
-      cancellation: name === 'stopping' ? 'stop' : 'unwind',
-    })
-    // A node takes the workers of this process for its own, whose leases end with a restart.
-    if (!this.#options.hasFaults) {
-      model.rules = { ...model.rules, ...rules }
-      await this.#sendSome()
-    }
-    await old?.stop()
+    const { hasFaults } = this.#options
+    // The queue's node would take these workers for its own, whose leases end with its restart.
+    const client = hasFaults ? this.clients[1 - MODELLED.indexOf(name)] : undefined
+    await this.#define(
+      name,
+      waitForCancellation,
+      {
+        ...optionsOf(rules),
+        cancellation: name === 'stopping' ? 'stop' : 'unwind',
+      },
+      client,
+    )
+    model.rules = { ...model.rules, ...rules }
+    if (old === undefined) return
+    await Promise.all([hasFaults && this.#fault(), this.#sendSome()])
+    if (hasFaults) await this.#sendSome()
+    await old.stop()
     model.rules = rules
   }
 

@@ -9,8 +9,8 @@ import { freePorts } from '../../../src/tools/testing/index.ts'
 import { pause, simulated, type World } from '../workflows/generated/worlds.ts'
 import { checkStream } from './generated.ts'
 
-const MEMBER = new URL('../../releases/member.ts', import.meta.url)
-const ENTRY = new URL('../../../src/index.ts', import.meta.url).href
+export const MEMBER = new URL('../../releases/member.ts', import.meta.url)
+export const ENTRY = new URL('../../../src/index.ts', import.meta.url).href
 
 /** Every fourth seed has no faults, and half of those have no storage. */
 export async function checkSimulated(seed: number): Promise<void> {

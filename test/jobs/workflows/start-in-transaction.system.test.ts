@@ -1,4 +1,8 @@
 /** `startOrSignal` in a transaction of the application. */
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { freePorts } from '../../../src/tools/testing/index.ts'
+import { connectionTo, ENTRY, MEMBER } from '../events/worlds.ts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../../src/index.ts'
 import {
@@ -185,6 +189,61 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
     expect((await pool.query('SELECT job FROM mpreg.pending_signal')).rows).toEqual([{ job: 'a' }])
     expect(await run.result()).toBe('new')
   })
+
+  it.each(['INSERT ON mpreg.job', 'DELETE ON mpreg.pending_signal'])(
+    'delivers each committed signal once if its node is killed at %s',
+    async (write) => {
+      const databaseUrl = await withoutNodes()
+      const [port] = await freePorts(1)
+      const settings = {
+        host: '127.0.0.1',
+        port,
+        monitoringEnabled: false,
+        enableDefaultQueue: true,
+        logLevel: 'CRITICAL',
+        databaseUrl,
+      }
+      const child = fork(MEMBER, [ENTRY, JSON.stringify(settings), '0'], { execArgv: [] })
+      onTestFinished(() => void child.kill('SIGKILL'))
+      await once(child, 'message')
+      await using client = await connect(`ws://127.0.0.1:${port}`)
+      const { commit, pool, send } = senderOf(client, 'idle', databaseUrl)
+      await pool.query(`
+      CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(600); END';
+      CREATE TRIGGER stall AFTER ${write} FOR EACH ROW EXECUTE FUNCTION stall()`)
+      const stalled =
+        "FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
+      // The application dies before this transaction commits.
+      const dying = await connectionTo(databaseUrl)
+      await dying.query('BEGIN')
+      await send('lost', { transaction: dying })
+      await inTransaction(poolOf(databaseUrl), async (transaction) => {
+        await send('committed after the kill', { transaction })
+        await commit('committed before the kill')
+        await eventually(async () =>
+          expect((await pool.query(`SELECT ${stalled}`)).rowCount).toBeGreaterThan(0),
+        )
+        child.kill('SIGKILL')
+        await Promise.all([once(child, 'exit'), dying.end()])
+      })
+      await eventually(async () => {
+        await pool.query(`SELECT pg_terminate_backend(pid) ${stalled}`)
+        await pool.query('SET LOCAL lock_timeout = 500; DROP FUNCTION stall CASCADE')
+      })
+
+      const seen: unknown[] = []
+      const node = await startNode(present, { databaseUrl })
+      node.workflow('idle', async (run) => {
+        const value = await takeOne(run)
+        await run.step('note', () => seen.push(value))
+      })
+      await eventually(async () =>
+        expect((await pool.query('SELECT FROM mpreg.pending_signal')).rows).toEqual([]),
+      )
+      await node.workflows.get('idle', 'a').result()
+      expect(seen.sort()).toEqual(['committed after the kill', 'committed before the kill'])
+    },
+  )
 
   it('is encrypted in the outbox, and can be erased from there', async () => {
     const databaseUrl = await withoutNodes()

@@ -1,6 +1,8 @@
 /** Tests the limits of steps in virtual time. limit-promises.ts runs them on real storage. */
-import { describe, expect, it } from 'vitest'
-import type { Step, StepOptions, WorkflowOptions } from '../../../src/index.ts'
+import { describe, expect, it, vi } from 'vitest'
+import type { RunContext, Step, StepOptions, WorkflowOptions } from '../../../src/index.ts'
+import { NodeLimits } from '../../../src/jobs/server/limits/node-limits.ts'
+import { JobArgumentError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
 import { STORED, setUp } from './sim-world.ts'
 
 const ONE = { name: 'model', concurrency: 1 }
@@ -351,3 +353,29 @@ describe.each(Array.from({ length: Number(process.env.SEEDS ?? 4) }, (_, at) => 
     })
   },
 )
+
+it('gives back the earlier permits of a step whose later limit is refused', async () => {
+  const { fabric, node, start } = await setUp()
+  const { ask: askLimit } = NodeLimits.prototype
+  using _refusal = vi.spyOn(NodeLimits.prototype, 'ask').mockImplementation(function (
+    this: NodeLimits,
+    limit,
+    request,
+  ) {
+    if (limit.name === 'refused') throw new JobArgumentError('mpreg.limits', 'limit', 'valid')
+    return askLimit.call(this, limit, request)
+  })
+  const earlier = [ONE, { ...ONE, name: 'other' }]
+  const ask = (run: RunContext) => run.step('ask', () => 'done')
+  const limit = [...earlier, { ...ONE, name: 'refused' }]
+  node.workflow('broken', ask, { steps: { limit }, onError() {} })
+  node.workflow('sound', ask, { steps: { limit: earlier } })
+  const broken = await start('broken')
+  await fabric.advance(100)
+  expect(JSON.stringify(await fabric.settle(node.jobs.details(broken.queue, broken.id)))).toContain(
+    "limit 'refused' cannot be used",
+  )
+  const run = await start('sound')
+  await fabric.advance(100)
+  expect((await fabric.settle(run.status())).state).toBe('completed')
+})

@@ -1,6 +1,6 @@
 /** An operator finds, understands and repairs a failed job in the dashboard of a real node. */
 import type { Browser } from 'playwright-core'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type Client, connect } from '../../../src/index.ts'
 import { pageFolder } from '../../../src/node/management/common/page-folder.ts'
 import { CAUSE } from '../../jobs/queue/job-errors.ts'
@@ -15,6 +15,7 @@ import {
   startOrder,
   WAIT,
 } from '../monitoring/job-browser.ts'
+import { bridgedTo } from '../../../src/tools/testing/index.ts'
 import { signIn, unnamed, visit } from './visitor.ts'
 
 const PHONE = { viewport: { width: 390, height: 800 } }
@@ -119,6 +120,33 @@ describe.skipIf(skipBrowser)('the job browser in the dashboard', { shuffle: fals
     await page.getByRole('dialog').getByRole('button', { name: 'Cancel all' }).click()
     await expect(job.result()).rejects.toThrow('cancelled')
     expect(complaints).toEqual([])
+  })
+
+  it("does not link the tags of another cluster's job to the actions of its own cluster", async () => {
+    const eu = await startManaged('eu', bridgedTo('eu', ['us']))
+    onTestFinished(() => eu.stop())
+    const us = await startManaged('us', { ...bridgedTo('us', ['eu']), peers: [eu.node.url] })
+    onTestFinished(() => us.stop())
+    await eu.node.declareQueue('mails')
+    await eu.node.submit('mails', 0, { messageId: 'own', tags: { customer: 'c-17' } })
+    const path = '/queues/eu/mails/jobs?tags=customer%3Dc-17'
+    await expect
+      .poll(async () => (await us.json(`/mgmt/v1${path}`)).body.jobs, WAIT)
+      .toHaveLength(1)
+    for (const [{ url }, links] of [
+      [eu, 1],
+      [us, 0],
+    ] as const) {
+      const { leave, page } = await visit(browser, `${url}/ui${path}`)
+      const countLinks = () => page.locator('a[href*="workflows?tags="]').count()
+      const job = page.getByRole('link', { name: 'own', exact: true })
+      await job.waitFor()
+      await expect.poll(countLinks, WAIT).toBe(links)
+      await job.click()
+      await page.getByText('customer=c-17', { exact: true }).waitFor()
+      expect(await countLinks()).toBe(links)
+      await leave()
+    }
   })
 
   it('erases one job, and all with a tag, after a preview', async () => {
