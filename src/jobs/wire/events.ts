@@ -6,6 +6,10 @@ export const EVENTS_QUEUE = 'mpreg.events'
 /** Holds an {@link EventOrigin} as JSON, on the jobs of an event and on the runs that it starts. */
 export const EVENT_HEADER = 'x-mpreg-event'
 /**
+ * The descendants of such a run have the origin in this header, with their ancestors in its chain.
+ */
+export const ANCESTOR_EVENT_HEADER = 'x-mpreg-ancestor-event'
+/**
  * Names the run that a tagged event may start, as the JSON of a `JobReference`. An erasure cannot
  * read the payload, and must keep a slow process from starting that run afterwards.
  */
@@ -21,10 +25,13 @@ export const EVENTS_PER_CALL_MAX = 1_000
 export const WORKFLOWS_PER_EVENT_MAX = 100
 export const CHAIN_NAMES_MAX = 12
 
-/** The runs that have led to an event, each started by an event of the one before. */
+/**
+ * The runs that have led to an event, each started by the one before, with an event or as a child.
+ */
 export interface EventChain {
   /** The id of the first of those runs. */
   readonly root: string
+  /** How many events they have sent on that way. */
   readonly length: number
   /** The workflows of the latest of those runs, oldest first. */
   readonly workflows: readonly string[]
@@ -75,9 +82,10 @@ export interface EventOutcome {
 /** A sender can set the header of a run, so it may contain anything. */
 export function eventOriginIn(
   headers: Readonly<Record<string, string>> | null | undefined,
+  header = EVENT_HEADER,
 ): EventOrigin | undefined {
   try {
-    const origin = JSON.parse(headers?.[EVENT_HEADER] ?? 'null') as EventOrigin | null
+    const origin = JSON.parse(headers?.[header] ?? 'null') as EventOrigin | null
     return typeof origin?.name === 'string' ? origin : undefined
   } catch {
     return undefined

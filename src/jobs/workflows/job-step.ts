@@ -35,6 +35,7 @@ import {
   TAGS_HEADER,
 } from '../wire/browser.ts'
 import { watchAwaits } from './await-watch.ts'
+import { chainHeaders } from './event-chain.ts'
 import type { PlacedSignal } from './history.ts'
 import { Lending, type SlotOffer } from './lending.ts'
 import {
@@ -232,7 +233,7 @@ export class ChildJobStep extends OpenStep {
   async #submit(planned: PlannedRecord): Promise<StepChange> {
     const { client, workflow } = this.host.deps
     const { queue_name, job_id: messageId } = planned.job
-    const { isDetached, options, payload } = this.#init
+    const { isChild, isDetached, options, payload } = this.#init
     const { tags } = this.host.store.message
     const starter = (tags ?? options.tags) && {
       [STARTER_HEADER]: JSON.stringify([workflow, this.host.store.message.messageId, isDetached]),
@@ -244,6 +245,7 @@ export class ChildJobStep extends OpenStep {
       ...(tags && { [TAGS_HEADER]: JSON.stringify(tags) }),
       ...starter,
       ...waiter,
+      ...(isChild && chainHeaders(this.host)),
       ...this.#lending?.headers(),
     }
     const { id } = await client.submit(queue_name, payload, { ...options, headers, messageId })

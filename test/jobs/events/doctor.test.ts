@@ -43,3 +43,27 @@ it('names the workflows that trigger each other, also from an ordinary step', as
   await send('pushed')
   expect(await problems()).toEqual([expect.stringContaining("'pull' and 'push' keep triggering")])
 })
+
+it('follows a loop through children, and does not take their fan-out for one', async () => {
+  const { node, problems, send } = await monitored()
+  node.workflow(
+    'tree',
+    async (run, depth) => {
+      await run.sendEvent('tell', 'visited', null)
+      if (depth !== 0) for (const side of 'ab') await run.child(side, 'tree', Number(depth) - 1)
+    },
+    { on: 'planted' },
+  )
+  await send('planted', 6)
+  expect(await problems()).toEqual([])
+  const events = new Set()
+  node.workflow('pull', (run) => run.child('push', 'push', null), { on: 'pushed' })
+  node.workflow('push', async (run) => {
+    events.add(run.event)
+    await run.sleep('work', 500)
+    await run.sendEvent('tell', 'pushed', null)
+  })
+  await send('pushed')
+  expect(await problems()).toEqual([expect.stringContaining("'pull' and 'push' keep triggering")])
+  expect([...events]).toEqual([undefined])
+})

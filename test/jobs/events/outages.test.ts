@@ -1,6 +1,8 @@
 /** Events and triggers while nodes, workers and queues come and go. */
+
 import { expect, it, onTestFinished } from 'vitest'
 import type { EventRunContext, Node, ServerMethods } from '../../../src/index.ts'
+import { reportEvents } from '../../../src/jobs/server/events/events-report.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
 import { pause, simulated } from '../workflows/generated/worlds.ts'
 import { STORED, setUp } from '../workflows/sim-world.ts'
@@ -189,4 +191,26 @@ it('keeps the runs and batches of two nodes whose queues merge', async () => {
   }
   const runs = (await world.settle(play())).map(({ input, signals }) => `${input} ${signals}`)
   expect(runs.sort()).toEqual(['0 6', '1,2 6', '3 6', '4,5 6'])
+})
+
+it('shows the other effects of an event while its first workflow is down', async () => {
+  const { fabric, node, send } = await setUpEvents()
+  await fabric.settle(fabric.node(1).workflow('a', sleep, { on: 'made' }).ready)
+  node.workflow('b', sleep, { on: 'made' })
+  node.workflow('c', sleep, { on: { event: 'made', where: { n: 1 } } })
+  await fabric.advance(1_000)
+  fabric.crash(1)
+  await send('made')
+  await fabric.advance(1_000)
+  const service = node.system(queueSystem)?.service ?? expect.unreachable()
+  const { recent } = await fabric.settle(reportEvents(service, new Map(), { name: 'made' }))
+  expect(recent).toMatchObject([
+    {
+      effects: [
+        { workflow: 'c', effect: 'none' },
+        { workflow: 'b', effect: 'started' },
+      ],
+      unfinished: [{ job_id: recent[0]?.job_id }],
+    },
+  ])
 })

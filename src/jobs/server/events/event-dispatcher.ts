@@ -1,7 +1,7 @@
 /** Consumes the queue of events, in every node and worker that has it. */
 
 import { backOff, type Env, pause } from '../../../core/base/index.ts'
-import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+import { type KeyValueStore, type Promised, StorageError } from '../../../core/storage/index.ts'
 import { errorLine, thrownClassOf, workflowQueue } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
@@ -121,7 +121,12 @@ export class EventDispatcher {
         if (queue.shared === undefined || messages.length === 0) await pause(env.timers, 0, signal)
       } catch (error) {
         // An outage of the storage is reported elsewhere.
-        env.log.scope('queue').debug(`events not received ${errorLine(error)}`)
+        const isKnown = failures > 0 || signal.aborted || error instanceof StorageError
+        env.log
+          .scope('queue')
+          [isKnown ? 'debug' : 'warn'](
+            `events could not be fetched, which will be tried again: ${errorLine(error)}`,
+          )
         await backOff(env, ++failures, signal).catch(() => {})
       }
     }

@@ -39,7 +39,7 @@ export interface EventPayload {
   readonly delivery?: Delivery | undefined
   /** Only the first job has these two. */
   readonly skipped?: readonly EventEffect[]
-  readonly others?: readonly string[]
+  readonly others?: readonly string[] | undefined
 }
 
 export interface EventJob {

@@ -5,12 +5,13 @@ import {
   EVENT_NAME_TAG,
   EVENTS_QUEUE,
   type EventOutcome,
+  type JobDetails,
   type JobPage,
   type JobReport,
   type ListedJob,
   type StoredTrigger,
 } from '../../wire/index.ts'
-import { idOfEvent } from './event-jobs.ts'
+import { type EventPayload, idOfEvent } from './event-jobs.ts'
 import type { TriggersByEvent } from './trigger-table.ts'
 import type { RunService } from './triggered-runs.ts'
 
@@ -76,20 +77,21 @@ async function describe(
     ) as Promise<readonly JobReport[]>
   const outcomeOf = (report?: JobReport): Partial<EventOutcome> => Object(report?.result)
   const [first] = await read([job.job_id])
-  const { others = [] } = outcomeOf(first)
-  const reports = others.length > 0 ? await read(others) : [first as JobReport]
+  const { others = [], skipped = [] }: EventPayload =
+    first?.state === 'completed' ? outcomeOf(first) : await payloadOf(service, job)
+  const reports = [first as JobReport, ...(others.length > 0 ? (await read(others)).slice(1) : [])]
   return {
     name: nameOf(job),
     job_id: job.job_id,
     sent_at: job.submitted_at,
-    effects: reports
-      .flatMap((one) => outcomeOf(one).effects ?? [])
-      .map(({ effect, reason = null, runId, workflow }) => ({
+    effects: [...skipped, ...reports.flatMap((one) => outcomeOf(one).effects ?? [])].map(
+      ({ effect, reason = null, runId, workflow }) => ({
         workflow,
         effect,
         run_id: runId,
         reason,
-      })),
+      }),
+    ),
     unfinished: reports
       .filter((one) => outcomeOf(one).effects === undefined)
       .map(({ attempts, job_id, state, unreadable }) => ({
@@ -98,6 +100,18 @@ async function describe(
         attempts,
       })),
   }
+}
+
+/** The payload of an event's first job names its other jobs. It is empty if its key is missing. */
+async function payloadOf(service: RunService, { job_id }: ListedJob): Promise<EventPayload> {
+  const kwargs = { queue_name: EVENTS_QUEUE, job_id }
+  const details = (await service.call(
+    'queue_job_details',
+    kwargs,
+    CALL,
+  )) as JobDetails<unknown> | null
+  // The job may have completed since it was read.
+  return Object(details?.payload ?? details?.result)
 }
 
 function triggerText({ cancels, key, signals, starts }: StoredTrigger): string {

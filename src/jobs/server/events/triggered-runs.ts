@@ -3,7 +3,7 @@
  * change has an id that follows from its event, so repeating it changes nothing.
  */
 
-import { backoffMs, type Env } from '../../../core/base/index.ts'
+import { backoffMs, type Env, pause } from '../../../core/base/index.ts'
 import { MpregError, type QueueRefusalCode, workflowQueue } from '../../../core/wire/index.ts'
 import {
   ERASED_REFUSAL,
@@ -136,9 +136,7 @@ export class TriggeredRuns {
       if (answer.error_code === 'id_taken') throw new Error(`${answer.error_message}`)
       const effect = answer.is_new ? 'started' : 'signalled'
       if (!answer.is_ending) return refusalIn(workflow, answer) ?? { workflow, effect, runId }
-      await new Promise<void>((resolve) =>
-        timers.after(backoffMs(ENDING_POLLS, tries, random.next()), resolve),
-      )
+      await pause(timers, backoffMs(ENDING_POLLS, tries, random.next()))
     }
     throw new Error(`the previous run of workflow '${workflow}' for this key is still ending`)
   }

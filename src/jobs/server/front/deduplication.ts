@@ -3,10 +3,11 @@
  * formatting. A message is remembered only if it is accepted, so a refused message may be sent
  * again.
  */
+
 import { createHash } from 'node:crypto'
 import type { Clock } from '../../../core/base/index.ts'
 import { canonicalJson, type RawJson } from '../../../core/wire/index.ts'
-import { JOB_WAITER_HEADER, STARTER_HEADER } from '../../wire/index.ts'
+import { ANCESTOR_EVENT_HEADER, JOB_WAITER_HEADER, STARTER_HEADER } from '../../wire/index.ts'
 
 /**
  * The maximum number of remembered fingerprints. Beyond it, the oldest are dropped before their
@@ -70,6 +71,7 @@ export function fingerprintOf(
     baggage: _baggage,
     [JOB_WAITER_HEADER]: _waiter,
     [STARTER_HEADER]: _starter,
+    [ANCESTOR_EVENT_HEADER]: _event,
     ...content
   } = headers
   return createHash('blake2s256')
