@@ -185,8 +185,8 @@ export const JOB_PARTS = {
    */
   replaced: 'replaced',
   /**
-   * The `SCHEDULED_HEADER` of a tick in a local queue. Unlike the message, it outlasts the job's
-   * end.
+   * The `SCHEDULED_HEADER` of a tick or an event's run in a local queue. Unlike the message, it
+   * outlasts the job's end.
    */
   scheduled: 'scheduled',
   /** `NAME=VALUE` follows this prefix. PostgreSQL has a column for the tags. */

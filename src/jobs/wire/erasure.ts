@@ -29,8 +29,8 @@ export const ERASED_REFUSAL =
 export const LATE_FORK_REFUSAL = 'it was erased, replaced or pruned while it was being copied'
 
 /**
- * This prefix and an id name a second tombstone, which ends {@link FENCE_SECONDS} after the first.
- * It tells until when the id was refused. No id contains a tab.
+ * This prefix and an id name a second tombstone, which ends {@link FENCE_SECONDS} after the
+ * erasure, and so tells its time. No id contains a tab.
  */
 export const PAST_TOMBSTONE = 'past\t'
 /** See {@link forkFence}. */
@@ -48,5 +48,11 @@ export function forkFence({ beganMs, id }: { beganMs: number; id: string }): str
  */
 export const STEP_START = /"started_at":[0-9.]+/
 
-/** The reserved signals have the same prefix, but they contain a space. */
+/**
+ * Reserved signals and the tickets of limits have this prefix too, with a space or a hyphen after
+ * it.
+ */
 export const RELAY_ID = /mpreg-relay[/][0-9A-Za-z_]+/
+
+/** A local queue stores a tombstone among its fingerprints, with this prefix. */
+export const TOMBSTONE_PREFIX = 'erased\n'

@@ -206,3 +206,38 @@ it.each(
     expect(seen.length > 0).toBe(returns)
   },
 )
+
+it.each([800_000, 1_700_000])(
+  'loses no event behind the repeated id of one that was erased after %i ms',
+  async (ageMs) => {
+    const { fabric, node, pause } = await setUp()
+    const seen: unknown[] = []
+    const on = { event: 'made', batch: { max: 9, maxMs: 300_000 } }
+    await fabric.settle(node.workflow('digest', (_, input) => seen.push(input), { on }).ready)
+    await fabric.settle(node.call('queue_update', 'mpreg.events', { keep_jobs_seconds: 600 }))
+    await fabric.settle(
+      node.events.send('made', 'old', { id: 'a', tags }).then(() => pause(ageMs)),
+      2 * ageMs,
+    )
+    await fabric.settle(node.erase({ tags }).then(() => pause(1_000)))
+    for (const id of 'ab') await fabric.settle(node.events.send('made', id, { id, tags }))
+    await fabric.settle(pause(301_000), 400_000)
+    expect(seen).toEqual([['old'], ['b']])
+  },
+)
+
+it('gives an event to a run that has taken an erased id as soon as it was free', async () => {
+  const { fabric, node, pause } = await setUp()
+  const on = ['changed', 'opened'].map((event) => ({ event, key: 'id' }))
+  node.workflow('cart', (run) => run.waitFor('never'), { on, receives: 'changed' })
+  const send = (name: string) =>
+    fabric.settle(node.events.send(name, { id: 'c' }, { tags }).then((sent) => sent.effects()))
+  await send('changed')
+  await fabric.settle(node.erase({ tags }).then(() => pause(10_000)))
+  await send('opened')
+  await fabric.settle(
+    pause(591_000).then(() => node.workflows.start('cart', null, { id: 'c' })),
+    600_000,
+  )
+  expect(await send('changed')).toHaveLength(2)
+})

@@ -44,6 +44,20 @@ export function eventErasurePromises(site: () => Site): void {
     },
   )
 
+  it('takes an erased event for a repeat, and stores the rest of its list', async () => {
+    const { eraser, name, node, tags } = await setUp(TRIGGERS.start)
+    const event = (id: string) => ({ name, id, tags, data: null })
+    await node.events.sendMany([event('a')])
+    await eraser.erase({ tags })
+    for (const [ids, areNew] of [
+      ['a', [false]],
+      ['ab', [false, true]],
+    ] as const)
+      expect((await node.events.sendMany([...ids].map(event))).map(({ isNew }) => isNew)).toEqual(
+        areNew,
+      )
+  })
+
   it('refuses the late event of an erased run', async () => {
     const { eraser, name, node, tags } = await setUp(TRIGGERS.start, (run) =>
       run.sendEvent('tell', 'late', null),

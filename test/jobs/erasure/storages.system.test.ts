@@ -165,6 +165,17 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     expect((await dumpOf(server)).includes('an erased text')).toBe(false)
   })
 
+  it('gives a free id to a job with the forwarded headers of an old tick', async () => {
+    const { eraser, freeErasedIds, node } = site
+    await node.declareQueue('sync')
+    const submit = () =>
+      node.submit('sync', 0, { messageId: 'c', headers: { 'x-mpreg-scheduled': '1' } })
+    await submit()
+    await eraser.erase({ queue: 'sync', id: 'c' })
+    await freeErasedIds?.()
+    expect(await stateOf(await submit())).toBe('waiting')
+  })
+
   it('refuses the late release of a blocked job', async () => {
     const { node } = site
     await node.declareQueue('blocked')

@@ -45,7 +45,7 @@ export interface InspectedJob {
   readonly descendants: readonly Candidate[]
   /** The places of its steps in the lines of limits. */
   readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
-  /** For the job of an event, the run and the collector that a slow process could still add. */
+  /** The run and the collector that a slow process or a repeated event could still add. */
   readonly expected?: readonly JobReference[]
 }
 
@@ -82,7 +82,7 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
     stage: stageOf(queue, job),
     descendants: distinct([...listed, ...relays, ...(isEvent ? [] : collectorOf(id))]),
     tickets: history.tickets,
-    ...(isEvent && { expected: expectedBy(job) }),
+    expected: isEvent ? expectedBy(job) : collectorOf(id),
   }
 }
 

@@ -204,7 +204,9 @@ export class Collectors {
     )
     const payload: EventPayload = { delivery: { workflow: event.workflow, data: null } }
     const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload, options })
-    if (sent.error_message !== null) throw new Error(sent.error_message)
+    // An erased collector keeps nothing, and the other events of the lane must not wait for it.
+    if (sent.error_message !== null && sent.error_code !== 'id_taken')
+      throw new Error(sent.error_message)
   }
 }
 

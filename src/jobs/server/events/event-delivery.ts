@@ -83,7 +83,7 @@ async function collect(
   if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
   const own = await collectors.ownPlaceFor(event, claim.id)
   if (await collectors.add(event, own)) return { workflow, effect: 'collected', runId: own.id }
-  return noEffect(workflow, 'its debounce or batch was cancelled')
+  return noEffect(workflow, 'its debounce or batch was cancelled or erased')
 }
 
 async function planOf(

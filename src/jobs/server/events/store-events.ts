@@ -80,7 +80,12 @@ async function knownIds(
     isUnique && jobs.length === 1 ? [] : jobs.map(({ id }) => id),
   )
   const reports = ids.length === 0 ? [] : await queue.jobs.reports(ids)
-  return new Set(reports.flatMap(({ job_id, state }) => (state === 'unknown' ? [] : job_id)))
+  const { tombstones } = queue.erasure
+  return new Set(
+    reports.flatMap(({ job_id: id, state }) =>
+      state !== 'unknown' || tombstones?.has(id) ? id : [],
+    ),
+  )
 }
 
 async function checkAll(queue: Queue, jobs: readonly EventJob[]): Promise<void> {

@@ -7,17 +7,17 @@ import type { Clock } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
 import {
   ERASED_REFUSAL,
+  EVENT_HEADER,
   FENCE_SECONDS,
   JOB_WAITER_HEADER,
   PAST_TOMBSTONE,
   type QueueSendOptions,
   RUN_INSTANCE_HEADER,
+  TOMBSTONE_PREFIX,
 } from '../../wire/index.ts'
 import { relayIn } from './jobs/descendant-parts.ts'
 import { scheduledMsOf } from './ticks.ts'
 
-/** A tombstone is stored among the fingerprints, with this prefix. */
-export const TOMBSTONE_PREFIX = 'erased\n'
 /** Beyond this number, the oldest tombstones end early. */
 const TOMBSTONES_MAX = 400_000
 
@@ -50,19 +50,20 @@ export class Tombstones {
   refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {
     if (this.#endsMs.size === 0) return undefined
     // The id of a startOrSignal is used again, so it is judged by its signal's `asOfMs` instead.
-    const givenMs = options.headers?.[RUN_INSTANCE_HEADER] ? undefined : scheduledMsOf(options)
+    const { [EVENT_HEADER]: event, [RUN_INSTANCE_HEADER]: instance } = options.headers ?? {}
+    const givenMs = event && !instance ? scheduledMsOf(options) : undefined
     const isErased =
       this.has(id) ||
-      this.wasRefusedAt(id, givenMs) ||
+      this.wasErasedSince(id, givenMs) ||
       this.has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
     return isErased ? { code: 'id_taken', text: ERASED_REFUSAL } : undefined
   }
 
-  /** Returns whether the id was refused at this time or later. The time is in Unix milliseconds. */
-  wasRefusedAt(id = '', atMs?: number): boolean {
+  /** Returns whether the id was erased at this time or later. The time is in Unix milliseconds. */
+  wasErasedSince(id = '', atMs?: number): boolean {
     if (atMs === undefined || !this.has(PAST_TOMBSTONE + id)) return false
     const leftMs = (this.#endsMs.get(PAST_TOMBSTONE + id) as number) - this.#clock.monotonic()
-    return atMs < 1000 * (this.#clock.wall() - FENCE_SECONDS) + leftMs
+    return atMs <= Math.ceil(1000 * (this.#clock.wall() - FENCE_SECONDS) + leftMs)
   }
 
   has(id = ''): boolean {

@@ -61,7 +61,7 @@ const fenceJobs = fence<Instances>(
   MEANT,
   `
     ('erased ' || id, '', ${ERASED_ID_SECONDS}),
-    ('erased ${PAST_TOMBSTONE}' || id, '', ${ERASED_ID_SECONDS + FENCE_SECONDS}),
+    ('erased ${PAST_TOMBSTONE}' || id, '', ${FENCE_SECONDS}),
     ('id ' || id, id, ${ERASED_ID_SECONDS})`,
 )
 

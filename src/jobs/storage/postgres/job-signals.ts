@@ -6,7 +6,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { wasRefusedAt } from './functions/erasure.ts'
+import { wasErasedSince } from './functions/erasure.ts'
 import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
@@ -22,8 +22,8 @@ export interface NewJobSignal {
   /** Set for a committed start. It begins a run only while the outbox has this row. */
   readonly outboxPlace?: string | undefined
   /**
-   * When the delivery of an event began, in Unix milliseconds. If the run's id was refused then or
-   * later, the event may have been erased, and the signal is refused too.
+   * When the delivery of an event began, in Unix milliseconds. If the run's id was erased then or
+   * later, the event may have been erased with it, and the signal is refused.
    */
   readonly asOfMs?: number | undefined
 }
@@ -60,7 +60,7 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
-const IS_TOO_LATE = wasRefusedAt('@queue', '@id::text', '@asOfMs::float8')
+const IS_TOO_LATE = wasErasedSince('@queue', '@id::text', '@asOfMs::float8')
 
 const signalAsOf = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)

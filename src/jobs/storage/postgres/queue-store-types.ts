@@ -104,7 +104,7 @@ export interface PostgresJobFacts {
   readonly isRelease?: true | undefined
   /** The run is cancelled this long after it has entered its queue. */
   readonly timeoutMs?: number | undefined
-  /** When the schedule with tags was set that has sent the job. */
+  /** The job's `SCHEDULED_HEADER`. */
   readonly scheduledMs?: number | undefined
   /** The number of characters before the time of creation in the body, which `wake` renews. */
   readonly timeOffset?: number | undefined

@@ -3,9 +3,11 @@
  * remembers, per rank, the range of ids that the store still holds. Most messages are kept by the
  * node as soon as they are sent, and cost only one insert and one delete.
  */
+
 import type { DatabaseSync } from 'node:sqlite'
 import { nothingToReplace, queueEnded } from '../../../core/storage/errors.ts'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
+import { TOMBSTONE_PREFIX } from '../../wire/index.ts'
 import { firstIdOf, idAfter, sentMsOf } from '../message-id.ts'
 import {
   type Added,
@@ -62,6 +64,8 @@ const SEPARATOR = '\u001e'
  * before they expire.
  */
 const FINGERPRINT_CHARACTERS_MAX = 10_000_000
+/** Tombstones last for days, so they would crowd out the others. Only their age limits them. */
+const IS_NO_TOMBSTONE = `text NOT GLOB '${TOMBSTONE_PREFIX}*'`
 const FINGERPRINTS_UNCHECKED_MAX = 50_000
 const FINGERPRINTS_REMOVED_AT_ONCE = 10_000
 /** The limit on the total length of the message bodies returned by one call. */
@@ -112,7 +116,9 @@ const STATEMENTS = {
   // The queue is bound twice, because Node.js 22.18 cannot bind numbered parameters.
   removeFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND (ends, text) IN (
      SELECT ends, text FROM fingerprint WHERE queue = ? AND ends <= ? ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
-  lastOfTooMany: `SELECT max(ends) AS ends FROM (SELECT ends, sum(length(text)) OVER (ORDER BY ends DESC) AS characters FROM fingerprint WHERE queue = ?)
+  trimFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND ends <= ? AND ${IS_NO_TOMBSTONE}`,
+  lastOfTooMany: `SELECT max(ends) AS ends FROM (SELECT ends, sum(length(text)) OVER (ORDER BY ends DESC) AS characters FROM fingerprint
+     WHERE queue = ? AND ${IS_NO_TOMBSTONE})
    WHERE characters > ${FINGERPRINT_CHARACTERS_MAX}`,
   fingerprints: 'SELECT text, ends AS endsMs FROM fingerprint WHERE queue = ? ORDER BY ends',
 }
@@ -474,7 +480,7 @@ export class SqliteQueueTables implements QueueStore {
     if (of.unchecked < FINGERPRINTS_UNCHECKED_MAX) return
     of.unchecked = 0
     const last = this.#sql.lastOfTooMany.get(of.number) as { ends: number | null }
-    if (last.ends !== null) this.#sql.pruneFingerprints.run(of.number, last.ends)
+    if (last.ends !== null) this.#sql.trimFingerprints.run(of.number, last.ends)
   }
 
   #placeAndReplace(of: Served, id: number, message: Omit<NewMessage, 'body'>): Added {

@@ -93,7 +93,7 @@ export class LocalErasure implements ErasureStore {
     const ids = meant.map(({ id }) => id)
     for (const id of ids) {
       this.#state.addTombstone(id, ERASED_ID_SECONDS * 1000)
-      this.#state.addTombstone(PAST_TOMBSTONE + id, (ERASED_ID_SECONDS + FENCE_SECONDS) * 1000)
+      this.#state.addTombstone(PAST_TOMBSTONE + id, FENCE_SECONDS * 1000)
     }
     const contents = meant.flatMap(({ job }) => job?.message ?? [])
     this.#forgetFingerprints(

@@ -5,11 +5,11 @@
 
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
 import type { QueueProgress } from '../../../wire/index.ts'
+import { TOMBSTONE_PREFIX } from '../../../wire/index.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
-import { TOMBSTONE_PREFIX } from '../../front/tombstones.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
 import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'

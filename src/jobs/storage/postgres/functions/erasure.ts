@@ -6,11 +6,13 @@
 
 import {
   ERASED_REFUSAL,
+  EVENT_HEADER,
   FENCE_SECONDS,
   FORK_FENCE,
   LATE_FORK_REFUSAL,
   PAST_TOMBSTONE,
   RELAY_ID,
+  RUN_INSTANCE_HEADER,
   STEP_START,
 } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
@@ -25,8 +27,8 @@ export const TOMBSTONE_LOCK = "hashtext('mpreg tombstones')"
 const endOf = (queue: string, name: string): string =>
   `(SELECT ends FROM mpreg.fingerprint WHERE queue = ${queue} AND text = ('erased ' || ${name}) COLLATE "default")`
 
-/** Whether the id was refused at this time or later. The time is in Unix milliseconds, or null. */
-export const wasRefusedAt = (queue: string, id: string, atMs: string): string => `(
+/** Whether the id was erased at this time or later. The time is in Unix milliseconds, or null. */
+export const wasErasedSince = (queue: string, id: string, atMs: string): string => `(
     ${atMs} IS NOT NULL AND (${endOf(queue, `'${PAST_TOMBSTONE}' || ${id}`)}
       > greatest(now(), to_timestamp(${atMs} / 1000 + ${FENCE_SECONDS}))) IS TRUE)`
 
@@ -72,14 +74,19 @@ SET enable_seqscan = off AS $$
 DECLARE
   parent text := NEW.parent;
 BEGIN
-  PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, NEW.queue);
+  IF NEW.after IS NOT NULL OR parent IS NOT NULL THEN
+    PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, NEW.queue);
+  END IF;
   IF NEW.state = 'blocked' AND ${IS_OLDER_WRITER} THEN
     parent := mpreg.older_job_blocked(NEW);
   END IF;
   IF NEW.after = '[]' THEN
     PERFORM mpreg.link_fork(NEW.queue, NEW.name COLLATE "default");
   END IF;
-  IF ${wasRefusedAt('NEW.queue', 'NEW.name', 'NEW.scheduled_ms')} OR EXISTS (
+  IF ${wasErasedSince('NEW.queue', 'NEW.name', 'NEW.scheduled_ms')} AND EXISTS (
+    SELECT FROM mpreg.message, split_part(body, chr(10), 1) head WHERE queue = NEW.queue AND name = NEW.name
+      AND strpos(head, '"${EVENT_HEADER}":') > 0 AND strpos(head, '"${RUN_INSTANCE_HEADER}":') = 0)
+  OR EXISTS (
     SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${RELAY_ID.source}')]) id
     WHERE ${endOf('NEW.queue', 'id')} > now())
   THEN

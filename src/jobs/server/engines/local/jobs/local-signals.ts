@@ -68,7 +68,7 @@ export class LocalSignals implements SignalStore {
       if (repeated !== undefined) return { outcome: 'repeated', state }
       const outcome = SIGNAL_OUTCOMES[stage][origin]
       if (job === undefined || outcome !== 'stored') return { outcome, state }
-      if (!isMeant || this.#state.tombstones.wasRefusedAt(id, signal.asOfMs))
+      if (!isMeant || this.#state.tombstones.wasErasedSince(id, signal.asOfMs))
         return { outcome: 'refused', state: 'unknown' }
       if (signal.start !== undefined && records.slots?.isCancelling(id))
         return { outcome: 'ending', state }
@@ -151,7 +151,7 @@ export class LocalSignals implements SignalStore {
   }
 
   #problemOf(id: string, job: BlockedJob, { asOfMs }: NewJobSignal): string | undefined {
-    if (this.#state.tombstones.wasRefusedAt(id, asOfMs)) return ERASED_REFUSAL
+    if (this.#state.tombstones.wasErasedSince(id, asOfMs)) return ERASED_REFUSAL
     return this.#state.blockProblem(this.#records.blocked.size, job)
   }
 

@@ -17,6 +17,7 @@ import {
   type QueueConfig,
   type QueueMessage,
   type Tags,
+  TOMBSTONE_PREFIX,
   tagsIn,
   termsOf,
 } from '../../../../wire/index.ts'
@@ -24,7 +25,6 @@ import { REPEAT_WINDOW_MS } from '../../../front/idempotent-sends.ts'
 import { orderKeyIn } from '../../../front/key-options.ts'
 import { messageIn, storedText } from '../../../front/message-format.ts'
 import type { TaggedMessage } from '../../../front/message-operations.ts'
-import { TOMBSTONE_PREFIX } from '../../../front/tombstones.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import type { MessageLifecycle } from '../message-lifecycle.ts'
 import { BLOCKED_MAX, type PendingMessages } from '../pending-messages.ts'
