@@ -175,6 +175,23 @@ describe('a queue with deduplication', () => {
     const kept = await queues.fingerprints('q', 0)
     expect(kept.map(({ endsMs }) => endsMs - NOW_MS)).toEqual([5, 6])
   })
+
+  it('does not lose its entries to the tombstones of a large erasure', async () => {
+    const { queues } = await open()
+    await queues.define('q', '{}')
+    const tombstone = { text: `erased\n${'x'.repeat(10_000_000)}`, endsMs: NOW_MS + 9_000 }
+    await queues.change('q', [['addFingerprint', tombstone]])
+    // The size is checked after this many entries.
+    await queues.addAll(
+      'q',
+      Array.from({ length: 50_000 }, (_, n) => ({
+        ...SENT,
+        body: 'm',
+        repeatKey: { text: `${n}`, endsMs: NOW_MS + 1_000 },
+      })),
+    )
+    expect((await queues.fingerprints('q', 0)).length).toBe(50_001)
+  })
 })
 
 describe('a network file system', () => {
