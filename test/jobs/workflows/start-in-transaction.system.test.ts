@@ -1,8 +1,6 @@
 /** `startOrSignal` in a transaction of the application. */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { freePorts } from '../../../src/tools/testing/index.ts'
-import { connectionTo, ENTRY, MEMBER } from '../events/worlds.ts'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../../src/index.ts'
 import {
@@ -14,6 +12,7 @@ import {
 } from '../../../src/index.ts'
 import { RunMeters } from '../../../src/jobs/server/front/counts/run-meters.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
+import { freePorts } from '../../../src/tools/testing/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startNode } from '../../releases/nodes.ts'
 import { buildRelease } from '../../releases/releases.ts'
@@ -25,6 +24,7 @@ import {
   poolOf,
   useDatabase,
 } from '../database-client/database.ts'
+import { connectionTo, ENTRY, MEMBER } from '../events/worlds.ts'
 
 const QUIET = { onError() {} }
 const eventually = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000 })

@@ -1,8 +1,8 @@
 /** Tests the limits of steps in virtual time. limit-promises.ts runs them on real storage. */
 import { describe, expect, it, vi } from 'vitest'
 import type { RunContext, Step, StepOptions, WorkflowOptions } from '../../../src/index.ts'
-import { NodeLimits } from '../../../src/jobs/server/limits/node-limits.ts'
 import { JobArgumentError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
+import { NodeLimits } from '../../../src/jobs/server/limits/node-limits.ts'
 import { STORED, setUp } from './sim-world.ts'
 
 const ONE = { name: 'model', concurrency: 1 }

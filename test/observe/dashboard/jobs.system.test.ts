@@ -3,6 +3,7 @@ import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { type Client, connect } from '../../../src/index.ts'
 import { pageFolder } from '../../../src/node/management/common/page-folder.ts'
+import { bridgedTo } from '../../../src/tools/testing/index.ts'
 import { CAUSE } from '../../jobs/queue/job-errors.ts'
 import { skipBrowser, startChromium } from '../../support/chromium.ts'
 import type { MonitoredNode } from '../../support/monitored-node.ts'
@@ -15,7 +16,6 @@ import {
   startOrder,
   WAIT,
 } from '../monitoring/job-browser.ts'
-import { bridgedTo } from '../../../src/tools/testing/index.ts'
 import { signIn, unnamed, visit } from './visitor.ts'
 
 const PHONE = { viewport: { width: 390, height: 800 } }

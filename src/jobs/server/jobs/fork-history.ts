@@ -8,7 +8,6 @@
  */
 import { counted } from '../../../core/base/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
-import { jobOfStep } from '../front/jobs/descendant-parts.ts'
 import {
   type ForkPlan,
   JOB_RELAY_PREFIX,
@@ -17,6 +16,7 @@ import {
   type SignalRecord,
   type StepRecord,
 } from '../../wire/index.ts'
+import { jobOfStep } from '../front/jobs/descendant-parts.ts'
 import type { AbandonedJob } from './planned-jobs.ts'
 
 export interface OriginalRun {

@@ -5,10 +5,10 @@
  */
 
 import { LATE_FORK_REFUSAL } from '../../../wire/index.ts'
-import { refusesForks, TOMBSTONE_LOCK } from './erasure.ts'
 import { INTERRUPTED_NOTE, REWOUND_PARTS } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { factsOf, timeOffsetOf } from '../older-rows.ts'
+import { refusesForks, TOMBSTONE_LOCK } from './erasure.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
 
 const CLAIMED = `mpreg.message m

@@ -19,9 +19,9 @@ import {
 } from '../../../../storage/index.ts'
 import {
   forkFence,
-  LATE_FORK_REFUSAL,
   type JobHistoryPage,
   type JobReference,
+  LATE_FORK_REFUSAL,
   type QueueMessage,
   type Suspension,
 } from '../../../../wire/index.ts'
