@@ -24,6 +24,7 @@ const COSTLY = [
   'test/core/client/{balancing,rich-values}',
   'test/core/values/copied-values',
   'test/jobs/erasure/erasure',
+  'test/jobs/events/{generated,merges}',
   'test/jobs/output/lite',
   'test/jobs/queue/{declare-stored,jobs,merged-copies,merged-retries,one-queue}',
   'test/jobs/queue/{held-jobs,life-cycle/local,own-jobs,own-sends,postponed-jobs,trouble}',

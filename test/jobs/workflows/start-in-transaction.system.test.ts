@@ -221,7 +221,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
         await send('committed after the kill', { transaction })
         await commit('committed before the kill')
         await eventually(async () =>
-          expect((await pool.query(`SELECT ${stalled}`)).rowCount).toBeGreaterThan(0),
+          expect((await pool.query(`SELECT ${stalled}`)).rows.length).toBeGreaterThan(0),
         )
         child.kill('SIGKILL')
         await Promise.all([once(child, 'exit'), dying.end()])

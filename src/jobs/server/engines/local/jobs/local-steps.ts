@@ -195,15 +195,11 @@ export class LocalSteps implements StepStore {
       const { archive } = records
       const [row, stored] = [records.getNow(id), messages.get(id)]
       if (turns.isMoving(row)) throw new JobMovingError(name, id)
-      if (row === undefined || !this.#isForkable(row, seen))
-        return { isNew: false, problem: LATE_FORK_REFUSAL }
-      if (!this.#isAsSeen(row, seen)) return { isNew: false }
-      if (hasEnded(row) && (stored || deadLetters.isReserved(id) || archive.isPinned(id)))
-        return { isNew: false }
+      if (!this.#isForkable(row, seen)) return { isNew: false, problem: LATE_FORK_REFUSAL }
+      const isInUse = stored || deadLetters.isReserved(id) || archive.isPinned(id)
+      if (!this.#isAsSeen(row, seen) || (hasEnded(row) && isInUse)) return { isNew: false }
       // An ended run must not bring back its old claim to a slot, or its deadline.
-      const prefixes = hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS
-      const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(name, id, prefix))
-      for (const part of old) archive.write(['jobPart', id, part.name, null])
+      this.#deleteParts(id, hasEnded(row) ? [...REWOUND_PARTS, JOB_PARTS.input] : REWOUND_PARTS)
       archive.writeParts(id, parts)
       records.signalCounts.delete(id)
       if (stored !== undefined) this.#places.delete(stored)
@@ -219,8 +215,17 @@ export class LocalSteps implements StepStore {
     })
   }
 
+  /** Blocks the process. */
+  #deleteParts(id: string, prefixes: readonly string[]): void {
+    const { archive } = this.#records
+    const old = prefixes.flatMap((prefix) => archive.now.jobPartSizes(this.#state.name, id, prefix))
+    for (const part of old) archive.write(['jobPart', id, part.name, null])
+  }
+
   /** Blocks the process. It tells the runs of one id apart as `LocalJobs.instance` does. */
-  #isForkable({ id, submittedMs }: JobRow, { beganMs }: SeenRun): boolean {
+  #isForkable(row: JobRow | undefined, { beganMs }: SeenRun): row is JobRow {
+    if (row === undefined) return false
+    const { id, submittedMs } = row
     return (
       Number(this.#records.archive.partNow(id, JOB_PARTS.replaced) ?? submittedMs) === beganMs &&
       !this.#state.tombstones.has(forkFence({ beganMs, id }))
