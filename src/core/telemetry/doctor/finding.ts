@@ -134,6 +134,8 @@ export interface StuckWork {
   readonly reason?: string | undefined
   /** The id of one job or run. */
   readonly id?: string | undefined
+  /** Whether work that keeps hanging is moving at the moment, so that a look would find nothing. */
+  readonly isBetweenHangs?: boolean | undefined
 }
 
 export interface FindingPart {

@@ -62,7 +62,7 @@ export class FollowedFindings {
       const chain = inquiries.get(one)?.chain
       return chain === undefined ? finding : withChain(finding, chain)
     })
-    const present = [...inquiries.values()]
+    const present = [...inquiries.values()].filter(({ stuck }) => !stuck.isBetweenHangs)
     if (present.some((one) => this.#inquiries.isDue(one)) && this.#isWorthALook(findings)) {
       if (hasNewDegradation)
         this.#cancelWithholding = this.#env.timers.after(WITHHELD_MS_MAX, () => this.#publish())

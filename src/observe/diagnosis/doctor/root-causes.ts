@@ -169,10 +169,13 @@ function consequenceLines(consequences: readonly Finding[]): string[] {
 
 /**
  * Merges two reports of one finding. The wording of the more severe report is kept, because the
- * other node may have seen less.
+ * other node may have seen less. Of two equally severe reports, a minor one gives way.
  */
 function joined(one: Finding, other: Finding): Finding {
-  const isFirst = worse(one.severity, other.severity) === one.severity
+  const isFirst =
+    one.severity === other.severity
+      ? !one.minor || other.minor === true
+      : worse(one.severity, other.severity) === one.severity
   const [a, b] = isFirst ? [one, other] : [other, one]
   const { acknowledged: _, acted, minor, ...said } = a
   const acknowledged = latestAcknowledgement(a.acknowledged, b.acknowledged, 0)

@@ -146,22 +146,20 @@ function remedyOf(name: string): string {
 export const hangingFunctions = rule({
   code: 'function_timed_out',
   find: functionsThatHang,
-  stuck: ({ name }) => ({ kind: 'call', name }),
+  stuck: ({ name, open }) => ({
+    kind: 'call',
+    name,
+    isBetweenHangs: open?.recurring?.is_now === false,
+  }),
   severity: (one): Severity => (isRare(one) ? 'info' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ name }) => name,
-  since: ({ expired, open }) => open?.since ?? (expired && timesOf(expired)[0]),
-  summary: ({ by, name, open }) =>
-    open === undefined
-      ? `Function '${name}' of node ${by.node_id} does not end before its deadline.`
-      : `Function '${name}' of node ${by.node_id} does not finish: ${open.calls} calls have been running for up to ${duration(by.wall_clock - open.since)}, and none ends. It usually takes less than ${shortTime(open.usual_ms)}.`,
+  since: ({ expired, open }) =>
+    (open?.recurring ?? open)?.since ?? (expired && timesOf(expired)[0]),
+  summary: ({ by, name, open }) => `Function '${name}' of node ${by.node_id} ${hangText(by, open)}`,
   subjects: ({ by, name }) => [subjects.function(name), subjects.node(by.node_id)],
   evidence: ({ by, expired, open }) => [
-    ...(open === undefined
-      ? []
-      : [
-          `${by.node_id}: ${open.calls} calls are open, the oldest for ${duration(by.wall_clock - open.since)}`,
-        ]),
+    ...(open === undefined ? [] : [hangLine(by, open)]),
     ...(expired === undefined
       ? []
       : [
@@ -174,9 +172,9 @@ export const hangingFunctions = rule({
   causes: (one) => (isRare(one) ? [] : [faults.callsFailing(one.name)]),
   cases: timeoutsOf,
   // A hang has only the calls of its own node, and each of those is open or has timed out.
-  explainsCases: ({ expired, open }) => ({
+  explainsCases: ({ by, expired, open }) => ({
     ...DELAYED_CASES,
-    perSecond: casesPerSecond((open?.calls ?? 0) + (expired?.count ?? 0)),
+    perSecond: heldPerSecond(by, open) + casesPerSecond(expired?.count ?? 0),
     open: (open?.calls ?? 0) + (expired?.count ?? 0),
   }),
   // Timeouts that are too few to explain the slow calls are the slowest of those.
@@ -198,6 +196,29 @@ export const hangingFunctions = rule({
   ],
   seenAt: ({ expired }) => expired && timesOf(expired),
 })
+
+function hangText({ wall_clock: now }: NodeFacts, open: HangingFacts | undefined): string {
+  if (open === undefined) return 'does not end before its deadline.'
+  const { calls, recurring, since } = open
+  const usual = `It usually takes less than ${shortTime(open.usual_ms)}.`
+  return recurring === undefined
+    ? `does not finish: ${calls} calls have been running for up to ${duration(now - since)}, and none ends. ${usual}`
+    : `keeps hanging: its calls were stuck ${recurring.times} times in ${duration(now - recurring.since)}, most recently for ${duration(recurring.latest_ms / 1000)}. ${usual}`
+}
+
+function hangLine(
+  { node_id: node, wall_clock: now }: NodeFacts,
+  { calls, recurring, since }: HangingFacts,
+): string {
+  return recurring === undefined
+    ? `${node}: ${calls} calls are open, the oldest for ${duration(now - since)}`
+    : `${node}: ${recurring.times} hangs held up at least ${recurring.calls} calls, and the latest began ${duration(now - since)} ago`
+}
+
+function heldPerSecond({ wall_clock: now }: NodeFacts, open: HangingFacts | undefined): number {
+  const { calls = 0, since = now } = open?.recurring ?? {}
+  return Math.max(casesPerSecond(open?.calls ?? 0), casesPerSecond(calls, now - since))
+}
 
 function timeoutsOf({ by, expired, open }: Hanging): Cases | undefined {
   if (open !== undefined || expired === undefined) return undefined
@@ -241,10 +262,16 @@ function functionsThatHang(exam: Examination): Hanging[] {
  * Returns whether the function is still hanging. Event loop stalls are subtracted, because no call
  * could complete during them.
  */
-function isOpen({ process, wall_clock: now }: NodeFacts, { over_until, since }: HangingFacts) {
+function isOpen(
+  { process, wall_clock: now }: NodeFacts,
+  { over_until, recurring, since }: HangingFacts,
+) {
+  const until = recurring === undefined ? now : since + recurring.latest_ms / 1000
   const stalledMs = process.stalls
-    .filter(({ at }) => at >= since)
+    .filter(({ at, ms }) => at >= since && at - ms / 1000 <= until)
     .reduce((sum, { ms }) => sum + ms, 0)
+  // Each hang of a series is first seen at the threshold, where a short stall must not hide it.
+  if (recurring !== undefined) return stalledMs < recurring.latest_ms / 2
   return over_until === undefined && now - since - stalledMs / 1000 >= HANGING_SECONDS
 }
 

@@ -363,6 +363,13 @@ const hanging = record({
    * Set once calls complete again. Calls that started earlier may still time out until this time.
    */
   over_until: optional(time),
+  /**
+   * Set while the function keeps hanging, also between two hangs. It counts all hangs and their
+   * calls since the first. The fields above describe the latest, which lasted for `latest_ms`.
+   */
+  recurring: optional(
+    record({ since: time, times: number, calls: number, latest_ms: number, is_now: flag }),
+  ),
 })
 export type HangingFacts = FactsOf<typeof hanging>
 

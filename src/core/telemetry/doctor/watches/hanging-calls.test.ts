@@ -65,6 +65,20 @@ describe('a function whose calls stop ending', () => {
     expect(await call(15, 3_000)).toMatchObject([{ over_until: expect.any(Number) }])
   })
 
+  it.each([
+    [10, 2],
+    [70, undefined],
+  ])('counts a hang after %i good seconds as number %s of a series', async (seconds, times) => {
+    const { abandon, call } = setUp()
+    await call(20, 10)
+    await call(10, NEVER)
+    abandon()
+    await call(seconds, 10)
+    expect((await call(10, NEVER)).map(({ recurring }) => recurring?.times)).toEqual([times])
+    // The second hang does not end.
+    expect((await call(30, NEVER)).map(({ recurring }) => recurring)).toEqual([undefined])
+  })
+
   it('does not hang if it always takes its time', async () => {
     const { call } = setUp()
     await call(60, 12_000)

@@ -14,6 +14,8 @@ import {
   WORKING_CALLS,
   WORKING_SECONDS,
 } from '../thresholds.ts'
+import { type HangPeriod, HangSeries } from './hang-series.ts'
+import { SlowCalls } from './slow-calls.ts'
 
 /** A function with the number of its completed calls. */
 export interface CountedFunction {
@@ -40,8 +42,7 @@ interface Hang {
    */
   isNow: boolean
   readonly usualMs: number
-  readonly startedMs: number
-  readonly calls: number
+  readonly series: HangSeries
   /** The number of completed calls when the function was last seen hanging. */
   readonly ended: number
   /** When the function was seen to have fully recovered. */
@@ -66,6 +67,8 @@ export class HangWatch {
   readonly #clock: Pick<Clock, 'monotonic' | 'wall'>
   /** The duration of the slowest successful call, for each function that has had a slow call. */
   readonly #longestMs = new Map<string, number>()
+  /** The next check decides whether these calls show a usual duration or a hang. */
+  readonly #slowCalls = new Map<string, SlowCalls>()
   readonly #counts = new WeakMap<CountedFunction, Count>()
   readonly #hangs = new Map<CountedFunction, Hang>()
 
@@ -75,15 +78,16 @@ export class HangWatch {
 
   /** Records a successful call that took a second or longer. */
   took(fun: string, ms: number): void {
-    // A call that hung and eventually completed says nothing about the usual duration.
-    const startedMs = this.#clock.monotonic() - ms
-    for (const [{ name }, { overMs = Number.POSITIVE_INFINITY }] of this.#hangs)
-      if (name === fun && startedMs < overMs) return
-    const longestMs = Math.max(ms, this.#longestMs.get(fun) ?? 0)
-    this.#longestMs.delete(fun)
-    this.#longestMs.set(copiedText(fun, TEXT_MAX), longestMs)
-    if (this.#longestMs.size > FUNCTIONS_MAX)
-      this.#longestMs.delete(this.#longestMs.keys().next().value as string)
+    const nowMs = this.#clock.monotonic()
+    const startedMs = nowMs - ms
+    for (const [{ name }, { series }] of this.#hangs) {
+      if (name !== fun || !series.covers(startedMs)) continue
+      series.release(nowMs)
+      return
+    }
+    if (!this.#slowCalls.has(fun) && this.#slowCalls.size < FUNCTIONS_MAX)
+      this.#slowCalls.set(copiedText(fun, TEXT_MAX), new SlowCalls())
+    this.#slowCalls.get(fun)?.add(startedMs, nowMs)
   }
 
   /**
@@ -99,25 +103,67 @@ export class HangWatch {
   ): HangingFacts[] {
     const nowMs = this.#clock.monotonic()
     const calls = Map.groupBy(open, ({ fn }) => fn)
+    this.#judgeSlowCalls(functions)
     for (const fn of functions) {
       const startsMs = (calls.get(fn) ?? []).map(({ startedMs }) => startedMs)
       const quietMs = this.#quietMs(fn, nowMs)
-      if (this.#isHanging(fn, startsMs, quietMs, nowMs)) this.#noteHang(fn, startsMs, usualMsOf)
-      else this.#noteEnds(fn, startsMs, nowMs)
+      if (this.#isHanging(fn, startsMs, quietMs, nowMs)) {
+        const period = { startedMs: Math.min(...startsMs), untilMs: nowMs, calls: startsMs.length }
+        this.#noteHang(fn, period, usualMsOf)
+      } else this.#noteEnds(fn, startsMs, nowMs)
     }
     const known = new Set<CountedFunction>(functions)
     for (const fn of this.#hangs.keys()) if (!known.has(fn)) this.#hangs.delete(fn)
     const now = this.#clock.wall()
     const wallOf = (ms: number): number => now - (nowMs - ms) / 1000
-    return [...this.#hangs]
-      .filter(([, { isNow, overMs }]) => isNow || overMs !== undefined)
-      .map(([{ name }, { calls: count, leftMs, overMs, startedMs, usualMs }]) => ({
+    return [...this.#hangs].flatMap(([{ name }, { isNow, leftMs, overMs, series, usualMs }]) => {
+      const recurrence = overMs === undefined ? series.recurrence(nowMs) : undefined
+      if (!isNow && overMs === undefined && recurrence === undefined) return []
+      return {
         name,
-        calls: count,
-        since: wallOf(startedMs),
+        calls: series.latest.calls,
+        since: wallOf(series.latest.startedMs),
         usual_ms: usualMs,
         ...(overMs !== undefined && { over_until: wallOf(leftMs) }),
-      }))
+        ...(recurrence && {
+          recurring: { ...recurrence, is_now: isNow, since: wallOf(series.startedMs) },
+        }),
+      }
+    })
+  }
+
+  /**
+   * A hang of a few seconds can pass between two checks. Its calls must not count as the usual
+   * duration, or no later hang would be noticed. Such a hang continues a series but begins none,
+   * because only a check can tell that no fast call has ended meanwhile.
+   */
+  #judgeSlowCalls(functions: readonly CountedFunction[]): void {
+    const hung = new Set<string>()
+    for (const fn of functions) {
+      const slow = this.#slowCalls.get(fn.name)
+      if (slow === undefined) continue
+      const { count: calls, firstEndMs: untilMs, firstStartMs: startedMs } = slow
+      const hang = this.#hangs.get(fn)
+      const isKnown = (this.#counts.get(fn)?.ended ?? 0) >= HANGING_KNOWN_CALLS
+      const wasHang = isKnown && slow.wereBlocked && slow.longestMs >= this.#limitMs(fn.name)
+      const isBeforeRecovery = hang !== undefined && startedMs < (hang.overMs ?? untilMs)
+      if (wasHang || isBeforeRecovery) hung.add(fn.name)
+      if (!wasHang || hang === undefined) continue
+      const series = hang.series.add({ startedMs, untilMs, calls })
+      series.resume(untilMs)
+      if (series === hang.series) hang.overMs = undefined
+    }
+    for (const [name, { longestMs }] of this.#slowCalls)
+      if (!hung.has(name)) this.#learn(name, longestMs)
+    this.#slowCalls.clear()
+  }
+
+  #learn(name: string, ms: number): void {
+    const longestMs = Math.max(ms, this.#longestMs.get(name) ?? 0)
+    this.#longestMs.delete(name)
+    this.#longestMs.set(name, longestMs)
+    if (this.#longestMs.size > FUNCTIONS_MAX)
+      this.#longestMs.delete(this.#longestMs.keys().next().value as string)
   }
 
   /** Returns the time since a call of the function last completed. */
@@ -141,13 +187,16 @@ export class HangWatch {
   ): boolean {
     if (ended < HANGING_KNOWN_CALLS || quietMs < QUIET_MS || startsMs.length < ASKED_TIMES)
       return false
-    const longestMs = this.#longestMs.get(name) ?? 0
-    const limitMs = Math.max(HANGING_SECONDS * 1000, HANGING_LONGER_TIMES * longestMs)
+    const limitMs = this.#limitMs(name)
     const openMs = startsMs.map((startMs) => nowMs - startMs)
     return (
       openMs.some((ms) => ms >= limitMs) &&
       openMs.filter((ms) => ms > this.#slowestKnownMs(name)).length >= ASKED_TIMES
     )
+  }
+
+  #limitMs(name: string): number {
+    return Math.max(HANGING_SECONDS * 1000, HANGING_LONGER_TIMES * (this.#longestMs.get(name) ?? 0))
   }
 
   /** Returns an upper bound for the duration of the function's successful calls so far. */
@@ -157,7 +206,7 @@ export class HangWatch {
 
   #noteHang(
     fn: CountedFunction,
-    startsMs: readonly number[],
+    period: HangPeriod,
     usualMsOf: (fun: string) => number | null,
   ): void {
     const { ended, name } = fn
@@ -166,9 +215,9 @@ export class HangWatch {
     const usualMs = known?.usualMs ?? usualMsOf(name) ?? this.#longestMs.get(name) ?? QUICK_MS
     this.#hangs.set(fn, {
       isNow: true,
-      usualMs,
-      startedMs: Math.min(...startsMs),
-      calls: startsMs.length,
+      // A hang that no check has seen may have distorted it already.
+      usualMs: Math.min(usualMs, this.#slowestKnownMs(name)),
+      series: known?.series.add(period) ?? new HangSeries(period),
       ended,
       overMs: undefined,
       leftMs: 0,
@@ -187,7 +236,10 @@ export class HangWatch {
       const isAnyStuck = startsMs
         .map((startMs) => nowMs - startMs)
         .some((ms) => ms > this.#slowestKnownMs(fn.name) && ms < WORKING_SECONDS * 1000)
-      if (fn.ended - hang.ended >= WORKING_CALLS && !isAnyStuck) hang.overMs = nowMs
+      const isWorking = fn.ended - hang.ended >= WORKING_CALLS && !isAnyStuck
+      if (isWorking) hang.series.resume(nowMs)
+      if (hang.series.recurrence(nowMs) !== undefined) return
+      if (isWorking) hang.overMs = nowMs
       // No calls are left. From here on, the recorded timeouts describe the fault.
       else if (startsMs.length === 0) this.#hangs.delete(fn)
     }
