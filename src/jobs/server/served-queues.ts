@@ -221,7 +221,6 @@ export class ServedQueues implements QueueApi {
     this.#watch = new ConsumerWatch({
       clock: env.clock,
       timers: env.timers,
-      causes: this.meter?.meters?.causes,
       queues: () => this.list(),
       nodeId,
       placeOf: (caller) => this.#placeOf(caller),

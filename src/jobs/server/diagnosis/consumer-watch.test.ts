@@ -5,7 +5,6 @@ import { ownCaller } from '../../../core/rpc/index.ts'
 import { RawJson, workflowQueue } from '../../../core/wire/index.ts'
 import type { QueueConfig } from '../../wire/index.ts'
 import { QUEUES_PRESETS } from '../front/config.ts'
-import { ErrorCauses } from '../front/counts/error-causes.ts'
 import { queueFacts } from '../serving/facts.ts'
 import { ConsumerWatch, fullInSeconds } from './consumer-watch.ts'
 
@@ -13,10 +12,8 @@ function setUp(more: Partial<QueueConfig> = {}) {
   const env = createVirtualEnv({ seed: 1 })
   const config = { ...QUEUES_PRESETS.standard.queue, max_size: 100, dead_letter_max_receives: 1 }
   const queue = createQueue({ env, name: 'orders', config: { ...config, ...more } })
-  const causes = new ErrorCauses()
   const watch = new ConsumerWatch({
     ...env,
-    causes,
     queues: () => [queue],
     nodeId: () => 'a',
     placeOf: () => ({ node: 'b', address: '10.0.0.7' }),
@@ -28,7 +25,7 @@ function setUp(more: Partial<QueueConfig> = {}) {
     const messages = await queue.receive({ subscriberId: 'billing', consumer: ask(), max })
     return messages.map(({ message_id }) => message_id)
   }
-  return { ask, causes, env, queue, watch, send, take }
+  return { ask, env, queue, watch, send, take }
 }
 
 describe('the watch over a queue', () => {
@@ -50,22 +47,6 @@ describe('the watch over a queue', () => {
     expect(watch.of(queue).lost_consumers).toHaveLength(1)
     void queue.receive({ subscriberId: 'billing' })
     expect(watch.of(queue)).toEqual({})
-  })
-
-  it('counts failures together if they are shown by the same cause', () => {
-    const { causes, queue, watch } = setUp()
-    const errors = [
-      { error: 'locked', count: 6 },
-      { error: 'not saved', count: 5 },
-      { error: 'not sent', count: 4 },
-    ]
-    const streak = { acknowledged: 0, beganMs: 0, errors, latestMs: 0, messages: 15 }
-    Object.defineProperty(queue.outcomes, 'streak', { value: () => streak })
-    for (const text of ['not saved', 'not sent']) causes.noteCause('orders', text, 'full')
-    expect(watch.of(queue).failing?.errors).toEqual([
-      { error: 'full', count: 9 },
-      { error: 'locked', count: 6 },
-    ])
   })
 
   it('forgets nothing of a consumer that comes once a day, but does not miss it', async () => {

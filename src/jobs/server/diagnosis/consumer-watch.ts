@@ -10,7 +10,6 @@ import { type Cancel, type Clock, copiedText, type Timers } from '../../../core/
 import type { Caller } from '../../../core/rpc/index.ts'
 import { extendsMessages } from '../../../core/wire/index.ts'
 import type { QueueStatistics } from '../../wire/index.ts'
-import type { ErrorCauses } from '../front/counts/error-causes.ts'
 import type { Blocked, Failing, HoldingConsumer, QueueTrouble } from '../front/counts/fact-types.ts'
 import { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { Queue } from '../front/queue.ts'
@@ -19,7 +18,6 @@ import { Absences } from './absences.ts'
 export interface ConsumerWatchDeps {
   readonly clock: Clock
   readonly timers: Timers
-  readonly causes?: ErrorCauses | undefined
   queues(): readonly Queue[]
   /** Returns the id of this node. */
   nodeId(): string
@@ -127,8 +125,8 @@ export class ConsumerWatch {
     const known = this.#all.get(queue.name)
     const failing = this.#failingOf(queue, nowMs)
     const blocked = known && this.#blockedOf(queue, known, nowMs, now)
-    const deaths = queue
-      .deadByError()
+    const deaths = queue.outcomes.deaths
+      .list()
       .filter(({ lastAt }) => now - lastAt <= DEATHS_SECONDS)
       .slice(0, ERRORS_MAX)
     return {
@@ -137,7 +135,7 @@ export class ConsumerWatch {
         deaths.length === 0
           ? undefined
           : deaths.map(({ count, error, lastAt, lately }) => ({
-              reason: this.#shown(queue, error),
+              reason: error,
               count,
               last_at: lastAt,
               lately,
@@ -149,10 +147,6 @@ export class ConsumerWatch {
         : blocked && { deliveries: 0, seconds: blocked.seconds },
       blocked,
     }
-  }
-
-  #shown({ name }: Queue, error: string): string {
-    return this.#deps.causes?.commonest(name, error) ?? error
   }
 
   #watched(name: string): WatchedQueue {
@@ -265,19 +259,12 @@ export class ConsumerWatch {
     const nodeId = this.#deps.nodeId()
     if (queue.shared?.services().some(({ node }) => node !== nodeId) === true) return undefined
     const { acknowledged, beganMs, errors, latestMs, messages } = streak
-    const counts = new Map<string, number>()
-    for (const { count, error } of errors) {
-      const shown = this.#shown(queue, error)
-      counts.set(shown, count + (counts.get(shown) ?? 0))
-    }
     return {
       seconds: (nowMs - beganMs) / 1000,
       latest_seconds: (nowMs - latestMs) / 1000,
       messages,
       acknowledged,
-      errors: Array.from(counts, ([error, count]) => ({ error, count }))
-        .sort((a, b) => b.count - a.count)
-        .slice(0, ERRORS_MAX),
+      errors: errors.slice(0, ERRORS_MAX).map(({ count, error }) => ({ error, count })),
     }
   }
 }

@@ -364,8 +364,8 @@ export const queueRules = [
       const [first] = deathsByError(queue)
       const workflow = workflowOfQueue(queue.name)
       if (workflow !== undefined)
-        return `${counted(queue.dead_letters || (first?.[1] ?? 0), 'run')} of workflow '${workflow}' failed. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
-      return `Messages of queue '${queue.name}' are failing, and it has ${counted(queue.dead_letters || (first?.[1] ?? 0), 'dead letter')}. A frequent error is: ${asSentence(first?.[0] ?? 'unknown')}`
+        return `${counted(queue.dead_letters || (first?.[1] ?? 0), 'run')} of workflow '${workflow}' failed. ${deathsText(queue)}`
+      return `Messages of queue '${queue.name}' are failing, and it has ${counted(queue.dead_letters || (first?.[1] ?? 0), 'dead letter')}. ${deathsText(queue)}`
     },
     evidence: ({ nodes, queue }) => [
       countsLine(nodes, queue),
@@ -452,16 +452,27 @@ function deathsByError({ deaths = [] }: QueueFacts): [error: string, count: numb
   return [...counts].sort((a, b) => b[1] - a[1])
 }
 
+/** Quotes the most frequent recent error, without implying that all dead letters have it. */
+function deathsText(queue: QueueFacts): string {
+  const [[error, count] = ['unknown', 0], ...others] = deathsByError(queue)
+  if (others.length === 0)
+    return `A ${count < queue.dead_letters ? 'recent' : 'frequent'} error is: ${asSentence(error)}`
+  // A node knows only the errors that its own consumers have reported.
+  const bound = queue.shared_id == null ? '' : 'at least '
+  return `Their errors differ, and ${bound}${count} failed with: ${asSentence(error)}`
+}
+
 function failingText(name: string, { acknowledged, errors, messages, seconds }: Failing): string {
   const [{ count, error } = { count: 0, error: 'no error is known' }] = errors
+  const lead = errors.length > 1 ? '. The most frequent error is' : ''
   const workflow = workflowOfQueue(name)
   if (workflow !== undefined)
-    return `${acknowledged === 0 ? 'Every' : 'Nearly every'} run of workflow '${workflow}' has failed for ${duration(seconds)}: ${error} (${count} of ${messages}).`
+    return `${acknowledged === 0 ? 'Every' : 'Nearly every'} run of workflow '${workflow}' has failed for ${duration(seconds)}${lead}: ${error} (${count} of ${messages}).`
   const handled =
     acknowledged === 0
       ? 'no message'
       : `only ${acknowledged} of ${messagesText(acknowledged + messages)}`
-  return `Queue '${name}' has handled ${handled} for ${duration(seconds)}: ${error} (${count} of ${messages}).`
+  return `Queue '${name}' has handled ${handled} for ${duration(seconds)}${lead}: ${error} (${count} of ${messages}).`
 }
 
 function countsLine(nodes: readonly string[], queue: QueueFacts): string {

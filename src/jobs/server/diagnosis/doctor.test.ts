@@ -427,7 +427,7 @@ describe('the doctor on queues', () => {
     })
     expect(dead).toMatchObject({
       summary:
-        "Messages of queue 'orders' are failing, and it has 5 dead letters. A frequent error is: SMTP 550 mailbox unavailable.",
+        "Messages of queue 'orders' are failing, and it has 5 dead letters. Their errors differ, and 4 failed with: SMTP 550 mailbox unavailable.",
       evidence: [
         expect.anything(),
         'a: 4 messages failed recently with: SMTP 550 mailbox unavailable',

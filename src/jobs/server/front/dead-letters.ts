@@ -18,6 +18,7 @@ import {
   termsOf,
 } from '../../wire/index.ts'
 import { type CountedError, ErrorCounts } from './counts/error-counts.ts'
+import type { QueueTally } from './counts/queue-tally.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
 import type { Rejection, StoredMessage } from './stored-message.ts'
@@ -31,13 +32,17 @@ export class DeadLetters {
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors: ErrorCounts
+  readonly #tally: QueueTally
+  /** The cause under which each letter is counted in the tally, by its id. */
+  readonly #causes = new Map<string, string>()
   readonly #tags = new TagIndex()
   /** The ids of the dead letters that an operator is moving to another queue. */
   readonly #reserved = new Set<string>()
   /** The ids of the letters that have a `replace_key`, by that key. */
   readonly #byReplaceKey = new Map<string, Set<string>>()
 
-  constructor(queue: string, forms: ErrorForms | undefined) {
+  constructor(queue: string, forms: ErrorForms | undefined, tally: QueueTally) {
+    this.#tally = tally
     this.#errors = new ErrorCounts(forms)
     this.#queue = queue
   }
@@ -53,6 +58,9 @@ export class DeadLetters {
     this.#letters.set(id, { letter, number })
     this.#tags.set(id, termsOf(tagsIn(letter.message.options.headers)))
     this.#errors.add(errorOf(letter), letter.died_at)
+    const cause = this.#tally.causeOf(id, errorOf(letter))
+    this.#causes.set(id, cause)
+    this.#tally.outcomes.deaths.add(cause, letter.died_at)
     const { replace_key: key } = letter.message.options
     if (key !== undefined)
       this.#byReplaceKey.set(key, (this.#byReplaceKey.get(key) ?? new Set()).add(id))
@@ -120,6 +128,8 @@ export class DeadLetters {
     this.#tags.delete(id)
     this.#reserved.delete(id)
     this.#errors.remove(errorOf(known.letter))
+    this.#tally.outcomes.deaths.remove(this.#causes.get(id) as string)
+    this.#causes.delete(id)
     const { replace_key: key } = known.letter.message.options
     const sameKey = key === undefined ? undefined : this.#byReplaceKey.get(key)
     if (sameKey?.delete(id) === true && sameKey.size === 0) this.#byReplaceKey.delete(key as string)

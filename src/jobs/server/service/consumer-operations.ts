@@ -186,8 +186,9 @@ function reject(
     error,
     isPostponed: (thrown as JobFailureReport | null | undefined)?.is_postponed === true,
   }
-  if (error !== undefined && detail) meters?.causes.note(queue.name, detail, error)
-  else if (detail) meters?.causes.noteCause(queue.name, detail, input.cause ?? undefined)
+  if (error !== undefined && detail) meters?.causes.note(queue.name, detail, error, message_id)
+  else if (detail)
+    meters?.causes.noteCause(queue.name, detail, input.cause ?? undefined, message_id)
   meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
     meters?.threwAt(queue.name, message_id, undefined)

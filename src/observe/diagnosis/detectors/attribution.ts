@@ -116,6 +116,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     operations: total,
     overallShare: shareOf(count(measured.slice(-SHOWN_INTERVALS).flatMap((one) => one.rows))),
     error: error?.example,
+    hasOtherErrors: error?.hasOthers,
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
     isStanding: inSlice.past === undefined,
@@ -276,12 +277,20 @@ function isNested(rows: readonly JudgedRow[], past: Slice): boolean | undefined 
 function commonestError(
   rows: readonly JudgedRow[],
   measure: Measure,
-): { readonly fingerprint: string; readonly example: string } | undefined {
+):
+  | { readonly fingerprint: string; readonly example: string; readonly hasOthers: boolean }
+  | undefined {
   const cells = rows
     .filter((row) => proportionIn([row], measure, 0).bad > 0)
     .map(({ cell }) => cell)
-  const [commonest] = Object.entries(mergeCells(cells).errors ?? {})
-  return commonest && { fingerprint: commonest[0], example: commonest[1].example }
+  const [commonest, ...others] = Object.entries(mergeCells(cells).errors ?? {})
+  return (
+    commonest && {
+      fingerprint: commonest[0],
+      example: commonest[1].example,
+      hasOthers: others.length > 0,
+    }
+  )
 }
 
 function commonestReason(rows: readonly JudgedRow[]): string | undefined {

@@ -89,6 +89,7 @@ export interface Degradation {
   readonly isOutage?: boolean
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
+  readonly hasOtherErrors?: boolean | undefined
   /** Whether that error is a delivery without an answer, as when the consumer has crashed. */
   readonly isConsumerSilent?: boolean | undefined
   /** Why most of the missed cache entries had to be loaded, or why a queue gets no messages. */

@@ -97,6 +97,7 @@ export const UNKNOWN_CAUSE = 'The cause is unknown.'
 /** Says what is wrong, with numbers, and after which change. */
 export function summaryOf(degradation: Degradation, similarTopic: string | undefined): string {
   const { change, error, reason = '', symptom } = degradation
+  const which = degradation.hasOtherErrors ? 'most frequent error' : 'error'
   const statement = capitalized(`${statementOf(degradation)}${comparisonOf(degradation)}.`)
   return [
     statement,
@@ -105,7 +106,9 @@ export function summaryOf(degradation: Degradation, similarTopic: string | undef
     ...(Object.hasOwn(REASONS, reason) ? [REASONS[reason as keyof typeof REASONS]] : []),
     ...(similarTopic === undefined ? [] : [`Did you mean '${similarTopic}'?`]),
     ...(change === undefined ? [] : [changeText(change)]),
-    ...(error === undefined || symptom === 'loads' ? [] : [asSentence(`The error is: ${error}`)]),
+    ...(error === undefined || symptom === 'loads'
+      ? []
+      : [asSentence(`The ${which} is: ${error}`)]),
   ].join(' ')
 }
 

@@ -43,7 +43,7 @@ export class LocalQueueState extends QueueState {
     super(init)
     const { env, name, outcomeLimits, place } = init
     const limits = () => outcomeLimitsOf(this.config, outcomeLimits)
-    this.deadLetters = new DeadLetters(name, env.log.errors)
+    this.deadLetters = new DeadLetters(name, env.log.errors, this.tally)
     this.journal = place && new Journal(env, name, place)
     this.rounds = new RoundScheduler(env.timers, place !== undefined)
     this.limits = new DeliveryLimits(this, this.rounds)

@@ -384,7 +384,7 @@ export class MessageLifecycle {
     const nowMs = env.clock.monotonic()
     observer?.meters?.failed(name, measured(stored), error, nowMs - stored.deliveredMs)
     this.#state.jobs.attemptFailed(stored.message, error, stored.rejection?.error)
-    tally.attemptFailed(error, detail, stored.attempt)
+    tally.attemptFailed(stored.message.message_id, error, detail, stored.attempt)
   }
 
   #requeue(stored: StoredMessage): void {
@@ -424,7 +424,9 @@ export class MessageLifecycle {
       this.keepLetter(letter, stored.order)
     } else {
       tally.droppedFailures(1)
-      this.#droppedErrors.add(errorOf({ reason, detail }), env.clock.wall())
+      const error = errorOf({ reason, detail })
+      this.#droppedErrors.add(error, env.clock.wall())
+      tally.outcomes.deaths.add(tally.causeOf(message.message_id, error), env.clock.wall())
       journal?.record(['remove', stored.order])
     }
     if (log.debugOn)

@@ -25,8 +25,10 @@ export class PostgresLetters {
     this.#errors = new ErrorCounts(rows.state.log.errors)
   }
 
-  countError(error: string): void {
-    this.#errors.add(error, this.#rows.state.env.clock.wall())
+  countError(id: string, error: string): void {
+    const { env, tally } = this.#rows.state
+    this.#errors.add(error, env.clock.wall())
+    tally.outcomes.deaths.add(tally.causeOf(id, error), env.clock.wall())
   }
 
   /** Counts the errors that this node has seen since the queue last had no dead letters. */
@@ -90,7 +92,10 @@ export class PostgresLetters {
       counts.add('dead', -dropped)
       state.tally.droppedLetters(dropped, max)
     }
-    if (counts.dead === 0 && isEnabled) this.#errors.clear()
+    if (counts.dead === 0 && isEnabled) {
+      this.#errors.clear()
+      state.tally.outcomes.deaths.clear()
+    }
   }
 
   /** Applies the limit to the polled count, which includes the letters of the other nodes. */

@@ -229,9 +229,9 @@ export class PostgresSettlements implements Settlements {
       const error = errorOf({ reason, detail })
       if (!outcome.isCancelled) {
         this.taken?.failed(claim.id, claim.consumer, error)
-        state.tally.attemptFailed(error, detail, claim.attempt ?? 1)
+        state.tally.attemptFailed(claim.id, error, detail, claim.attempt ?? 1)
       }
-      if (outcome.isDead) this.#letters.countError(error)
+      if (outcome.isDead) this.#letters.countError(claim.id, error)
       await this.#countFailure(outcome, reason, claim.consumer)
       return true
     })

@@ -3,8 +3,7 @@
  * fail on every message. An acknowledgement costs only a few additions. Text is kept only for
  * failures.
  */
-import type { ErrorForms } from '../../../../core/base/index.ts'
-import { ErrorCounts } from './error-counts.ts'
+import { causeCounts } from './error-counts.ts'
 
 /**
  * This many consecutive acknowledgements end a failure streak. One is enough if no message has
@@ -21,7 +20,9 @@ export class DeliveryOutcomes {
   processedMs = 0
   /** The longest processing time since the reader last reset this field to 0. */
   longestMs = 0
-  readonly #errors: ErrorCounts
+  /** The messages that have failed for good, by their innermost cause. */
+  readonly deaths = causeCounts()
+  readonly #errors = causeCounts()
   #messages = 0
   #beganMs = 0
   #latestMs = 0
@@ -32,10 +33,6 @@ export class DeliveryOutcomes {
   #acknowledgedBefore = 0
   #acknowledgedAtLatest = 0
 
-  constructor(forms?: ErrorForms) {
-    this.#errors = new ErrorCounts(forms)
-  }
-
   /** @param ms The time since the message was delivered. */
   complete(ms: number): void {
     this.acknowledged++
@@ -44,6 +41,7 @@ export class DeliveryOutcomes {
   }
 
   /**
+   * @param error The form of the failure's innermost cause.
    * @param isFirst Whether this is the message's first failure.
    * @param at The time of the failure, in Unix seconds.
    */

@@ -3,7 +3,7 @@
  * error. Successful messages cost nothing.
  */
 import { copiedText, type ErrorForms } from '../../../../core/base/index.ts'
-import { errorKind, REDACTED } from '../../../../core/telemetry/index.ts'
+import { errorKind, failedStepIn, REDACTED } from '../../../../core/telemetry/index.ts'
 
 export interface CountedError {
   /** The form of the latest error of this kind, which may outlive its message. */
@@ -25,16 +25,18 @@ const OTHERS = 'other errors'
 
 export class ErrorCounts {
   readonly #errors = new Map<string, CountedError>()
-  readonly #forms: ErrorForms
+  readonly #forms: Pick<ErrorForms, 'text'>
+  readonly #kindOf: (text: string) => string
 
-  constructor(forms = REDACTED) {
+  constructor(forms: Pick<ErrorForms, 'text'> = REDACTED, kindOf = errorKind) {
+    this.#kindOf = kindOf
     this.#forms = forms
   }
 
   /** @param at When the error occurred, in Unix seconds. */
   add(whole: string, at: number): void {
     const text = this.#forms.text(whole)
-    const kind = errorKind(text)
+    const kind = this.#kindOf(text)
     const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
     const key = isListed ? kind : OTHERS
     const known = this.#errors.get(key)
@@ -48,7 +50,7 @@ export class ErrorCounts {
 
   /** Decrements the count when a message with this error is removed. */
   remove(whole: string): void {
-    const kind = errorKind(this.#forms.text(whole))
+    const kind = this.#kindOf(this.#forms.text(whole))
     const key = this.#errors.has(kind) ? kind : OTHERS
     const known = this.#errors.get(key)
     if (known === undefined) return
@@ -65,4 +67,15 @@ export class ErrorCounts {
   list(): CountedError[] {
     return [...this.#errors.values()].sort((a, b) => b.count - a.count || b.lastAt - a.lastAt)
   }
+}
+
+/**
+ * Returns counts for the results of `QueueTally.causeOf`, which have already lost their values. The
+ * doctor quotes the step with the error, so the errors of different steps are counted apart.
+ */
+export function causeCounts(): ErrorCounts {
+  return new ErrorCounts(
+    { text: (form) => form },
+    (form) => `${failedStepIn(form) ?? ''}\n${errorKind(form)}`,
+  )
 }

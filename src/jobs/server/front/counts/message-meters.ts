@@ -210,7 +210,7 @@ export class MessageMeters {
   failed(queue: string, message: MeteredMessage, text: string, ms: number | undefined): void {
     const note = this.#takeNote(queue, message.id)
     if (text === CONSUMER_STOPPED) return
-    const error = this.causes.latest(queue, text)
+    const error = this.causes.latest(queue, text, message.id)
     const isRun = workflowOfRun(queue, message.id) !== undefined
     const subject = isRun ? FAILED_RUN_TEXT.write(message.id) : `message ${message.id}`
     const meter = this.#meterOf(queue, message.consumer, message.key)

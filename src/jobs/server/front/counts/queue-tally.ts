@@ -2,8 +2,13 @@
  * Counts what happens to the messages of a queue, on any storage. Both engines report their events
  * here, so every loss reaches the statistics, the table of measurements and the log alike.
  */
-import type { Env, LogScope } from '../../../../core/base/index.ts'
-import { logOncePer } from '../../../../core/telemetry/index.ts'
+import type { Env, ErrorForms, LogScope } from '../../../../core/base/index.ts'
+import {
+  keptError,
+  logOncePer,
+  NAME_CHARACTERS_MAX,
+  REDACTED,
+} from '../../../../core/telemetry/index.ts'
 import type { Message, QueueRefusal } from '../../../../core/wire/index.ts'
 import type {
   DeadLetterReason,
@@ -36,7 +41,8 @@ type Identified = Pick<QueueMessage, 'message_id'>
 const WARNING_INTERVAL_MS = 10_000
 
 export class QueueTally {
-  readonly outcomes: DeliveryOutcomes
+  readonly outcomes = new DeliveryOutcomes()
+  readonly #forms: ErrorForms
   readonly #name: string
   readonly #clock: Env['clock']
   readonly #log: LogScope
@@ -47,7 +53,7 @@ export class QueueTally {
   #lastDeliveryMs: number
 
   constructor({ clock, log }: Env, name: string, observer: QueueObserver | undefined) {
-    this.outcomes = new DeliveryOutcomes(log.errors)
+    this.#forms = log.errors ?? REDACTED
     this.#name = name
     this.#clock = clock
     this.#log = log.scope('queue')
@@ -113,9 +119,20 @@ export class QueueTally {
     this.#logStep('acknowledged', message.message_id)
   }
 
-  attemptFailed(error: string, detail: string | null, attempt: number): void {
+  /** Returns the form of the innermost cause of a message's latest error, or else of that error. */
+  causeOf(messageId: string, error: string): string {
+    const cause = this.#observer?.meters?.causes.ofMessage(this.#name, error, messageId)
+    return cause ?? keptError(this.#forms, error, NAME_CHARACTERS_MAX)
+  }
+
+  attemptFailed(messageId: string, error: string, detail: string | null, attempt: number): void {
     if (isConsumerFailure(detail))
-      this.outcomes.fail(error, attempt === 1, this.#clock.monotonic(), this.#clock.wall())
+      this.outcomes.fail(
+        this.causeOf(messageId, error),
+        attempt === 1,
+        this.#clock.monotonic(),
+        this.#clock.wall(),
+      )
   }
 
   requeued(): void {

@@ -71,7 +71,7 @@ export class RunMeters {
     const isDone = state === 'completed' || state === 'cancelled'
     this.#work.examples.addPart(meter, id, ms, isDone ? '' : state)
     const ranMs = Math.max(0, ms)
-    const failure = isDone ? '' : this.#causes.latest(queue, errorOfJob(state, error) ?? state)
+    const failure = isDone ? '' : this.#causes.latest(queue, errorOfJob(state, error) ?? state, id)
     if (isDone) meter.done(ranMs)
     else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ranMs)
 
