@@ -7,12 +7,13 @@ import { counted, failing, medianRose } from '../harness/provocation.ts'
 import type { Incident, ProgramPlan, ProgramRole } from '../harness/scenario.ts'
 import { onReplicas, web } from './replicas.ts'
 
-const WITH_JOBS = onReplicas({
-  async started(node) {
-    await node.declareQueue('thumbnails')
-    node.consume('thumbnails', () => work(10), { concurrency: 4 })
-  },
-})
+const withJobs = (options: { readonly fairShare?: boolean } = {}) =>
+  onReplicas({
+    async started(node) {
+      await node.declareQueue('thumbnails', options)
+      node.consume('thumbnails', () => work(10), { concurrency: 4 })
+    },
+  })
 
 const SUBMITTER: ProgramPlan = {
   async run(role) {
@@ -26,11 +27,24 @@ async function sessionOf({ databaseUrl, name }: ProgramRole) {
   return new Pool({ connectionString: databaseUrl, application_name: name }).connect()
 }
 
-/** A report holds a snapshot, so that vacuum cannot remove the dead rows of a queue. */
+/**
+ * Leaves the dead rows of 5,000 handled messages, to stand for hours of traffic. Both statements
+ * run in one transaction, so no consumer sees the messages.
+ */
+const HANDLED_MESSAGES = `
+  INSERT INTO mpreg.message (queue, name, topic, rank, fair_key, body, deliveries_max, pulled_for, pushed_for)
+  SELECT number, gen_random_uuid(), 'handled', 0, '', '{}', 1, 30, 30
+  FROM mpreg.queue, generate_series(1, 5000) WHERE name = 'thumbnails';
+  DELETE FROM mpreg.message WHERE id > (SELECT lastval()) - 6000 AND topic = 'handled'`
+
+/**
+ * A report holds a snapshot, so that vacuum cannot remove the dead rows of a queue. The queue is
+ * fair, because the fetches of an ordinary queue skip those rows.
+ */
 export const longTransaction: Incident = {
   name: 'long-transaction',
   file: import.meta.url,
-  ...WITH_JOBS,
+  ...withJobs({ fairShare: true }),
   programs: {
     'upload-web': SUBMITTER,
     'bi-report': {
@@ -42,17 +56,7 @@ export const longTransaction: Incident = {
           ])
           await report.query('BEGIN ISOLATION LEVEL REPEATABLE READ')
           await report.query('SELECT count(*) FROM mpreg.message')
-          const client = await role.connectCluster()
-          // A connection takes at most 1,000 requests at once.
-          for (let wave = 0; wave < 10; wave++)
-            await Promise.all(
-              Array.from({ length: 500 }, (_, no) =>
-                client.send('thumbnails', no, { delaySeconds: 3_600 }),
-              ),
-            )
-          // These updates stand for the hours of traffic that would leave as many dead rows.
-          for (let round = 0; round < 110; round++)
-            await writer.query('UPDATE mpreg.message SET attempt = attempt')
+          for (let round = 0; round < 110; round++) await writer.query(HANDLED_MESSAGES)
         })
       },
     },
@@ -69,7 +73,7 @@ export const longTransaction: Incident = {
 export const connectionsTaken: Incident = {
   name: 'connections-taken',
   file: import.meta.url,
-  ...WITH_JOBS,
+  ...withJobs(),
   programs: {
     'upload-web': SUBMITTER,
     'data-sync': {
