@@ -284,13 +284,12 @@ function commonestError(
     .filter((row) => proportionIn([row], measure, 0).bad > 0)
     .map(({ cell }) => cell)
   const [commonest, ...others] = Object.entries(mergeCells(cells).errors ?? {})
-  return (
-    commonest && {
-      fingerprint: commonest[0],
-      example: commonest[1].example,
-      hasOthers: others.length > 0,
-    }
-  )
+  if (commonest === undefined) return undefined
+  const [fingerprint, { count, example }] = commonest
+  // A fingerprint keeps numbers that look like status codes, but one that never repeats is an id.
+  const kindOf = (text: string) => (count > 1 ? text : text.replace(/\d+/g, '?'))
+  const hasOthers = others.some(([other]) => kindOf(other) !== kindOf(fingerprint))
+  return { fingerprint, example, hasOthers }
 }
 
 function commonestReason(rows: readonly JudgedRow[]): string | undefined {
