@@ -140,7 +140,12 @@ export {
   zoneOf,
   zonePath,
 } from './federation/hubs/formulas/index.ts'
-export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'
+export {
+  type Cipher,
+  createCipher,
+  type EncryptionKey,
+  type EncryptionOptions,
+} from './jobs/encryption/index.ts'
 export {
   type Attachment,
   type AttachOptions,

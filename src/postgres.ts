@@ -41,7 +41,12 @@ export {
   type DatabaseClientOptions,
   DatabaseSetupError,
 } from './jobs/database-client/index.ts'
-export type { EncryptionKey, EncryptionOptions } from './jobs/encryption/index.ts'
+export {
+  type Cipher,
+  createCipher,
+  type EncryptionKey,
+  type EncryptionOptions,
+} from './jobs/encryption/index.ts'
 export { type Erased, ErasureIncompleteError } from './jobs/wire/browser.ts'
 export {
   CancelledError,

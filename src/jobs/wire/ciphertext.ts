@@ -50,12 +50,24 @@ export class EncryptionError extends MpregError {
   readonly code = 'encryption_failed'
   readonly fault: EncryptionFault
   readonly keyId: string
+  readonly #why: string | undefined
 
-  constructor(fault: EncryptionFault, keyId: string, why?: string) {
+  constructor(
+    fault: EncryptionFault,
+    keyId: string,
+    why?: string,
+    subject = 'the process that has the queue',
+  ) {
     const text = encryptionFaultText(fault, keyId) + (why === undefined ? '' : ` (${why})`)
-    super(`the process that has the queue ${text}. ${ENCRYPTION_REMEDIES[fault]}`)
+    super(`${subject} ${text}. ${ENCRYPTION_REMEDIES[fault]}`)
     this.fault = fault
     this.keyId = keyId
+    this.#why = why
+  }
+
+  /** Returns the same error for a value that belongs to no queue. */
+  inThisProcess(): EncryptionError {
+    return new EncryptionError(this.fault, this.keyId, this.#why, 'this process')
   }
 }
 
