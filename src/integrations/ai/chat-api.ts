@@ -7,7 +7,14 @@ import type {
   UIMessageChunk,
   UIMessageStreamOptions,
 } from 'ai'
-import type { QueueOptions, StepOptions, Tags, WorkflowWorker } from '../../client.ts'
+import type {
+  QueueOptions,
+  Step,
+  StepLimits,
+  StepOptions,
+  Tags,
+  WorkflowWorker,
+} from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 
 export interface ChatOptions<Tools extends ToolSet = ToolSet> {
@@ -68,6 +75,24 @@ export interface ChatWorker extends WorkflowWorker {
    * @throws {RpcError} With code 409 if an earlier answer waits for an approval.
    */
   ask(question: ChatQuestion): Promise<UIMessage>
+  /**
+   * Asks as a step of a run or a branch. While an earlier answer waits for an approval, the run
+   * sleeps, and uses no retry and no permit. Call it outside of other steps.
+   * @throws {StepFailedError} If the answer has failed, was stopped or has been replaced.
+   */
+  askInRun(
+    run: {
+      step(
+        name: string,
+        work: (step: Pick<Step, 'idempotencyKey' | 'signal'>) => unknown,
+        options?: StepOptions<StepLimits>,
+      ): Promise<unknown>
+      sleep(name: string, ms: number): Promise<void>
+    },
+    name: string,
+    question: Omit<ChatQuestion, 'signal'>,
+    options?: StepOptions<StepLimits>,
+  ): Promise<UIMessage>
   /**
    * Returns whether a job is a run of a chat that the user owns or shares. Pass it as the node's
    * `canFollow`. It returns false for the jobs of other queues.

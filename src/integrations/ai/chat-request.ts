@@ -21,7 +21,7 @@ const PART_FIELDS = {
 type MayAnswer = (call: ToolPart) => boolean
 
 /** Returns an error whose message reaches the browser as it is. */
-export function refusal(code: 400 | 401 | 403 | 409, message: string): RpcError {
+export function refusal(code: 400 | 401 | 403 | 409 | 429, message: string): RpcError {
   return new RpcError({ code, message, details: null })
 }
 

@@ -15,7 +15,7 @@ import {
 } from '../ai-client/index.ts'
 import type { ChatKey, ChatOptions, ChatQuestion } from './chat-api.ts'
 import { checkChatId, checkIsCurrent, parseRequest, refusal } from './chat-request.ts'
-import { ASKED_PREFIX, type Chats, nextRunId, type RunInput } from './chats.ts'
+import { ASKED_PREFIX, type Chats, nextRunIds, type RunInput } from './chats.ts'
 
 const UNUSED_SIGNAL = { signal: 'asked', value: null }
 const CONFLICT_PAUSE_MS = 100
@@ -62,23 +62,31 @@ export class ChatService {
       userId: user.id,
     }
     const fairKey = this.#options.fairKey?.(user) ?? user.id
-    // Requests that follow the same run get the same id, so only one of them starts.
-    const id = nextRunId(chatId, request.runId)
     const ofChat = copyOfTags(await this.#options.tags?.(user, chatId))
     const tags = moreTags === undefined ? ofChat : { ...ofChat, ...moreTags }
-    const start = { id, user: key.userId, replaceKey: chatId, fairKey, tags }
     // The run checks this again. But by then it has cancelled the answer that another tab reads.
     const check = async () => checkIsCurrent(await this.#chats.load(key), request)
     await check()
-    let run = await workflows.start(this.#name, input, start).catch(ignoreTakenId)
-    if (run === undefined || (!run.isNew && (await this.#chats.hasEnded(run.id)))) {
-      // If the chat is still the same, that run has ended without storing its question. Only
-      // `startOrSignal` replaces an ended run atomically, and no run waits for its signal.
-      await check()
-      run = await workflows.startOrSignal(this.#name, input, { ...start, ...UNUSED_SIGNAL })
+    // Requests that follow the same run try the same ids, so only one of them starts.
+    for (const id of nextRunIds(chatId, request.runId)) {
+      const start = { id, user: key.userId, replaceKey: chatId, fairKey, tags }
+      let run = await workflows.start(this.#name, input, start).catch(ignoreTakenId)
+      if (run === undefined || (!run.isNew && (await this.#chats.hasEnded(run.id)))) {
+        // If the chat is still the same, that run has ended without storing its question. Only
+        // `startOrSignal` replaces an ended run atomically, and no run waits for its signal.
+        await check()
+        run = await workflows
+          .startOrSignal(this.#name, input, { ...start, ...UNUSED_SIGNAL })
+          .catch(ignoreTakenId)
+      }
+      if (run?.isNew) return run.id
+      if (run !== undefined)
+        throw refusal(409, 'another question of this chat waits for its answer: reload the page')
     }
-    if (run.isNew) return run.id
-    throw refusal(409, 'another question of this chat waits for its answer: reload the page')
+    throw refusal(
+      429,
+      'this chat was erased too often within ten minutes: wait, or begin a new one',
+    )
   }
 
   async stop(user: User, runId: unknown): Promise<void> {
@@ -98,6 +106,16 @@ export class ChatService {
   }
 
   async ask(question: ChatQuestion): Promise<UIMessage> {
+    const answer = await this.tryToAsk(question)
+    if (answer !== 'approval is open') return answer
+    throw refusal(
+      409,
+      'the chat waits for an approval: ask again when the user has decided. In a workflow, use askInRun, which waits for that',
+    )
+  }
+
+  /** Runs store this result as that of a step, so its text must not change. */
+  async tryToAsk(question: ChatQuestion): Promise<UIMessage | 'approval is open'> {
     const { chatId, idempotencyKey = randomUUID(), signal, text, user } = question
     if (typeof user?.id !== 'string' || typeof text !== 'string')
       throw new InvalidOptionError(
@@ -127,7 +145,7 @@ export class ChatService {
           cause,
         )
       } else {
-        checkNoOpenApproval(view)
+        if (hasOpenApproval(view)) return 'approval is open'
         const request = requestOf(question, id, view)
         ownRunId = await this.send(user, request, answerId, tags).catch(ignoreConflict)
       }
@@ -182,10 +200,9 @@ function requestOf({ body, chatId, text }: ChatQuestion, id: string, view: ChatV
 }
 
 /** A new question would supersede the call that the user has yet to decide on. */
-function checkNoOpenApproval({ messages }: ChatView): void {
+function hasOpenApproval({ messages }: ChatView): boolean {
   const calls = messages.at(-1)?.parts.filter(isToolPart) ?? []
-  if (calls.some(({ state }) => state === 'approval-requested'))
-    throw refusal(409, 'the chat waits for an approval: ask again when the user has decided')
+  return calls.some(({ state }) => state === 'approval-requested')
 }
 
 function checkedAnswer(message: UIMessage | undefined, ending: string, cause: unknown): UIMessage {
@@ -197,7 +214,7 @@ function checkedAnswer(message: UIMessage | undefined, ending: string, cause: un
   throw new NonRetryableError(`the answer of the chat ${problem}`, { cause })
 }
 
-/** The queue refuses the id of a run that it has pruned within the last minutes. */
+/** For some minutes, `start` refuses a pruned or erased id, and `startOrSignal` an erased one. */
 function ignoreTakenId(error: unknown): undefined {
   if ((error as OperationRefusedError).errorCode !== 'id_taken') throw error
 }

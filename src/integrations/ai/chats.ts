@@ -108,21 +108,30 @@ export class Chats {
 
   /** Until its run begins, a request is only in the input of that run. */
   async #viewWithWaitingRequest(key: ChatKey, chat: StoredChat): Promise<ChatView | undefined> {
-    const nextId = nextRunId(key.chatId, chat.runId ?? null)
-    const { id, queue } = this.#node.workflows.get(this.#workflow, nextId, { user: key.userId })
-    const next = await this.#node.jobs.details(queue, id)
-    if (next === undefined || ENDED.includes(next.state)) return undefined
+    const next = await this.#openRunAfter(key, chat)
+    if (next === undefined) return undefined
     const earlier = await this.withAnswer(chat, AbortSignal.timeout(STOPPED_WAIT_MS))
     try {
       const request = await parseRequest((next.payload as RunInput | null)?.request)
       // Only the run knows the tools, so it checks who may answer them. This view is not stored.
       const messages = applyRequest(earlier, request, () => true)
-      return { messages, runId: id, isAnswering: true, isWaiting: true }
+      return { messages, runId: next.id, isAnswering: true, isWaiting: true }
     } catch (error) {
       // The run will refuse this request too.
       if (error instanceof RpcError) return undefined
       throw error
     }
+  }
+
+  async #openRunAfter({ chatId, userId: user }: ChatKey, { runId }: StoredChat) {
+    const runs = await Promise.all(
+      nextRunIds(chatId, runId ?? null).map(async (nextId) => {
+        const { id, queue } = this.#node.workflows.get(this.#workflow, nextId, { user })
+        const run = await this.#node.jobs.details(queue, id)
+        return run && !ENDED.includes(run.state) ? { id, payload: run.payload } : undefined
+      }),
+    )
+    return runs.find((run) => run !== undefined)
   }
 
   #runOf(runId: string): Job {
@@ -147,10 +156,16 @@ export class Chats {
   }
 }
 
-/** Returns the id, among those of the chat's user, of the run that follows the given one. */
-export function nextRunId(chatId: string, runId: string | null): string {
-  const hash = createHash('sha256').update(JSON.stringify([chatId, runId]))
-  return hash.digest('hex').slice(0, RUN_ID_CHARACTERS)
+/**
+ * Returns the ids, among those of the chat's user, that the run after the given one can have. The
+ * first must stay the one that release 0.6 uses. The others are spares for the ten minutes in which
+ * the queue refuses the id of an erased run. They are few, because each load looks them all up.
+ */
+export function nextRunIds(chatId: string, runId: string | null): string[] {
+  return [[], [1], [2], [3]].map((spare) => {
+    const hash = createHash('sha256').update(JSON.stringify([chatId, runId, ...spare]))
+    return hash.digest('hex').slice(0, RUN_ID_CHARACTERS)
+  })
 }
 
 async function withChunks(

@@ -9,6 +9,7 @@ import { WRITTEN_FOR } from '../../jobs/workflows/workflow-defaults.ts'
 import { lifecycleOf, type Node } from '../../node/app/index.ts'
 import { DEFAULT_CHAT_NAME } from '../ai-client/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
+import { askInRun } from './ask-in-run.ts'
 import type { ChatOptions, ChatQuestion, ChatWorker } from './chat-api.ts'
 import { refusal } from './chat-request.ts'
 import { ChatRun } from './chat-run.ts'
@@ -80,6 +81,7 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   // A scope that is replaced stops this very object.
   return Object.assign(worker, {
     ask: (question: ChatQuestion) => service.ask(question),
+    askInRun: askInRun.bind(null, service),
     canFollow: service.canFollow.bind(service),
     async stop() {
       await stopWorker()

@@ -530,6 +530,23 @@ describe('a question of the server', () => {
     expect(textsOf([await worker.ask(question)])).toEqual(['Draft'])
   })
 
+  it('lets its run sleep through an approval, without using a retry or holding a permit', async () => {
+    const replies = [use('pay'), say('Other'), say('Paid.'), say('Draft')]
+    const { node, page, stored, worker } = await chatWith(replies)
+    await page.sendMessage({ text: 'Pay.' })
+    const options = { retries: 0, limit: { name: 'drafts', concurrency: 1 } }
+    node.workflow('ticket', async (run, chatId: string) =>
+      textsOf([await worker.askInRun(run, 'draft', { ...question, chatId }, options)]),
+    )
+    const run = await node.workflows.start('ticket', 'first')
+    const steps = async () => (await node.jobs.details(run.queue, run.id))?.steps ?? []
+    await expect.poll(async () => (await steps()).length).toBeGreaterThan(1)
+    expect(await (await node.workflows.start('ticket', 'second')).result()).toEqual(['Other'])
+    await approve(page)
+    expect(await run.result()).toEqual(['Draft'])
+    expect((await stored())?.messages).toHaveLength(4)
+  })
+
   it('takes its turn after other answers, and rejects if its own fails', async () => {
     const { open, worker } = await chatWith([say('One'), say('Two'), say('Three'), { status: 401 }])
     const answers = await Promise.all([1, 2, 3].map(() => worker.ask(question)))
