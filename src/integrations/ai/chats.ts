@@ -127,6 +127,8 @@ export class Chats {
     const runs = await Promise.all(
       nextRunIds(chatId, runId ?? null).map(async (nextId) => {
         const { id, queue } = this.#node.workflows.get(this.#workflow, nextId, { user })
+        // A status takes one read, and details take four.
+        if (await this.hasEnded(id)) return undefined
         const run = await this.#node.jobs.details(queue, id)
         return run && !ENDED.includes(run.state) ? { id, payload: run.payload } : undefined
       }),

@@ -51,7 +51,7 @@ export interface EventJob {
 
 /** The topics of the messages in the queue of events. */
 export const TOPICS = { event: 'event', collector: 'collector' } as const
-export const LACKS_KEY = 'the event has no string or number in its key field'
+export const LACKS_KEY = 'the event has no number or non-empty string in its key field'
 const DIGEST_CHARACTERS = 32
 const FAIR_KEY_CHARACTERS_MAX = 255
 
