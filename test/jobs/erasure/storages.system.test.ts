@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { Pool } from 'pg'
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
 import { connect, createNode, type SettingsInput } from '../../../src/index.ts'
 import { PLAIN_JOB } from '../../../src/jobs/server/front/jobs/job-store.ts'
@@ -89,6 +89,17 @@ describe('an erasure in SQLite, by a client of another node', () => {
     }
     await node.erase({ tags })
     expect((await stored?.())?.includes('a text in the backup')).toBe(false)
+  })
+
+  it('does not make the process wait for its storage when a job fails for good', async () => {
+    const { node } = site
+    await node.declareQueue('failing', { maxRetries: 0 })
+    const job = await node.submit('failing', 0)
+    // Each blocking call begins with this, and would last for the whole of a rewrite.
+    using wait = vi.spyOn(Atomics, 'load')
+    await using _ = node.consume('failing', () => Promise.reject(new Error('no')), { onError() {} })
+    await expect.poll(() => stateOf(job), WAIT).toBe('failed')
+    expect(wait).not.toHaveBeenCalled()
   })
 
   it('shares the rewrites of the file among erasures at the same time', async () => {

@@ -160,6 +160,12 @@ export class JobRecords {
   readonly #signalled = new Set<string>()
   /** The further deliveries of the queued jobs that have been told to wait. */
   readonly #postponements = new Map<string, Postponements>()
+  /**
+   * Only these jobs from before the start, and those of a merge, may have a count that is not in
+   * memory. Reading one blocks the process, even for the whole rewrite of an erasure.
+   */
+  readonly #restoredIds = new Set<string>()
+  #hasMergedCounts = false
   #onEnded: ((id: string) => void) | undefined
   #blockedListener: BlockedListener | undefined
   #onMerged: MergeListener | undefined
@@ -183,6 +189,7 @@ export class JobRecords {
     if (place === undefined) return
     this.#migrate(place)
     for (const row of this.archive.now.openJobs(name)) this.#index(row)
+    for (const id of this.queued.keys()) this.#restoredIds.add(id)
     this.suspended = this.archive.now.countSuspended(name)
     this.archive.pruneNow()
     if (this.archive.endedJobs > 0) this.#startTidying()
@@ -344,10 +351,9 @@ export class JobRecords {
   }
 
   #postponementsOf(id: string): Postponements | null {
-    return (
-      this.#postponements.get(id) ??
-      JSON.parse(this.archive.partNow(id, JOB_PARTS.postponements) ?? 'null')
-    )
+    const known = this.#postponements.get(id) ?? null
+    if (known !== null || !(this.#hasMergedCounts || this.#restoredIds.has(id))) return known
+    return JSON.parse(this.archive.partNow(id, JOB_PARTS.postponements) ?? 'null')
   }
 
   /**
@@ -530,6 +536,7 @@ export class JobRecords {
     const mayHaveCount = isRetryableJob(job.state as JobState) || (stored?.attempt ?? 0) > 1
     if (this.#postponements.delete(id) || mayHaveCount)
       this.archive.write(['jobPart', id, JOB_PARTS.postponements, null])
+    this.#restoredIds.delete(id)
     if (isStored) this.#remember(job, parts ?? [])
     else this.set(job, parts)
     if (!hasEnded(job)) return
@@ -545,6 +552,7 @@ export class JobRecords {
   set(job: JobRow, parts: readonly JobPart[] = []): void {
     this.archive.write(['job', job.id, '', job])
     this.archive.writeParts(job.id, parts)
+    this.#hasMergedCounts ||= parts.some(({ name }) => name === JOB_PARTS.postponements)
     this.#remember(job, parts)
   }
 
