@@ -63,7 +63,7 @@ export class ChatService {
     }
     const fairKey = this.#options.fairKey?.(user) ?? user.id
     const ofChat = copyOfTags(await this.#options.tags?.(user, chatId))
-    const tags = moreTags === undefined ? ofChat : { ...ofChat, ...moreTags }
+    const tags = moreTags === undefined ? ofChat : joinTags(ofChat, moreTags)
     // The run checks this again. But by then it has cancelled the answer that another tab reads.
     const check = async () => checkIsCurrent(await this.#chats.load(key), request)
     await check()
@@ -203,6 +203,16 @@ function requestOf({ body, chatId, text }: ChatQuestion, id: string, view: ChatV
 function hasOpenApproval({ messages }: ChatView): boolean {
   const calls = messages.at(-1)?.parts.filter(isToolPart) ?? []
   return calls.some(({ state }) => state === 'approval-requested')
+}
+
+/** An erasure by the chat's tags must find every answer, so a question cannot change one. */
+function joinTags(ofChat: Tags | undefined, ofQuestion: Tags): Tags {
+  const all = { ...ofChat, ...ofQuestion }
+  const changed = Object.keys(ofChat ?? {}).find((name) => all[name] !== ofChat?.[name])
+  if (changed === undefined) return all
+  throw new InvalidOptionError(
+    `the question and its chat have different values for the tag '${changed}': rename one of the two tags`,
+  )
 }
 
 function checkedAnswer(message: UIMessage | undefined, ending: string, cause: unknown): UIMessage {

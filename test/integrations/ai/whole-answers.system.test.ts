@@ -472,7 +472,10 @@ describe('a question of the server', () => {
     })
     await page.sendMessage({ text: 'Hello' })
     await expect(worker.ask({ ...question, tags: new Map() as never })).rejects.toThrow('tags')
-    await worker.ask({ ...question, tags: { ticket: '7' } })
+    await expect(worker.ask({ ...question, tags: { customer: 'bob' } })).rejects.toThrow(
+      "tag 'customer'",
+    )
+    await worker.ask({ ...question, tags: { customer: 'ada', ticket: '7' } })
     const { runs } = await (node as typeof node & ServerMethods).workflows.list({
       tags: { customer: 'ada' },
     })
