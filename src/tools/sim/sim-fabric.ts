@@ -205,6 +205,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
       peers: index === 0 ? [] : [this.url(0)],
       monitoringEnabled: this.#options.monitored ?? false,
       logLevel: 'WARNING',
+      ...(this.#options.showStepErrors && { withholdErrorMessages: false }),
       ...(typeof settings === 'function' ? settings(index) : settings),
       logFormat: 'json',
     }

@@ -109,7 +109,13 @@ it('lets a test begin at a date, and shows each error of a step once', async () 
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const startAt = new Date('2030-03-29T16:00Z')
-  using fabric = await createTestFabric({ nodes: 1, seed: 1, startAt, showStepErrors: true })
+  using fabric = await createTestFabric({
+    nodes: 1,
+    seed: 1,
+    startAt,
+    showStepErrors: true,
+    encryption: { current: 'k', keys: { k: new Uint8Array(32).map((_, at) => at) } },
+  })
   const node = fabric.node(0)
   node.workflow('late', async (run) => {
     await run.step('mail', () => fail('no address')).catch(() => {})
