@@ -14,7 +14,6 @@ interface Mix {
 const MIXES: Readonly<Record<string, Mix>> = {
   messages: { errorOf: (word) => new Error(word) },
   causes: { errorOf: (word) => wrapped(new Error(word)) },
-  steps: { stepOf: (word) => word, errorOf: () => new Error('refused') },
   'codes, with messages withheld': { settings: { withholdErrorMessages: true }, errorOf: coded },
 }
 const WORDS = ['locked', 'locked', 'locked', 'locked', 'erased', 'erased', 'erased']
@@ -80,6 +79,16 @@ it('counts different errors together if they have the same cause', async () => {
   await startAll(WORDS)
   const [problem] = await problemsAfter(20)
   expect(problem?.summary).toContain('full (7 of 7)')
+})
+
+it('counts one error of many steps together, and names none of those steps', async () => {
+  const { problemsAfter, startAll } = await withDrafts({
+    stepOf: (word) => word,
+    errorOf: () => new Error('refused'),
+  })
+  await startAll([...'ghijklmn'].flatMap((one) => [...'ghijklmn'].map((other) => one + other)))
+  const [problem] = await problemsAfter(20)
+  expect(problem?.summary).toMatch(/ s: refused \(64 of 64\)/)
 })
 
 it('says that a rise in failures has several errors', async () => {

@@ -17,8 +17,8 @@ import {
   tagsIn,
   termsOf,
 } from '../../wire/index.ts'
+import type { DeliveryOutcomes } from './counts/delivery-outcomes.ts'
 import { type CountedError, ErrorCounts } from './counts/error-counts.ts'
-import type { QueueTally } from './counts/queue-tally.ts'
 import { QueueMessageTooLargeError } from './errors.ts'
 import { letterBytes } from './message-size.ts'
 import type { Rejection, StoredMessage } from './stored-message.ts'
@@ -28,11 +28,17 @@ export interface NumberedLetter {
   readonly number: number
 }
 
+/** The part of `QueueTally` that counts dead letters by their causes. */
+interface CauseTally {
+  readonly outcomes: DeliveryOutcomes
+  causeOf(messageId: string, error: string): string
+}
+
 export class DeadLetters {
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors: ErrorCounts
-  readonly #tally: QueueTally
+  readonly #tally: CauseTally
   /** The cause under which each letter is counted in the tally, by its id. */
   readonly #causes = new Map<string, string>()
   readonly #tags = new TagIndex()
@@ -41,7 +47,7 @@ export class DeadLetters {
   /** The ids of the letters that have a `replace_key`, by that key. */
   readonly #byReplaceKey = new Map<string, Set<string>>()
 
-  constructor(queue: string, forms: ErrorForms | undefined, tally: QueueTally) {
+  constructor(queue: string, forms: ErrorForms | undefined, tally: CauseTally) {
     this.#tally = tally
     this.#errors = new ErrorCounts(forms)
     this.#queue = queue

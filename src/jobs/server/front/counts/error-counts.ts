@@ -2,8 +2,10 @@
  * Counts message errors by their text. Texts that differ only in an id or an address count as one
  * error. Successful messages cost nothing.
  */
+
 import { copiedText, type ErrorForms } from '../../../../core/base/index.ts'
 import { errorKind, failedStepIn, REDACTED } from '../../../../core/telemetry/index.ts'
+import { FAILED_STEP } from '../../../../core/wire/index.ts'
 
 export interface CountedError {
   /** The form of the latest error of this kind, which may outlive its message. */
@@ -26,22 +28,28 @@ const OTHERS = 'other errors'
 export class ErrorCounts {
   readonly #errors = new Map<string, CountedError>()
   readonly #forms: Pick<ErrorForms, 'text'>
-  readonly #kindOf: (text: string) => string
+  readonly #joined: (latest: string, earlier: string) => string
 
-  constructor(forms: Pick<ErrorForms, 'text'> = REDACTED, kindOf = errorKind) {
-    this.#kindOf = kindOf
+  /** @param joined Returns the text that stands for two errors of one kind. */
+  constructor(
+    forms: Pick<ErrorForms, 'text'> = REDACTED,
+    joined = (latest: string, _earlier: string) => latest,
+  ) {
+    this.#joined = joined
     this.#forms = forms
   }
 
   /** @param at When the error occurred, in Unix seconds. */
   add(whole: string, at: number): void {
     const text = this.#forms.text(whole)
-    const kind = this.#kindOf(text)
+    const kind = errorKind(text)
     const isListed = this.#errors.has(kind) || this.#errors.size < ERRORS_MAX
     const key = isListed ? kind : OTHERS
     const known = this.#errors.get(key)
     this.#errors.set(key, {
-      error: isListed ? copiedText(text, TEXT_MAX) : OTHERS,
+      error: isListed
+        ? copiedText(known ? this.#joined(text, known.error) : text, TEXT_MAX)
+        : OTHERS,
       count: (known?.count ?? 0) + 1,
       lastAt: Math.max(at, known?.lastAt ?? at),
       lately: known === undefined || at - known.lastAt > LATELY_SECONDS ? 1 : known.lately + 1,
@@ -50,7 +58,7 @@ export class ErrorCounts {
 
   /** Decrements the count when a message with this error is removed. */
   remove(whole: string): void {
-    const kind = this.#kindOf(this.#forms.text(whole))
+    const kind = errorKind(this.#forms.text(whole))
     const key = this.#errors.has(kind) ? kind : OTHERS
     const known = this.#errors.get(key)
     if (known === undefined) return
@@ -71,11 +79,10 @@ export class ErrorCounts {
 
 /**
  * Returns counts for the results of `QueueTally.causeOf`, which have already lost their values. The
- * doctor quotes the step with the error, so the errors of different steps are counted apart.
+ * doctor quotes them with their counts, so an error of several steps names none of those.
  */
 export function causeCounts(): ErrorCounts {
-  return new ErrorCounts(
-    { text: (form) => form },
-    (form) => `${failedStepIn(form) ?? ''}\n${errorKind(form)}`,
+  return new ErrorCounts({ text: (form) => form }, (latest, earlier) =>
+    failedStepIn(latest) === failedStepIn(earlier) ? latest : latest.replace(FAILED_STEP, ''),
   )
 }
