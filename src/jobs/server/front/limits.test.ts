@@ -21,6 +21,7 @@ function open(given: Partial<QueueConfig>) {
     lost: (_queue: string, reason: string, count: number) => losses.push([reason, count]),
     delivered: ignore,
     handled: ignore,
+    causes: { ofMessage: ignore },
     failed: ignore,
   }
   const observer = {
