@@ -49,12 +49,9 @@ export class Tombstones {
 
   refusalOf(id: string | undefined, options: QueueSendOptions): QueueRefusal | undefined {
     if (this.#endsMs.size === 0) return undefined
-    // The id of a startOrSignal is used again, so it is judged by its signal's `asOfMs` instead.
-    const { [EVENT_HEADER]: event, [RUN_INSTANCE_HEADER]: instance } = options.headers ?? {}
-    const givenMs = event && !instance ? scheduledMsOf(options) : undefined
     const isErased =
       this.has(id) ||
-      this.wasErasedSince(id, givenMs) ||
+      this.wasErasedSince(id, eventMsOf(options)) ||
       this.has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
     return isErased ? { code: 'id_taken', text: ERASED_REFUSAL } : undefined
   }
@@ -69,6 +66,17 @@ export class Tombstones {
   has(id = ''): boolean {
     return (this.#endsMs.get(id) ?? Number.NEGATIVE_INFINITY) > this.#clock.monotonic()
   }
+}
+
+/**
+ * Returns when the event was sent from which a job has its id. The id of a `startOrSignal` is used
+ * again, so it is judged by its signal's `asOfMs` instead.
+ */
+export function eventMsOf(options: QueueSendOptions): number | undefined {
+  const { headers } = options
+  return headers?.[EVENT_HEADER] && !headers[RUN_INSTANCE_HEADER]
+    ? scheduledMsOf(options)
+    : undefined
 }
 
 /** Reverses {@link Tombstones.asKeys}. Returns undefined for a repeat key. */

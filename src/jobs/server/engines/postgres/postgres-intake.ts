@@ -36,6 +36,7 @@ import type { PreparedSend, SharedView } from '../../front/queue.ts'
 import { dependsOnKey, dependsOnLine, fairKeyIn, roomRefusal } from '../../front/room.ts'
 import { type SlotClaim, type SlotLine, slotClaimOf, slotNeedOf } from '../../front/slot-claim.ts'
 import { scheduledMsOf } from '../../front/ticks.ts'
+import { eventMsOf } from '../../front/tombstones.ts'
 import type { PostgresDeliveries } from './postgres-deliveries.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 import { parentOf } from './postgres-tombstones.ts'
@@ -348,6 +349,8 @@ function jobFactsOf(message: QueueMessage): PostgresJobFacts {
     rivals: rivalsOf(id, options.headers[RUN_REPLACES_HEADER]),
     timeoutMs: timeoutMsOf(options),
     scheduledMs: scheduledMsOf(options),
+    // Older nodes dispatch no events.
+    isOfEvent: eventMsOf(options) !== undefined || undefined,
     // How the database counts other characters depends on its encoding.
     timeOffset: /^[ -~]*$/.test(beforeTime) ? beforeTime.length : undefined,
     isNested: RUN_NESTED_HEADER in options.headers || undefined,

@@ -6,13 +6,11 @@
 
 import {
   ERASED_REFUSAL,
-  EVENT_HEADER,
   FENCE_SECONDS,
   FORK_FENCE,
   LATE_FORK_REFUSAL,
   PAST_TOMBSTONE,
   RELAY_ID,
-  RUN_INSTANCE_HEADER,
   STEP_START,
 } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
@@ -87,8 +85,7 @@ BEGIN
     PERFORM mpreg.link_fork(NEW.queue, NEW.name COLLATE "default");
   END IF;
   IF ${wasErasedSince('NEW.queue', 'NEW.name', 'NEW.scheduled_ms')} AND EXISTS (
-    SELECT FROM mpreg.message, split_part(body, chr(10), 1) head WHERE queue = NEW.queue AND name = NEW.name
-      AND strpos(head, '"${EVENT_HEADER}":') > 0 AND strpos(head, '"${RUN_INSTANCE_HEADER}":') = 0)
+    SELECT FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND job_facts ? 'isOfEvent')
   OR EXISTS (
     SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${RELAY_ID.source}')]) id
     WHERE ${endOf('NEW.queue', 'id')} > now())
