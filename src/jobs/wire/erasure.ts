@@ -29,8 +29,8 @@ export const ERASED_REFUSAL =
 export const LATE_FORK_REFUSAL = 'it was erased, replaced or pruned while it was being copied'
 
 /**
- * This prefix and an id name a second tombstone, which ends {@link FENCE_SECONDS} after the
- * erasure, and so tells its time. No id contains a tab.
+ * Each erased id gets a second tombstone with this prefix. It lasts for {@link FENCE_SECONDS}, so
+ * its end gives the time of the erasure. The tab keeps it apart from all ids.
  */
 export const PAST_TOMBSTONE = 'past\t'
 /** See {@link forkFence}. */
@@ -44,13 +44,14 @@ export function forkFence({ beganMs, id }: { beganMs: number; id: string }): str
 }
 
 /**
- * A fork copies the first match from its original, and a later run with that id has other times.
+ * Finds the start time of a step's record. A fork copies its first record from its original, so
+ * this time tells the original from a later run with the same id.
  */
 export const STEP_START = /"started_at":[0-9.]+/
 
 /**
- * Reserved signals and the tickets of limits have this prefix too, with a space or a hyphen after
- * it.
+ * Matches the id of a relay. Reserved signals and the tickets of limits have the same prefix, but
+ * they do not match as a whole, because a space or a hyphen follows it.
  */
 export const RELAY_ID = /mpreg-relay[/][0-9A-Za-z_]+/
 

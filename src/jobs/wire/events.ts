@@ -31,7 +31,7 @@ export const CHAIN_NAMES_MAX = 12
 export interface EventChain {
   /** The id of the first of those runs. */
   readonly root: string
-  /** How many events they have sent on that way. */
+  /** The number of events in the chain. Starting a child adds none. */
   readonly length: number
   /** The workflows of the latest of those runs, oldest first. */
   readonly workflows: readonly string[]

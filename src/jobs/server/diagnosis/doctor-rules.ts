@@ -455,12 +455,12 @@ function deathsByError({ deaths = [] }: QueueFacts): [error: string, count: numb
 /** Quotes the most frequent recent error, without implying that all dead letters have it. */
 function deathsText(queue: QueueFacts): string {
   const [[error, count] = ['unknown', 0], ...others] = deathsByError(queue)
+  if (others.length === 0)
+    return `A ${count < queue.dead_letters ? 'recent' : 'frequent'} error is: ${asSentence(error)}`
   // In PostgreSQL, the counts still include the dead letters that have been redriven.
   const isOutdated =
     queue.dead_letters > 0 && others.reduce((sum, one) => sum + one[1], count) > queue.dead_letters
-  if (others.length > 0 && isOutdated) return `A recent error is: ${asSentence(error)}`
-  if (others.length === 0)
-    return `A ${count < queue.dead_letters ? 'recent' : 'frequent'} error is: ${asSentence(error)}`
+  if (isOutdated) return `A recent error is: ${asSentence(error)}`
   // A node knows only the errors that its own consumers have reported.
   const bound = queue.shared_id == null ? '' : 'at least '
   return `Their errors differ, and ${bound}${count} failed with: ${asSentence(error)}`

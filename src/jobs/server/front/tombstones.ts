@@ -69,8 +69,8 @@ export class Tombstones {
 }
 
 /**
- * Returns when the event was sent from which a job has its id. The id of a `startOrSignal` is used
- * again, so it is judged by its signal's `asOfMs` instead.
+ * For a job whose id comes from an event, returns when that event was sent. The id of a
+ * `startOrSignal` is used again, so it is judged by its signal's `asOfMs` instead.
  */
 export function eventMsOf(options: QueueSendOptions): number | undefined {
   const { headers } = options

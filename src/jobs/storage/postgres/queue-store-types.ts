@@ -100,7 +100,7 @@ export interface PostgresJobFacts {
   readonly rivals?: string | undefined
   /** The run begins above the limit of its key, because a worker of release 0.5.0 asks for that. */
   readonly isNested?: true | undefined
-  /** Set if `scheduledMs` is when the event was sent from which the job has its id. */
+  /** Set if the job's id comes from an event. `scheduledMs` is then when that event was sent. */
   readonly isOfEvent?: true | undefined
   /** The job was blocked. If it has ended meanwhile, this message must not start it again. */
   readonly isRelease?: true | undefined
