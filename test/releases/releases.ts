@@ -25,6 +25,7 @@ const COMMITS: Readonly<Record<string, string>> = {
   '0.4.0': 'af2f30ba35d7586786b82e389861e6cff9f908c9',
   '0.5.0': 'e407c6bde9e8c72c5c3842f0c9852ac99d793866',
   '0.6.0': 'f17809fcc1ee849d6e9b7b266b971d9ee6a86969',
+  '0.7.0': '617e6ec932803ca0e7a71b5ce31df34573f6843d',
 }
 
 /** The versions, oldest first. */

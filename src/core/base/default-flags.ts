@@ -5,7 +5,7 @@
  */
 
 /** The values of the setting `defaults`, oldest first. Each includes the flags of earlier ones. */
-export const DEFAULTS_RELEASES = ['0.6', '0.7'] as const
+export const DEFAULTS_RELEASES = ['0.6', '0.7', '0.8'] as const
 
 export type DefaultsRelease = (typeof DEFAULTS_RELEASES)[number]
 

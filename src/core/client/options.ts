@@ -99,7 +99,7 @@ export interface ClientOptions {
    */
   readonly contract?: Contract | undefined
   /** Turns on the recommended defaults of that release, like the setting of a node. */
-  readonly defaults?: '0.6' | '0.7' | null | undefined
+  readonly defaults?: '0.6' | '0.7' | '0.8' | null | undefined
 }
 
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'

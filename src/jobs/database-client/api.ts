@@ -19,7 +19,7 @@ export interface DatabaseClientOptions
   /** Encrypts the values of runs, jobs and messages before they are stored. */
   readonly encryption?: EncryptionOptions | undefined
   /** This client has these defaults even without the option. */
-  readonly defaults?: '0.6' | '0.7' | undefined
+  readonly defaults?: '0.6' | '0.7' | '0.8' | undefined
 }
 
 /** Hands work to the workers of a database, and follows it. */

@@ -53,7 +53,7 @@ export interface Defaults {
 }
 
 /** The values of the setting and the option `defaults`. */
-export type DefaultsName = '0.6' | '0.7' | null | undefined
+export type DefaultsName = '0.6' | '0.7' | '0.8' | null | undefined
 
 export type WithDefaults<A, D> = [D] extends [NonNullable<DefaultsName>] ? A & Defaults : A
 
