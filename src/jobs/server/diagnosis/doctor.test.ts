@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Examination } from '../../../core/telemetry/index.ts'
 import { faults } from '../../../core/telemetry/index.ts'
+import { WAIT_FOR_STEP } from '../../../core/wire/index.ts'
 import type { QueueFacts } from '../front/counts/fact-types.ts'
 import { type QueueNodeFacts, queueDoctor } from './doctor.ts'
 
@@ -210,6 +211,27 @@ describe('the doctor on queues', () => {
     // A consequence shows only its summary.
     expect(found[0]?.summary).toContain('Run site-1 has the slot.')
     expect(found[0]?.unexplained).toBe("It waits for signal 'approval'.")
+  })
+
+  it.each([
+    [{ wait_kind: 'limit', reason: 'any words' }, true],
+    [{ wait_kind: 'worker', reason: 'any words' }, true],
+    [{ wait_kind: 'stored', reason: "signal 'approval'" }, false],
+    [{ wait_kind: 'dependency', reason: 'limit service' }, false],
+    // Releases up to 0.7.0 send only the words.
+    [{ reason: "limit 'mail'" }, true],
+    [{ reason: `a worker or ${WAIT_FOR_STEP}` }, true],
+    [{ reason: "signal 'approval'" }, false],
+  ])('decides whether failing workers explain a slot whose holder has %o', (wait, isExplained) => {
+    const holder = { holder: 'site-1', holders: 1, ...wait }
+    const line = { workflow: 'publish', key: 'acme', count: 30, since: 0, other_keys: 0, ...holder }
+    const [found] = queueDoctor.examine(
+      examination([{ node_id: 'a', cluster_id: 'c', wall_clock: 90, stuck_lines: [line] }]),
+    )
+    expect(found?.effects).toEqual([
+      faults.awaited(wait.reason),
+      ...(isExplained ? [faults.consumersFailing('c', 'workflow.publish')] : []),
+    ])
   })
 
   it.each([

@@ -19,6 +19,7 @@ import {
   waitIds,
 } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_STEP, workflowQueue } from '../../../core/wire/index.ts'
+import { isLimitWait } from '../front/jobs/run-waits.ts'
 import type { WaitingLine } from '../front/jobs/slot-store.ts'
 import type { Queue } from '../front/queue.ts'
 
@@ -39,6 +40,8 @@ const stuckLine = record({
   holder: text,
   reason: text,
   holders: number,
+  /** The kind of that run's wait, or `worker`. Releases up to 0.7.0 do not send it. */
+  wait_kind: optional(text),
   /** The other keys of the workflow whose lines are stuck too. */
   other_keys: number,
 })
@@ -120,8 +123,9 @@ export class StuckLines {
     const holding = held === undefined ? undefined : await this.#lookUp(held)
     if (holding?.job === undefined) return undefined
     const { job, wait } = holding
-    const reason = wait === undefined || IN_QUEUE.includes(wait.kind) ? ON_WORKER : wait.text
-    return { key, count, head, since, holder: job.id, reason, holders: first.heldBy.length }
+    const awaited = wait === undefined || IN_QUEUE.includes(wait.kind) ? ON_WORKER : wait
+    const holder = { holder: job.id, reason: awaited.text, wait_kind: awaited.kind }
+    return { key, count, head, since, ...holder, holders: first.heldBy.length }
   }
 
   /** Asks this node's sources of waits about a run. Returns undefined if the run has ended. */
@@ -155,7 +159,13 @@ function isStuck({ grownMs, headMs, turnMs }: Watched, nowMs: number): boolean {
 }
 
 const IN_QUEUE = ['consumer', 'turn']
-const ON_WORKER = `a worker or ${WAIT_FOR_STEP}`
+const ON_WORKER = { kind: 'worker', text: `a worker or ${WAIT_FOR_STEP}` }
+
+/** Whether the holder's wait ends only if the workers of its workflow make progress. */
+function dependsOnWorkers({ reason, wait_kind }: StuckLine): boolean {
+  if (wait_kind === undefined) return reason === ON_WORKER.text || isLimitWait(reason)
+  return wait_kind === ON_WORKER.kind || wait_kind === 'limit'
+}
 
 export const slotHeld = rule({
   code: 'slot_held',
@@ -181,10 +191,10 @@ export const slotHeld = rule({
   stuck: ({ head, workflow }) => (head ? { kind: 'run', name: workflow, id: head } : undefined),
   // Each waiting run loses one second in each second.
   work: ({ count, workflow }) => ({ kind: 'run', name: workflow, harm: count }),
-  effects: ({ by, reason, workflow }) => [
-    faults.awaited(reason),
-    ...(reason === ON_WORKER || reason.startsWith('limit ')
-      ? [faults.consumersFailing(by.cluster_id, workflowQueue(workflow))]
+  effects: (line) => [
+    faults.awaited(line.reason),
+    ...(dependsOnWorkers(line)
+      ? [faults.consumersFailing(line.by.cluster_id, workflowQueue(line.workflow))]
       : []),
   ],
 })

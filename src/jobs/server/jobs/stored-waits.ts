@@ -25,7 +25,7 @@ import {
 } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReference, type JobState, type LimitStatus } from '../../wire/index.ts'
 import { openWaits, waitsForConsumer } from '../front/counts/open-work.ts'
-import { isJobWait } from '../front/jobs/run-waits.ts'
+import { isJobWait, isLimitWait } from '../front/jobs/run-waits.ts'
 import type { StoredJob } from '../front/jobs/stored-job.ts'
 import type { Queue } from '../front/queue.ts'
 import { openSteps } from './step-history.ts'
@@ -171,7 +171,7 @@ async function awaitedBy(
     const holders = (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id }))
     return [behind(holders, { name, ...(wait?.hasRivals ? REPLACED_RUN : SLOT) })]
   }
-  if (!isJobWait(reason) && !reason.startsWith('limit ')) return [withoutHolder(reason)]
+  if (!isJobWait(reason) && !isLimitWait(reason)) return [withoutHolder(reason)]
   const steps = await openSteps(jobs, job.id)
   const limit = steps.find((step) => step.limit !== undefined)?.limit?.name
   if (!isJobWait(reason) && limit !== undefined) return [permitsOf(limit, reason)]

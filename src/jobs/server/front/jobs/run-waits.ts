@@ -13,6 +13,7 @@ const LACKS = {
   code: ["a worker whose code has the change '", "'"],
   queue: ["queue '", "', which does not exist"],
 } as const
+const LIMIT_PREFIX = 'limit '
 /** The end of the year 9999. */
 export const LATEST_SECONDS = 253_402_300_799
 
@@ -59,6 +60,11 @@ export function isJobWait(reason: string | null): boolean {
   return reason !== null && new RegExp(JOB_WAIT_PATTERN).test(reason)
 }
 
+/** Whether a reason says that the run waits for the permit of a limit. */
+export function isLimitWait(reason: string): boolean {
+  return reason.startsWith(LIMIT_PREFIX)
+}
+
 function storable(name: string): string {
   return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
@@ -76,7 +82,7 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
     case 'retry':
       return `a retry of step ${quoted(first)}`
     case 'limit':
-      return `limit ${quoted(first)}${trouble ? `, which was ${waitName(trouble)}` : ''}`
+      return `${LIMIT_PREFIX}${quoted(first)}${trouble ? `, which was ${waitName(trouble)}` : ''}`
     case 'code':
     case 'queue':
       // The operator needs the exact name, so its ids are not folded.
