@@ -30,15 +30,16 @@ export function measuredRequests(env: Env, table = observedTable(env)) {
 }
 
 /** Returns a function that adds up a real node's finished work, without waiting for an interval. */
-export function collectRows(node: Pick<Node, 'debugWork'>) {
+export function collectRows(
+  node: Pick<Node, 'debugWork'>,
+  by: Parameters<typeof groupRows>[1] = ['caller', 'program', 'reason', 'release'],
+) {
   const table = node.debugWork() as WorkTable
   const rows: WorkRow[] = []
   table.onInterval((interval) => rows.push(...interval.rows))
   return (kind: WorkKind) => {
     rows.push(...table.takeUnfinished().rows)
     const finished = rows.filter((row) => row.kind === kind && row.cell.level === undefined)
-    return groupRows(finished, ['caller', 'program', 'reason', 'release']).map(
-      ({ cell, labels, name }) => ({ name, ...labels, ...cell }),
-    )
+    return groupRows(finished, by).map(({ cell, labels, name }) => ({ name, ...labels, ...cell }))
   }
 }

@@ -219,10 +219,13 @@ describe.runIf(isPostgresNeeded)('a replica', () => {
       proxy[kind]()
       const { node, waiting } = await create(proxy.url)
       const started = node.start()
-      await Promise.race([waiting, started])
+      const first = Promise.race([started.then(() => 'started'), waiting.then(() => 'waiting')])
+      expect(await first).toBe('waiting')
       proxy.restore()
       await started
       await node.declareQueue(kind)
+      const { rows } = await pool.query('SELECT name FROM mpreg.queue WHERE name = $1', [kind])
+      expect(rows).toEqual([{ name: kind }])
       await node.stop()
     })
 

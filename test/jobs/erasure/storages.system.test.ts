@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { Pool } from 'pg'
-import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { assert, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
 import { connect, createNode, type SettingsInput } from '../../../src/index.ts'
 import { PLAIN_JOB } from '../../../src/jobs/server/front/jobs/job-store.ts'
@@ -191,21 +191,24 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
     const { node } = site
     await node.declareQueue('blocked')
     const job = await node.submit('blocked', 0, { after: [await node.submit('blocked', 0)] })
-    const queue = node.queues?.get('blocked')
-    const { repeatKey } = (await queue?.jobs.blockedJob(job.id)) ?? {}
+    const queue = node.system(queueSystem)?.get('blocked')
+    assert.isDefined(queue)
+    const blocked = await queue.jobs.blockedJob(job.id)
+    assert.isDefined(blocked)
+    expect(blocked.repeatKey).toBeDefined()
     await node.erase({ queue: 'blocked', id: job.id })
-    await node
-      .system(queueSystem)
-      ?.get('blocked')
-      ?.enqueue({
-        topic: 'a',
-        payload: new RawJson('0'),
-        options: PLAIN_JOB,
-        id: job.id,
-        repeatKey,
-        isRelease: true,
-      })
-    expect(repeatKey).toBeDefined()
+    const answer = await queue.enqueue({
+      topic: 'a',
+      payload: new RawJson('0'),
+      options: PLAIN_JOB,
+      id: job.id,
+      repeatKey: blocked.repeatKey,
+      isRelease: true,
+    })
+    // The tombstone makes the release count as the repetition of a message that has no id.
+    expect(answer).toMatchObject({ success: true, message_id: '' })
+    const stored = await openPool().query('SELECT FROM mpreg.message WHERE name = $1', [job.id])
+    expect(stored.rows).toEqual([])
     expect(await stateOf(job)).toBe('unknown')
   })
 

@@ -10,13 +10,13 @@ import {
   type StartOrSignalOptions,
   type WorkflowClient,
 } from '../../../src/index.ts'
-import { RunMeters } from '../../../src/jobs/server/front/counts/run-meters.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import { freePorts } from '../../../src/tools/testing/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startNode } from '../../releases/nodes.ts'
 import { buildRelease } from '../../releases/releases.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
+import { collectRows } from '../../support/observed-table.ts'
 import {
   clientOf,
   inTransaction,
@@ -65,14 +65,17 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
   }
 
   it('counts each run that it begins once', async () => {
-    using started = vi.spyOn(RunMeters.prototype, 'started')
     const [name, databaseUrl] = [newName(), await database.another()]
     const { node } = await startMonitored({ databaseUrl })
     onTestFinished(() => node.stop())
+    const rows = collectRows(node, ['operation'])
     await node.workflow(name, takeOne).ready
     const { commit, send } = senderOf(node, name, databaseUrl)
-    for (const start of [commit, send, commit]) await (await start('hello')).result()
-    expect(started.mock.calls.filter(([queue]) => queue === `workflow.${name}`)).toHaveLength(3)
+    for (const [earlier, start] of [commit, send, commit].entries()) {
+      await (await start('hello')).result()
+      const starts = rows('run').filter(({ operation }) => operation === 'start')
+      expect(starts).toMatchObject([{ name, count: earlier + 1 }])
+    }
   })
 
   it('follows the commit and the rollback, on a node, a client and only the database', async () => {

@@ -294,11 +294,17 @@ describe('no wait and no failure is recorded for', () => {
 
   it('a publication that follows a request', async () => {
     const { run, waitsAfter } = await measuringNode()
-    const broker = await connected((await startPeer(answer)).to)
+    const { name, to } = await startPeer(answer)
+    const broker = await connected(to)
     const publish = () => ask(broker).then(() => broker.write('event'))
     await run('order', publish)
     await new Promise((published) => run('order', () => publish().then(published).then(never)))
     expect(await waitsAfter(5_000)).toEqual([])
+
+    // The same bytes count as a wait if they take the place of the request.
+    const other = await connected(to)
+    await new Promise((written) => run('order', () => other.write('event', written) && never()))
+    expect(await waitsAfter(5_000)).toEqual([`order: an answer from ${name}`])
   })
 
   it.each<[string, (socket: Socket) => unknown]>([
