@@ -3,7 +3,7 @@ import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 
-const readmes = globSync('src/**/README.md', { cwd: root })
+const readmes = globSync('{scripts,src,test}/**/README.md', { cwd: root })
 const guides = globSync(
   ['*.md', 'docs/**/*.md', 'bench/*.md', 'examples/*.md', 'skills/*/*.md', 'llms.txt'],
   { cwd: root },
@@ -12,6 +12,8 @@ const forMaintainers = [
   'CONTRIBUTING.md',
   'docs/architecture.md',
   'docs/advanced/systems.md',
+  'docs/reference/stored-formats.md',
+  'bench/README.md',
   ...readmes,
 ]
 

@@ -9,7 +9,7 @@
  * `unseen`, `shop` and `marketplace`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
- * CONTRIBUTING.md explains the verdicts.
+ * The README in this folder explains the verdicts.
  */
 import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'
