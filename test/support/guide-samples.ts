@@ -46,7 +46,10 @@ export interface Sample {
 }
 
 export function samplesOf(page: string): readonly Sample[] {
-  const text = readFileSync(path.join(root, page), 'utf8')
+  return samplesIn(readFileSync(path.join(root, page), 'utf8'))
+}
+
+export function samplesIn(text: string): readonly Sample[] {
   return [...text.matchAll(/^```ts\n(.*?)^```\n(?:\n```output\n(.*?)```)?/gms)].map(
     ({ 1: source = '', 2: output = '', index: at }, index) => ({
       title:
