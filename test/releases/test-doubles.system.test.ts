@@ -1,65 +1,45 @@
 /**
- * Applications implement our types in their test doubles, so a released type must not gain a
- * required member. The compiler compares the declarations of the last release with today's.
+ * Code that was written for the last release must still compile. The compiler compares that
+ * release's declarations with today's, and compiles the samples of its guides.
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import path from 'node:path'
-import { API } from 'typescript/unstable/sync'
-import { assert, expect, it, onTestFinished } from 'vitest'
+import { isDeepStrictEqual } from 'node:util'
+import { afterAll, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
-import { addedMembers } from './added-members.ts'
-import { buildRelease, LAST_RELEASE } from './releases.ts'
+import { changedFiles } from '../../scripts/released-tests/edits.ts'
+import { readAt } from '../../scripts/released-tests/git.ts'
+import { samplesIn, samplesOf } from '../support/guide-samples.ts'
+import { CompiledProject } from './compiled-project.ts'
+import { buildRelease, commitOf, LAST_RELEASE } from './releases.ts'
+import { entryPoints, typeBreaks } from './type-breaks.ts'
 
-/**
- * These results are a node's own engines and stores, whose types are not exported. The first two
- * serve only internal members. A queue contains classes with private fields, so it has no doubles.
- */
-const INTERNALS = [/\.debugManagement\(\)\./, /\.openStorage\(\)\./, / NodeQueues\.get\(\)\./]
+const release = buildRelease(LAST_RELEASE)
+const entries = entryPoints(release, (name) => `${root}/src/${name}.ts`)
+const commit = commitOf(LAST_RELEASE)
+const pages = changedFiles(root, commit).filter((file) =>
+  /^(README|(docs|skills)\/.*)\.md$/.test(file),
+)
+const samples = Object.fromEntries([...readAt(root, commit, pages)].flatMap(editedSamples))
+const project = new CompiledProject(entries, samples)
+afterAll(() => project.close())
 
-/**
- * A known incompatibility: the nodes of a test fabric have `ServerMethods`, as from `createNode`.
- */
-const FABRIC_NODES = /^testing: \w+\.node\(\)\.(erase|events|workflows|workflows\.list)$/
+/** The test of the packed package compiles the pages that are still the same. */
+function editedSamples([page, text]: [string, Buffer]): [file: string, source: string][] {
+  const released = samplesIn(`${text}`)
+  if (existsSync(path.join(root, page)) && isDeepStrictEqual(released, samplesOf(page))) return []
+  return released.map(({ file, saved = file, source }) => [`${page}/${saved}`, source])
+}
 
-it('no exported type has a new required member', () => {
-  const { folder: release } = buildRelease(LAST_RELEASE)
-  const { exports } = JSON.parse(readFileSync(path.join(release, 'package.json'), 'utf8'))
-  const names = [...new Set(JSON.stringify(exports).match(/(?<=dist\/)[\w-]+(?=\.d\.ts)/g))]
+it('no exported type has changed for inferred variables, wrappers or test doubles', () => {
+  const names = entries.map(({ name }) => name)
   expect(names).toEqual(expect.arrayContaining(['index', 'client', 'client-node', 'react']))
-  const filesOf = (name: string) => [`${release}/dist/${name}.js`, `${root}/src/${name}.ts`]
-  const source = names
-    .flatMap(filesOf)
-    .map((file) => `import type {} from '${file}'`)
-    .join('\n')
-
-  const folder = mkdtempSync(path.join(root, 'node_modules', '.doubles-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
-  const program = path.join(folder, 'doubles.mts')
-  const config = path.join(folder, 'tsconfig.json')
-  const include = [program, `${root}/src/**/*.d.ts`]
-  writeFileSync(program, source)
-  writeFileSync(config, JSON.stringify({ extends: `${root}/tsconfig.json`, include, exclude: [] }))
-  const api = new API({ cwd: folder })
-  onTestFinished(() => api.close())
-  const checker = api.updateSnapshot({ openProjects: [config] }).getProject(config)?.checker
-  assert(checker)
-
-  const entries = names.map((name) => {
-    const [old, now] = checker.getSymbolAtPosition(
-      program,
-      filesOf(name).map((file) => source.indexOf(file)),
-    )
-    assert(old && now, `cannot load the entry point ${name}`)
-    return { name, old, now }
-  })
-  const { added, typesCount } = addedMembers(checker, entries, (file) =>
-    file.includes(path.basename(release)),
-  )
+  const { breaks, typesCount, unusedExemptions } = typeBreaks(project, release, entries)
   expect(typesCount).toBeGreaterThan(2_000)
-  const exempt = [...INTERNALS, FABRIC_NODES]
-  expect(added.filter((member) => !exempt.some((one) => one.test(member)))).toEqual([])
-  expect(
-    exempt.filter((one) => !added.some((member) => one.test(member))),
-    'unused exemptions',
-  ).toEqual([])
-}, 240_000)
+  expect(breaks).toEqual([])
+  expect(unusedExemptions).toEqual([])
+})
+
+it('the samples of the released guides still compile', () => {
+  expect(Object.keys(samples).flatMap((file) => project.errorsOf(file))).toEqual([])
+})
