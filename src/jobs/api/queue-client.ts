@@ -123,7 +123,7 @@ export abstract class QueueClient extends SendingClient {
     void lease.stopped.then(() => this.#running.delete(lease))
     this.adopt(lease, lease.stopped)
     const renewing = lease.renew()
-    this.events.waitFor(renewing)
+    this.eventSender.waitFor(renewing)
     return renewing
   }
 

@@ -9,6 +9,7 @@ import {
   defaultFlagsOf,
   type Env,
   inCurrentScope,
+  shadowAccessor,
   type TraceSpan,
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
@@ -173,6 +174,15 @@ export abstract class SendingClient {
   }
 
   get events(): ClientEvents {
+    return this.eventSender
+  }
+
+  set events(value: ClientEvents) {
+    shadowAccessor(this, 'events', value)
+  }
+
+  /** Workflows use this, because the application may have assigned `events`. */
+  get eventSender(): ClientEvents {
     this.#events ??= new ClientEvents(this.#env, this)
     return this.#events
   }

@@ -10,5 +10,5 @@ import type { RunListing } from '../workflows/start-api.ts'
  */
 export interface ServerMethods<A = unknown> extends Erasing, RunListing<A> {
   /** Sends the events that start, signal and cancel runs. */
-  readonly events: Events<A>
+  events: Events<A>
 }

@@ -1,4 +1,4 @@
-import type { User } from '../../core/base/index.ts'
+import { shadowAccessor, type User } from '../../core/base/index.ts'
 import { EVENT_KEY_TAG, type Tags, tagsIn } from '../wire/browser.ts'
 import type { JobDependency } from './job-api.ts'
 import { JobOutputError, type OutputWriter } from './output/output-api.ts'
@@ -87,6 +87,10 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     // Applications pass these tags on, and other work must not get the events of this run.
     const { [EVENT_KEY_TAG]: _, ...others } = all
     return Object.keys(others).length === 0 ? undefined : others
+  }
+
+  set tags(value: Tags | undefined) {
+    shadowAccessor(this, 'tags', value)
   }
 
   get signal(): AbortSignal {

@@ -21,7 +21,7 @@ export interface RunClient {
   readonly checks: ContractChecks | undefined
   readonly valueWarnings: ValueWarnings | undefined
   /** A replay has none, because no step acts in it. */
-  readonly events?: {
+  readonly eventSender?: {
     store(
       events: readonly NamedEvent[],
       options: { readonly chain: EventChain; readonly token: string | undefined },
@@ -41,6 +41,8 @@ export interface RunDeps {
   readonly defaults: StepOptions<StepLimits> | undefined
   readonly unwinds: boolean
   readonly hasExactTypes: boolean
+  /** The worker applies this option of its queue too, because an older node does not. */
+  readonly hasStrictTurns?: boolean | undefined
   readonly attempts: RunningStepAttempts
   /** The scope of each delivery, by its message. It is empty if the call graph is off. */
   readonly scopes: WeakMap<object, WorkScope | undefined>

@@ -1,6 +1,6 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import { defined, type User } from '../../core/base/index.ts'
+import { defined, shadowAccessor, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
 import {
@@ -78,6 +78,10 @@ export class BranchRun {
     return this.#execution.store.message.tags
   }
 
+  set tags(value: Tags | undefined) {
+    shadowAccessor(this, 'tags', value)
+  }
+
   get scheduledFor(): Date | undefined {
     const { due_at: dueAt, schedule } = this.#execution.store.message.headers
     return schedule === undefined || dueAt === undefined ? undefined : new Date(dueAt)
@@ -86,6 +90,10 @@ export class BranchRun {
   get event(): EventOrigin | undefined {
     const origin = eventOriginIn(this.#execution.store.message.headers)
     return origin && { name: origin.name, id: origin.id }
+  }
+
+  set event(value: EventOrigin | undefined) {
+    shadowAccessor(this, 'event', value)
   }
 
   get isCancelled(): boolean {

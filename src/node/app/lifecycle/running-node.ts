@@ -25,6 +25,7 @@ import {
   type PresenceEvent,
   type PresenceWatch,
   SOFTWARE_VERSION,
+  shadowAccessor,
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
@@ -473,12 +474,24 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     return worker
   }
 
-  get log() {
+  get hookLog() {
     return this.#env.log.scope('client.api')
+  }
+
+  get log() {
+    return this.hookLog
+  }
+
+  set log(value) {
+    shadowAccessor(this, 'log', value)
   }
 
   get events(): ServerMethods['events'] {
     return this.#client.events
+  }
+
+  set events(value: ServerMethods['events']) {
+    shadowAccessor(this, 'events', value)
   }
 
   get workflows(): Node['workflows'] {
