@@ -30,6 +30,7 @@ import type { ToolOutcome } from './tool-outcome.ts'
 
 /** An answer that has ended early is saved after this time, even if a callback has not returned. */
 const REPORT_MS = 10_000
+const TOTAL_LIMIT = 'time-limit'
 
 /** Its async methods read the application's data, so they are called only inside steps. */
 export interface AnswerSource extends AnswerOpener {
@@ -119,12 +120,17 @@ export class AnswerSteps {
     return this.#run.timeout !== undefined
   }
 
+  /** Whether it is `stepMs` that has ended the answer. */
+  get hasStepTimedOut(): boolean {
+    return this.hasTimedOut && this.#run.reachedLimit !== TOTAL_LIMIT
+  }
+
   async execute({ beginning, isFromOlderRelease }: AnswerOrigin): Promise<void> {
     const run = this.#run
     this.#isFromOlderRelease = isFromOlderRelease
     const { stepMs, totalMs } = await this.#optionsStep()
     this.#stage = 'options'
-    await run.within('time-limit', totalMs, async () => {
+    await run.within(TOTAL_LIMIT, totalMs, async () => {
       let hasEnded = beginning === 'continued' && (await this.#toolsStep(0))
       for (let round = 1; !hasEnded; round++)
         hasEnded = await run.within(`time-limit-${round}`, stepMs, async () => {

@@ -182,7 +182,7 @@ export interface StoredChat {
   readonly runId?: string | undefined
   /** It is true until that answer has been added to the messages. */
   readonly isAnswering?: boolean | undefined
-  /** The `body` of the latest request, for as long as its answer can be continued. */
+  /** The `body` of the latest request, if its answer waits for the page or is being continued. */
   readonly body?:
     | {
         readonly value: unknown
@@ -190,6 +190,10 @@ export interface StoredChat {
         readonly runId: string
         readonly answerId: string
       }
+    | undefined
+  /** Set while an unfinished answer has a `body` that is only in the input of its run. */
+  readonly bodyInRun?:
+    | { readonly userId: string; readonly runId: string; readonly answerId: string }
     | undefined
   /** How the answers to the questions of `ask` have ended, by the ids of their messages. */
   readonly endings?: Readonly<Record<string, 'completed' | 'failed' | 'stopped'>> | undefined

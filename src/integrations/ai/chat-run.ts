@@ -5,7 +5,7 @@
 import type { UIMessage } from 'ai'
 import { NonRetryableError, type Step, type WorkflowRun } from '../../client.ts'
 import { RpcError } from '../../core/wire/index.ts'
-import { type ChatRequest, isToolPart } from '../ai-client/index.ts'
+import type { ChatRequest } from '../ai-client/index.ts'
 import {
   type AnswerBeginning,
   type AnswerDeps,
@@ -26,10 +26,13 @@ import { ASKED_PREFIX, type Chats, type RunInput } from './chats.ts'
 import type { EarlyEnd } from './open-answer.ts'
 import type { OpenAnswers } from './open-answers.ts'
 import { isForBrowser } from './prompt.ts'
+import { RequestBody, withoutBody } from './request-body.ts'
+import type { EmptyAnswerWarning } from './time-limits.ts'
 import { userFacingMessage } from './user-facing-error.ts'
 
 export interface ChatRunDeps extends AnswerDeps {
   readonly chats: Chats
+  readonly emptyAnswer: EmptyAnswerWarning
 }
 
 type Beginning = AnswerBeginning | 'refused'
@@ -52,12 +55,18 @@ export class ChatRun implements AnswerSource {
   readonly #input: RunInput
   readonly #request: ChatRequest
   readonly #key: ChatKey
+  readonly #body: RequestBody
+  readonly #emptyAnswer: EmptyAnswerWarning
   /** The chat that this execution has just stored. An answer that waits does not keep it. */
   #messages: UIMessage[] | undefined
   /** The application's sentence about the failure of this answer. */
   #explanation: string | undefined
 
-  constructor({ answers, chats, options }: ChatRunDeps, run: WorkflowRun, input: RunInput) {
+  constructor(
+    { answers, chats, emptyAnswer, options }: ChatRunDeps,
+    run: WorkflowRun,
+    input: RunInput,
+  ) {
     if (run.user === undefined) throw new Error('only the transport of openChat can start a chat')
     this.runId = run.id
     this.answerId = input.answerId
@@ -69,6 +78,9 @@ export class ChatRun implements AnswerSource {
     this.#input = input
     this.#request = JSON.parse(input.request)
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
+    const origin = { input, request: this.#request, runId: run.id, userId: this.#userId }
+    this.#body = new RequestBody(chats, origin)
+    this.#emptyAnswer = emptyAnswer
   }
 
   async execute(): Promise<void> {
@@ -106,25 +118,10 @@ export class ChatRun implements AnswerSource {
   async #turn(): Promise<ChatTurn> {
     const { userData: data } = this.#input
     const id = this.#userId
-    const body = this.#inheritsBody
-      ? this.#inheritedBody(await this.#chats.load(this.#key))
+    const body = this.#body.isInherited
+      ? await this.#body.inheritedFrom(await this.#chats.load(this.#key))
       : this.#request.body
     return { user: data === undefined ? { id } : { id, data }, chatId: this.#key.chatId, body }
-  }
-
-  /**
-   * A body may hold a secret of its author. Release 0.6 copies the field through its own runs, so
-   * it counts only if the latest run has stored it.
-   */
-  #inheritedBody({ body, runId }: StoredChat): unknown {
-    if (!body || body.userId !== this.#userId || body.runId !== runId) return undefined
-    return body.answerId === this.#request.after ? body.value : undefined
-  }
-
-  /** `useChat` sends no `body` with an approval, but the answer must go on as it has begun. */
-  get #inheritsBody(): boolean {
-    const { body, messages, replaces } = this.#request
-    return body === undefined && messages?.length === 0 && !replaces
   }
 
   async #answerAndSave(): Promise<void> {
@@ -197,8 +194,7 @@ export class ChatRun implements AnswerSource {
     const stored = await this.#chats.load(this.#key)
     let { messages } = stored
     if (stored.runId !== runId || !stored.isAnswering) {
-      const { body: _, failure: __, ...chat } = await this.#chats.withAnswer(stored)
-      const value = this.#inheritsBody ? this.#inheritedBody(stored) : this.#request.body
+      const { failure: _, ...chat } = withoutBody(await this.#chats.withAnswer(stored))
       const { tools = {} } = this.#request.replies?.length
         ? await this.#steps.answerOptions(step)
         : {}
@@ -218,7 +214,7 @@ export class ChatRun implements AnswerSource {
         messages,
         runId,
         isAnswering: true,
-        ...(value !== undefined && { body: { value, userId: this.#userId, runId, answerId } }),
+        ...(await this.#body.fieldsAtStart(stored, answerId)),
         ...(chat.endings && { endings: endingsOf(messages.slice(0, -1), chat) }),
       })
     }
@@ -232,14 +228,15 @@ export class ChatRun implements AnswerSource {
     const { runId } = this
     const chat = await this.#chats.load(this.#key)
     if (chat.runId === runId && chat.isAnswering) {
-      const { body, ...answered } = await this.#chats.withAnswer(chat)
+      const answered = await this.#chats.withAnswer(chat)
       const id = lastAnswerId(answered.messages) ?? ''
       const endings: StoredChat['endings'] = { ...chat.endings, [id]: end?.is ?? 'completed' }
-      const canContinue = end !== undefined || endsWithCall(answered.messages)
+      const { hasTimedOut, hasStepTimedOut } = this.#steps
+      if (hasStepTimedOut && !hasText(answered.messages.at(-1))) this.#emptyAnswer.logOnce()
       await this.#chats.save(this.#key, {
-        ...answered,
+        ...withoutBody(answered),
         ...(id.startsWith(ASKED_PREFIX) && { endings }),
-        ...(canContinue && body !== undefined && { body }),
+        ...this.#body.fieldsAtEnd(answered, { hasEndedEarly: end !== undefined, hasTimedOut }),
         ...(this.#explanation && { failure: { runId, message: this.#explanation } }),
       })
     } else if (
@@ -266,7 +263,6 @@ function endingsOf(
   return Object.fromEntries(Object.entries(endings).filter(([id]) => ids.has(id)))
 }
 
-function endsWithCall(messages: readonly UIMessage[]): boolean {
-  const parts = messages.at(-1)?.parts ?? []
-  return parts.findLastIndex(isToolPart) > parts.findLastIndex(({ type }) => type === 'step-start')
+function hasText(message: UIMessage | undefined): boolean {
+  return message?.parts.some((part) => part.type === 'text' && part.text !== '') === true
 }

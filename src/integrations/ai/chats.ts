@@ -88,6 +88,15 @@ export class Chats {
     return json === undefined ? undefined : JSON.parse(json)
   }
 
+  /** Returns the `body` of a run's request, for as long as the queue has the whole input. */
+  async bodyOf(runId: string): Promise<unknown> {
+    const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)
+    const kept = details?.kept_input
+    const input: RunInput | undefined =
+      details?.payload ?? (kept?.is_cut === false ? JSON.parse(kept.json) : undefined)
+    return input && JSON.parse(input.request).body
+  }
+
   /** Returns whether a run has stored the step of an approval, of a tool or of a model call. */
   async hasAnswerSteps(runId: string): Promise<boolean> {
     const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)

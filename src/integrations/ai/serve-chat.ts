@@ -17,6 +17,7 @@ import { ChatService } from './chat-service.ts'
 import { Chats, type RunInput } from './chats.ts'
 import { OpenAnswers } from './open-answers.ts'
 import { checkSdkVersion } from './sdk-version.ts'
+import { EmptyAnswerWarning } from './time-limits.ts'
 
 const CONCURRENCY = 200
 
@@ -56,7 +57,7 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
     )
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
-  const { cleanUps, log } = lifecycleOf(node)
+  const { cleanUps, hookLog: log } = lifecycleOf(node)
   const flags = defaultFlagsOf(node.settings.defaults)
   // Fixed options have opened nothing for one answer.
   const abortsMovedAnswers = typeof answer === 'function' && flags.abortsMovedAnswers
@@ -69,10 +70,11 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   }
   for (const [action, target] of Object.entries(functions))
     node.register(`${name}.${action}`, target, { withCall: true })
+  const deps = { answers, chats, emptyAnswer: new EmptyAnswerWarning(log, name), options }
   const writtenFor = { [WRITTEN_FOR]: '0.6' }
   const worker = node.workflow(
     name,
-    (run, input: RunInput) => new ChatRun({ answers, chats, options }, run, input).execute(),
+    (run, input: RunInput) => new ChatRun(deps, run, input).execute(),
     { concurrency, queue, ...writtenFor },
   )
   const closeAnswers = () => answers.closeAll()

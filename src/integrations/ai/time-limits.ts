@@ -3,6 +3,7 @@
  * each retry, so these limits are sleeps of the run, which race against the work.
  */
 import type { WorkflowRun } from '../../client.ts'
+import type { LogScope } from '../../core/base/index.ts'
 import type { AnswerOptions } from './chat-api.ts'
 
 export interface AnswerTimeLimits {
@@ -22,6 +23,7 @@ export class TimedRun {
   readonly #root: WorkflowRun
   #branch: WorkflowRun
   #timeout: DOMException | undefined
+  #reachedLimit: string | undefined
 
   constructor(run: WorkflowRun) {
     this.#root = run
@@ -31,6 +33,11 @@ export class TimedRun {
   /** The error of the limit that has been reached, if any. */
   get timeout(): DOMException | undefined {
     return this.#timeout
+  }
+
+  /** The name of that limit, as it was given to {@link within}. */
+  get reachedLimit(): string | undefined {
+    return this.#reachedLimit
   }
 
   /** Whether the user or a limit has stopped the answer. */
@@ -53,8 +60,9 @@ export class TimedRun {
         },
         limit: async (branch) => {
           await branch.sleep(name, ms)
-          if (!branch.isCancelled)
-            this.#timeout ??= new DOMException(`the time limit of ${ms} ms is over`, 'TimeoutError')
+          if (branch.isCancelled) return
+          this.#reachedLimit ??= name
+          this.#timeout ??= new DOMException(`the time limit of ${ms} ms is over`, 'TimeoutError')
         },
       })
       if (first.name === 'limit') throw this.#timeout
@@ -62,5 +70,25 @@ export class TimedRun {
     } finally {
       this.#branch = outer
     }
+  }
+}
+
+/** An answer that `stepMs` leaves empty has no error, so only this warning tells of it. */
+export class EmptyAnswerWarning {
+  readonly #log: LogScope
+  readonly #chat: string
+  #isLogged = false
+
+  constructor(log: LogScope, chat: string) {
+    this.#log = log
+    this.#chat = chat
+  }
+
+  logOnce(): void {
+    if (this.#isLogged) return
+    this.#isLogged = true
+    this.#log.warn(
+      `workflow ${this.#chat}: timeout.stepMs has ended an answer before its first word, so the user got no text and no error. To repeat a slow model call instead, replace stepMs with the option modelSteps: { timeoutMs } of serveChat. Further such cases are not reported`,
+    )
   }
 }

@@ -2,7 +2,7 @@
 
 import { createGoogleGenerativeAI } from '@ai-sdk/google'
 import { isToolUIPart, tool, wrapLanguageModel } from 'ai'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import {
   type AnswerOptions,
@@ -379,6 +379,82 @@ it('keeps the body through approvals and reloads, and forgets it with the end of
   expect(await stored()).not.toHaveProperty('body')
   await (await open()).sendMessage({ text: 'Sure?' })
   expect(bodies).toEqual(['large', 'large', 'other', 'other', undefined])
+})
+
+describe('the body of a request', () => {
+  const body = { key: 'secret' }
+  const OPEN: Reply = { ...say('Well'), until: NEVER }
+
+  async function chatWithBodies(replies: Reply[], ofFirst: Partial<AnswerOptions> = {}) {
+    const bodies: unknown[] = []
+    const store = memoryStore()
+    const save = vi.spyOn(store, 'save')
+    const more = ({ body }: AnswerTurn) => (bodies.push(body) === 1 ? ofFirst : {})
+    const site = await chatWith(replies, more, { store })
+    return { ...site, bodies, wasSaved: () => JSON.stringify(save.mock.calls).includes(body.key) }
+  }
+
+  it('is neither saved nor inherited if its answer completes', async () => {
+    const replies = [use('find'), say('Here.'), say('More.'), say('Again.')]
+    const { bodies, page, wasSaved } = await chatWithBodies(replies)
+    await page.sendMessage({ text: 'Where?' }, { body })
+    await page.sendMessage()
+    await page.regenerate()
+    expect([wasSaved(), bodies]).toEqual([false, [body, undefined, undefined]])
+  })
+
+  it.each([false, true])('is not saved at a stop, and is inherited (force: %s)', async (force) => {
+    const { bodies, node, open, page, stored, wasSaved } = await chatWithBodies([OPEN, say('.')])
+    const asked = page.sendMessage({ text: 'Where?' }, { body })
+    await expect.poll(() => textsOf(page.messages)).toContain('Well')
+    const run = node.workflows.get('chat', (await stored())?.runId ?? '')
+    await run.cancel('enough', { force })
+    await Promise.allSettled([asked, run.result()])
+    expect(wasSaved()).toBe(false)
+    await (await open()).sendMessage()
+    expect(bodies).toEqual([body, body])
+    expect(JSON.stringify(await stored())).not.toContain('body')
+  })
+
+  it.each([
+    ['a failure', { status: 400 }, {}, 1, false],
+    ['a time limit', OPEN, { timeout: 500 }, 1, false],
+    ['a time limit, if its run cannot keep it', OPEN, { timeout: 500 }, 5_000, true],
+  ])('is inherited after %s', async (_, reply, options, words, isSaved) => {
+    const { bodies, open, page, wasSaved } = await chatWithBodies([reply, say('.')], options)
+    await page.sendMessage({ text: 'Where? '.repeat(words) }, { body })
+    expect(wasSaved()).toBe(isSaved)
+    const reloaded = await open()
+    void reloaded.sendMessage()
+    await expect.poll(() => bodies).toEqual([body, body])
+    await reloaded.cancel()
+  })
+
+  it('is saved for an approval, which may outlast the run', async () => {
+    const { page, stored } = await chatWithBodies([use('pay')])
+    await page.sendMessage({ text: 'Pay.' }, { body })
+    expect((await stored())?.body?.value).toEqual(body)
+  })
+})
+
+it.each([
+  [{ stepMs: 100 }, 1],
+  [{ totalMs: 100, stepMs: 600_000 }, 0],
+])('warns once if stepMs leaves answers empty, given %j', async (timeout, count) => {
+  const warn = vi.fn()
+  const node = await createNode({ ...QUIET, logLevel: 'WARNING' }, { logSink: warn })
+  const { page } = await chatWith([LATER, LATER], () => ({ timeout }), {}, node)
+  for (const text of ['Where?', 'Hello?']) await page.sendMessage({ text })
+  const warnings = warn.mock.calls.filter(([text]) => /stepMs.*modelSteps/.test(text))
+  expect(warnings).toHaveLength(count)
+})
+
+it('repeats a model call that hangs for longer than the timeoutMs of modelSteps', async () => {
+  const replies = [{ blocks: [], until: NEVER }, ...Array<Reply>(20).fill(say('Hello.'))]
+  const modelSteps = { timeoutMs: 1_000, retries: 20, retryDelayMs: 1 }
+  const { page } = await chatWith(replies, undefined, { modelSteps })
+  await page.sendMessage({ text: 'Hi.' })
+  expect(textsOf(page.messages)).toEqual(['Hi.', 'Hello.'])
 })
 
 it('lets a team read, approve and stop the answers of a shared chat, and keeps others out', async () => {
