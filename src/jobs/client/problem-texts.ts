@@ -111,6 +111,8 @@ const TEXTS = {
     `step '${step}' cannot ${verb} its job (${why}): ${remedy}`,
   workflow: (workflow: string, advice: string) =>
     `workflow ${workflow}: ${advice}. Further such cases are not reported`,
+  'Retry-After is ignored': (queue: string) =>
+    `queue ${queue}: a job has failed with a Retry-After, which is ignored, so the job may use up its retries too early. To let it wait, give this node or client defaults: '0.6' or later. Further such cases are not reported`,
   'node is too old': (request: string) => `${request} needs nodes of release 0.6.0: upgrade them`,
   'output is refused': (id: string, why: string) => `the output of job ${id} was refused: ${why}`,
 }

@@ -59,6 +59,7 @@ export class Settler<T> {
   #hints: RejectionHints | undefined
   /** Nodes of older releases accept acknowledgements only one at a time. */
   #canAcknowledgeMany = true
+  #hasWarnedOfRetryAfter = false
 
   /** @param end Called when the request of `acknowledge` or `complete` is over for a message. */
   constructor(calls: ConsumerCalls, options: ConsumeOptions, end: (work: Work) => void) {
@@ -131,6 +132,7 @@ export class Settler<T> {
     const nowMs = clock.wall() * 1000
     const { flags } = this.#calls
     const askedMs = flags?.waitsForRetryAfter ? retryAfterMs(error, nowMs, flags) : 0
+    if (!flags?.waitsForRetryAfter && retry?.requeue !== false) this.#warnOfRetryAfter(error, nowMs)
     const report: JobFailureReport = {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),
@@ -310,6 +312,12 @@ export class Settler<T> {
         return
       }
     }
+  }
+
+  #warnOfRetryAfter(error: unknown, nowMs: number): void {
+    if (this.#hasWarnedOfRetryAfter || retryAfterMs(error, nowMs) === 0) return
+    this.#hasWarnedOfRetryAfter = true
+    this.#calls.log.warn(problemText('Retry-After is ignored', this.#calls.queue))
   }
 
   #warnLate(messageId: unknown): void {

@@ -39,6 +39,8 @@ const TEXTS = {
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
   'node without events': () =>
     'its queue is on a node of an earlier release, so no event reaches it. Its triggers begin within ten seconds of the upgrade of that node',
+  'node without strict turns': () =>
+    'its queue is on a node of an earlier release, which cannot store the option strictTurns. Upgrade that node, and then restart a worker',
   'old node': () =>
     'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
   'open runs are not limited': () =>
@@ -47,6 +49,8 @@ const TEXTS = {
     `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a later call may give a run that has passed that step on other code the cleanup of the wrong path. Call it before the step too`,
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
+  'Retry-After is ignored': ({ step }) =>
+    `step '${step}' has failed with a Retry-After, which its retries ignore, so it may use them up too early. To let it wait, give this node or client defaults: '0.6' or later`,
   'returned a generator': ({ step }) =>
     `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
   'shield ignores its argument': () =>

@@ -39,12 +39,13 @@ export interface StepRetry {
  * @throws {WorkflowDefinitionError} If `retryDelayMs` throws or returns nonsense.
  */
 export function retryAfterFailure(
-  { env: { clock, random }, flags }: Pick<RunDeps, 'env' | 'flags'>,
+  { adviseOnce, env: { clock, random }, flags }: Pick<RunDeps, 'adviseOnce' | 'env' | 'flags'>,
   { retries = RETRIES, retryDelayMs: delay }: StepOptions<StepLimits>,
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined
-  const askedMs = flags.waitsForRetryAfter ? retryAfterMs(error, clock.wall() * 1000, flags) : 0
+  const namedMs = retryAfterMs(error, clock.wall() * 1000, flags)
+  const askedMs = flags.waitsForRetryAfter ? namedMs : 0
   const total = { count: (postponed?.count ?? 0) + 1, ms: (postponed?.ms ?? 0) + askedMs }
   const isFree = askedMs > 0 && total.count <= POSTPONED_MAX.count && total.ms <= POSTPONED_MAX.ms
   const failures = attempt - (postponed?.count ?? 0)
@@ -55,6 +56,7 @@ export function retryAfterFailure(
       ? checkedDelayMs(step, () => delay(number, error))
       : (delay ?? backoffMs(RETRY_DELAYS, number, random.next()))
   if (delayMs === false) return undefined
+  if (!flags.waitsForRetryAfter && namedMs > 0) adviseOnce('Retry-After is ignored', { step })
   const pauseMs = askedMs && spreadOut(askedMs, random.next())
   return { delayMs, pauseMs, postponed: isFree ? total : postponed }
 }
