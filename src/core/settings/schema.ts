@@ -868,6 +868,10 @@ const management = {
     boolean(),
     'Let operators and admins make changes through the management API at `/mgmt/v1`. Reading works without this setting.',
   ),
+  mgmtShowProgress: optional(
+    boolean(),
+    'Show the progress of jobs to operators and admins even without `mgmt_enabled`. It allows no changes, and shows no other data.',
+  ),
   mgmtDisabledActions: optional(
     names,
     'Actions that cannot be run through this node or on it, such as `queue.purge`, or `queue` for all queue actions. `mpreg act` lists the actions.',
@@ -963,9 +967,12 @@ export const settingFields = {
 }
 
 /** The settings that a node runs with. They are complete, validated and normalised. */
-export interface Settings extends Resolved<Omit<typeof settingFields, 'withholdErrorMessages'>> {
+export interface Settings
+  extends Resolved<Omit<typeof settingFields, 'mgmtShowProgress' | 'withholdErrorMessages'>> {
   /** A node always has this member. It is optional so that test doubles do not need it. */
   readonly withholdErrorMessages?: boolean | null | undefined
+  /** A node always has this member too. */
+  readonly mgmtShowProgress?: boolean | undefined
 }
 
 /**

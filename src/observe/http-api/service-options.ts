@@ -55,6 +55,8 @@ export interface ManagementServing {
   readonly sharedSessions?: SharedSessions | undefined
   /** Whether to serve the commands that change nodes. */
   readonly changesEnabled: boolean
+  /** The value of the `mgmt_show_progress` setting. */
+  readonly showsProgress?: boolean | undefined
   /** Whether to accept credentials for changes from other machines over plain HTTP. */
   readonly allowInsecure: boolean
   /** Whether local applications may make those changes without a token. */

@@ -4,7 +4,15 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type SettingsInput } from '../../../src/index.ts'
 import { bridgedTo } from '../../../src/tools/testing/index.ts'
-import { failJobs, jobBrowserTests, OPERATOR, SECRET, startManaged, WAIT } from './job-browser.ts'
+import {
+  failJobs,
+  jobBrowserTests,
+  OPERATOR,
+  READER,
+  SECRET,
+  startManaged,
+  WAIT,
+} from './job-browser.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'mpreg-job-browser-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -38,6 +46,38 @@ it("withholds data if the queue's node has no mgmt_enabled, and names that node"
   const job = async () => (await bob.get('/queues/shop/pages/jobs/slow-1')).job
   await expect.poll(async () => (await job())?.withheld, WAIT).toMatch(/node ada .*mgmt_enabled/)
   expect(JSON.stringify(await job())).not.toContain(SECRET)
+})
+
+describe('mgmt_show_progress', () => {
+  const SETTINGS = {
+    it: { mgmtEnabled: false, mgmtShowProgress: true },
+    mgmt_enabled: { mgmtEnabled: true },
+    neither: { mgmtEnabled: false },
+  }
+
+  it.each([
+    ['it', 'it', true],
+    ['it', 'mgmt_enabled', true],
+    ['mgmt_enabled', 'it', true],
+    ['it', 'neither', false],
+    ['neither', 'it', false],
+  ] as const)(
+    "shows at most progress, and only to operators, if the queue's node has %s and the asked one %s",
+    async (ofQueue, ofAsked, isShown) => {
+      const ada = await start('ada', SETTINGS[ofQueue])
+      const bob = await start('bob', { ...SETTINGS[ofAsked], peers: [ada.node.url] })
+      await using client = await connect(ada.node.url)
+      await failJobs(client, 'pages')
+      const path = '/queues/shop/pages/jobs/slow-1'
+      await expect.poll(async () => (await bob.get(path)).job, WAIT).toBeDefined()
+      const { job } = await bob.get(path)
+      expect(String(job.progress).includes('page')).toBe(isShown)
+      expect(job.withheld.includes('progress')).toBe(!isShown)
+      expect(JSON.stringify(job)).not.toContain(SECRET)
+      for (const headers of [{ Authorization: `Bearer ${READER}` }, {}])
+        expect((await bob.json(`/mgmt/v1${path}`, { headers })).body.job.progress).toEqual([])
+    },
+  )
 })
 
 it('shows the jobs of another cluster as far as that cluster allows', async () => {

@@ -81,12 +81,13 @@ export function jobViews(sources: FabricSources, forms: ErrorForms): JobViews {
       return { ...mergedCounts(found.map((one) => readersCounts(one, forms))), missing }
     },
 
-    async detail(queue, jobId, withheld) {
-      const question = { queue: queue.name, id: jobId, withheld }
+    async detail(queue, jobId, withheld, rights) {
+      const withProgress = withheld === null || rights?.withProgress === true
+      const question = { queue: queue.name, id: jobId, withheld, withProgress }
       const job = await findJob(sources, queue, jobId, (id) =>
         id === details.nodeId ? self.job(question) : asking.ask(id, 'job', question),
       )
-      return job.withheld === null ? job : readersJob(job, forms)
+      return job.withheld === null ? job : readersJob(job, forms, { withProgress })
     },
 
     output(queue, jobId, from) {

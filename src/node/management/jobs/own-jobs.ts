@@ -40,6 +40,8 @@ export interface JobQuestion {
   readonly id: string
   /** Why the caller may not see payloads, results and stack traces, or null if the caller may. */
   readonly withheld: string | null
+  /** Whether the caller may see the progress. Nodes up to release 0.7.0 do not say. */
+  readonly withProgress?: boolean
 }
 
 export type OutputQuestion = Pick<JobQuestion, 'id' | 'queue'> &
@@ -114,15 +116,12 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
       answer(name, { cluster, fun: 'queue_job_list' }, (queue) =>
         countJobs(queue, host.env.clock.wall(), schedulesOf(name, cluster), forms),
       ),
-    job: ({ id, queue, withheld: ofCaller }: JobQuestion, cluster = settings.clusterId) =>
+    job: ({ id, queue, ...caller }: JobQuestion, cluster = settings.clusterId) =>
       answer(
         queue,
         { cluster, fun: 'queue_job_details' },
         async ({ jobs }): Promise<JobDetail | null> => {
-          const ofNode = settings.mgmtEnabled
-            ? null
-            : `Payloads, results, progress and whole errors are not shown, because the queue's node ${settings.name} does not have the setting mgmt_enabled.`
-          const withheld = ofCaller ?? ofNode
+          const { withheld, withProgress } = disclosureOf(settings, caller)
           const withData = withheld === null
           const job = await describeJob(jobs, id, { withData, withErrors: true })
           if (job === null) return null
@@ -137,10 +136,24 @@ export function ownJobAnswers({ host, remote }: Pick<RunningFabric, 'host' | 're
               ...(isWritten ? [commands.jobTail(...address)] : []),
             ],
           }
-          return withData ? detail : readersJob(detail, forms)
+          return withData ? detail : readersJob(detail, forms, { withProgress })
         },
       ),
   }
+}
+
+/** A caller sees what both the asked node and this node allow. */
+function disclosureOf(
+  { mgmtEnabled, mgmtShowProgress, name }: RunningFabric['host']['settings'],
+  caller: Pick<JobQuestion, 'withheld' | 'withProgress'>,
+) {
+  const maySeeProgress = caller.withProgress === true
+  const withProgress = maySeeProgress && (mgmtEnabled || mgmtShowProgress === true)
+  const ofNode = mgmtEnabled
+    ? null
+    : `Payloads, results${withProgress ? '' : ', progress'} and whole errors are not shown, because the queue's node ${name} does not have the setting mgmt_enabled.`
+  const withheld = maySeeProgress ? (ofNode ?? caller.withheld) : (caller.withheld ?? ofNode)
+  return { withheld, withProgress }
 }
 
 /** Only the nodes of this cluster get these answers, and only from a node that has queues. */

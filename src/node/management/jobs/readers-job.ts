@@ -22,7 +22,11 @@ export function shownWithForms(job: JobDetails, forms: ErrorForms): ReturnType<t
 }
 
 /** The asking node does this again, because the queue's node may run an older release. */
-export function readersJob(job: JobDetail, forms: ErrorForms): JobDetail {
+export function readersJob(
+  job: JobDetail,
+  forms: ErrorForms,
+  { withProgress = false } = {},
+): JobDetail {
   const shown = <Part extends Failed & Pick<JobDetail, 'cause' | 'stack_trace'>>(part: Part) => {
     const { cause, stack_trace: _, ...rest } = withErrorForm(part, forms)
     // Readers get only the class and the code of a cause, which a strict error already has.
@@ -30,7 +34,7 @@ export function readersJob(job: JobDetail, forms: ErrorForms): JobDetail {
   }
   return {
     ...shown(job),
-    progress: [],
+    progress: withProgress ? job.progress : [],
     attempt_log: job.attempt_log.map((one) => withErrorForm(one, forms)),
     steps: job.steps.map((step) => ({
       ...shown(step),

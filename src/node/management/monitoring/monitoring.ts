@@ -73,8 +73,7 @@ export function createMonitoringServer(
         findHolder,
         proxies: new TrustedProxies(settings.trustedProxies),
         allowedOrigins: settings.allowedOrigins,
-        changesEnabled: settings.mgmtEnabled,
-        allowInsecure: settings.mgmtAllowInsecure,
+        ...allowedBy(settings),
       })
     },
 
@@ -101,8 +100,7 @@ export function createMonitoringServer(
           sharedSessions: sessionsOf(node),
           views: async () => (await load()).managementViews,
           pageFolder,
-          changesEnabled: settings.mgmtEnabled,
-          allowInsecure: settings.mgmtAllowInsecure,
+          ...allowedBy(settings),
           trustsLocal: settings.development,
         },
       })
@@ -132,6 +130,14 @@ export function createMonitoringServer(
       await closing?.stop()
       release()
     },
+  }
+}
+
+function allowedBy(settings: RunningFabric['host']['settings']) {
+  return {
+    changesEnabled: settings.mgmtEnabled,
+    showsProgress: settings.mgmtShowProgress,
+    allowInsecure: settings.mgmtAllowInsecure,
   }
 }
 

@@ -33,7 +33,7 @@ export interface ActorOptions extends SessionDeps {
   /** Looks up named credentials. It is absent if the node has none. */
   readonly findHolder?: FindHolder | undefined
   /**
-   * The permissions that operators have for changing nodes, in addition to acknowledging. If the
+   * The permissions that the node's settings give operators, in addition to acknowledging. If the
    * list contains {@link ADMINISTER}, only admins get that permission.
    */
   readonly operatorPermissions: readonly string[]

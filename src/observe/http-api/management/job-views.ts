@@ -26,8 +26,16 @@ export interface JobViews {
     readonly id: string | undefined
   }): Promise<EventsReport & { readonly cluster_id: string; readonly is_in_development: boolean }>
   counts(queue: QueueAddress): Promise<JobCounts & { readonly missing: string | null }>
-  /** @param withheld Why the caller may not see payloads and results, or null if the caller may. */
-  detail(queue: QueueAddress, id: string, withheld: string | null): Promise<JobDetail>
+  /**
+   * @param withheld Why the caller may not see payloads and results, or null if the caller may.
+   * @param rights `withProgress` lets the caller see the progress all the same.
+   */
+  detail(
+    queue: QueueAddress,
+    id: string,
+    withheld: string | null,
+    rights?: { readonly withProgress: boolean },
+  ): Promise<JobDetail>
   output(
     queue: QueueAddress,
     id: string,

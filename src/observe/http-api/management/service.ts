@@ -69,6 +69,8 @@ export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operato
   readonly proxies: TrustedProxies
   /** The value of the `mgmt_enabled` setting. */
   readonly changesEnabled: boolean
+  /** The value of the `mgmt_show_progress` setting. */
+  readonly showsProgress?: boolean | undefined
   identity(): NodeIdentity
   /** Response times in milliseconds, by path pattern. */
   readonly requests: Map<string, Histogram>
@@ -125,7 +127,10 @@ class ManagementService {
     this.#actors = new Actors({
       ...options,
       clock,
-      operatorPermissions: changesEnabled ? CHANGE_PERMISSIONS : [],
+      operatorPermissions: [
+        ...(changesEnabled ? CHANGE_PERMISSIONS : []),
+        ...(options.showsProgress ? ['read_progress'] : []),
+      ],
     })
     this.#rates = createRates(clock)
     this.#stream = createEventStream(env, views.events)

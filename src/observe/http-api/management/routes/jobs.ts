@@ -90,8 +90,10 @@ export function jobRoutes(
       answer: managementAnswers['/queues/{cluster}/{name}/jobs/{id}'],
       async reply(request) {
         const id = pathParameter(request, 'id')
-        const withheld = withheldFrom(request, 'Payloads, results, progress and whole errors')
-        return { job: await views.jobs.detail(queueOf(request), id, withheld) }
+        const withProgress = request.actor?.permissions.includes('read_progress') === true
+        const parts = `Payloads, results${withProgress ? '' : ', progress'} and whole errors`
+        const withheld = withheldFrom(request, parts)
+        return { job: await views.jobs.detail(queueOf(request), id, withheld, { withProgress }) }
       },
     },
     {
