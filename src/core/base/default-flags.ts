@@ -147,6 +147,13 @@ export const DEFAULT_FLAGS = {
     on: 'The options that it has left behind get `onAbort`, so that they can close their resources.',
     off: 'They get no further callback.',
   },
+  expectsSiblingsToOverlap: {
+    since: '0.7',
+    subject: 'Siblings that [overlap in one slot](workflows.md#strict-turns)',
+    on: 'Nothing is logged.',
+    off: 'The node of their queue warns once.',
+    option: '`queue: { strictTurns }`',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

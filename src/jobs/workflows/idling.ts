@@ -141,7 +141,12 @@ export class Idling {
     const store = this.#store
     if (nowMs - this.#begunMs < POLLING_MS_MAX || !(RUN_ANCESTORS_HEADER in store.message.headers))
       return false
-    return waitAmong(agenda.pausedSteps, store)?.yields_slot === true
+    return this.#waitOf(agenda)?.yields_slot === true
+  }
+
+  #waitOf({ pausedSteps }: Agenda): RunWait | undefined {
+    const mayYield = Boolean(this.#store.fairKey) && !this.#deps.hasStrictTurns
+    return waitAmong(pausedSteps, { mayYield })
   }
 
   async #suspend(until: number, agenda: Agenda): Promise<boolean> {
@@ -153,9 +158,7 @@ export class Idling {
     // The writes have woken the execution, so it looks again before it comes back here.
     if (this.#isWoken || store.isReading) return false
     this.#state = 'suspending'
-    if (
-      !(await store.suspend(until === NEVER ? null : until, waitAmong(agenda.pausedSteps, store)))
-    ) {
+    if (!(await store.suspend(until === NEVER ? null : until, this.#waitOf(agenda)))) {
       await store.read()
       this.#state = 'running'
       return false
@@ -198,7 +201,10 @@ const KINDS: readonly RunWait['kind'][] = ['limit', 'request', 'signal', 'job', 
  * Describes the wait that the function began last, because older ones may have lost a race. A
  * missing queue comes before all others, because the doctor must learn of it.
  */
-function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait | undefined {
+function waitAmong(
+  paused: Iterable<OpenStep>,
+  { mayYield }: { readonly mayYield: boolean },
+): RunWait | undefined {
   const waits = [...paused].flatMap(({ after, awaited, latest }) =>
     latest === undefined
       ? []
@@ -213,7 +219,7 @@ function waitAmong(paused: Iterable<OpenStep>, { fairKey }: RunStore): RunWait |
   // The signal may have to come from a sibling. If this run has children, they may be using the
   // slot, so the node decides.
   const needsSender = waits.some(({ kind }) => kind === 'signal' || kind === 'request')
-  const yieldsSlot = Boolean(fairKey) && needsSender && !waits.some(({ lent }) => lent)
+  const yieldsSlot = mayYield && needsSender && !waits.some(({ lent }) => lent)
   return {
     ...(yieldsSlot && { yields_slot: true }),
     kind: main.kind,

@@ -56,6 +56,7 @@ export class RunDriver {
       defaults: options.steps,
       unwinds: options.cancellation === 'unwind',
       hasExactTypes: Boolean(options.exactTypes),
+      hasStrictTurns: options.queue?.strictTurns,
       attempts: new RunningStepAttempts(deps.env.timers),
       scopes: new WeakMap(),
       knownChanges: new Set(),

@@ -90,18 +90,15 @@ export class Worker implements WorkflowWorker {
 
   async #declare(): Promise<void> {
     const { client, env, workflow } = this.#deps
-    const unwinds = this.#unwinds
-    const reports = unwinds || this.#options.onCancelled !== undefined
-    let cancellation: QueueOptions | undefined = reports
-      ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds }
-      : undefined
+    let cancellation = this.#cancellationOptions
     let triggers = this.#triggerOptions
+    let { queue } = this.#options
     for (let failures = 1; ; failures++) {
       try {
         const options = {
           ...QUEUE,
           ...cancellation,
-          ...this.#options.queue,
+          ...queue,
           ...triggers,
         }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
@@ -109,14 +106,23 @@ export class Worker implements WorkflowWorker {
         if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
           this.#adviseOnce('old node')
-        } else if (triggers.triggers && lacksTriggers(error)) {
+        } else if (triggers.triggers && lacksOption(error, 'triggers')) {
           // The lease asks again until that node has been upgraded.
           triggers = { ...triggers, triggers: undefined }
           this.#adviseOnce('node without events')
+        } else if (queue?.strictTurns !== undefined && lacksOption(error, 'strict_turns')) {
+          this.#adviseOnce('node without strict turns')
+          queue = { ...queue, strictTurns: undefined }
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
     }
+  }
+
+  get #cancellationOptions(): QueueOptions | undefined {
+    const unwinds = this.#unwinds
+    const reports = unwinds || this.#options.onCancelled !== undefined
+    return reports ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds } : undefined
   }
 
   get #triggerOptions(): QueueOptions {
@@ -196,8 +202,8 @@ export class Worker implements WorkflowWorker {
 }
 
 /** The error has lost its class if another node has passed the declaration on. */
-function lacksTriggers(error: unknown): boolean {
-  return /unknown option triggers\b/.test(Object(error).message)
+function lacksOption(error: unknown, option: string): boolean {
+  return new RegExp(`unknown option ${option}\\b`).test(Object(error).message)
 }
 
 function lacksCancellation(error: unknown): boolean {

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { RestoredDatabase } from '../../../src/node/storage/postgres/restored-database.ts'
 import { connect, type DatabaseWorkerOptions, type WorkOptions } from '../../../src/postgres.ts'
 import { newName, poolOf, startNode } from '../../jobs/database-client/database.ts'
+import { ACCOUNT, payments, STRICT, waitForVeto } from '../../jobs/workflows/slots/payments.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import {
   createPostgresServer,
@@ -72,6 +73,14 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const events: unknown[] = []
     for await (const event of run.output()) events.push(event)
     expect(JSON.stringify(events)).toContain('hello')
+  })
+
+  it('lets siblings take strict turns', async () => {
+    const worker = await newWorker()
+    worker.workflow('account', payments(waitForVeto(300)), { queue: STRICT })
+    const run = await worker.workflows.start('account', [10, 20], ACCOUNT)
+    await workUntilDone(worker, AMPLE)
+    expect(await run.result()).toBe(70)
   })
 
   it('cancels an overdue run although a stopped cluster has many older ones', async () => {

@@ -146,6 +146,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   max_size_per_key: orNoLimit(countFrom(1)),
   max_in_flight_per_key: orNoLimit(countFrom(1)),
   max_open_per_key: orNoLimit(countFrom(1)),
+  strict_turns: flag,
   max_deliveries_per_second_per_key: orNoLimit(rate),
   keep_jobs_seconds: orNull(positiveSeconds),
   keep_jobs_max: orNull(countFrom(1)),

@@ -112,7 +112,8 @@ export class DeadlockFinder {
   async #checkNext(startedMs: number): Promise<readonly string[] | undefined> {
     const { slots } = this.#queue.jobs
     const suspects = await slots.nextSuspects().catch((): string[] => [])
-    const borrowers = new Set(suspects && (await slots.idleBorrowers().catch(() => [])))
+    const mayYield = suspects !== undefined && !this.#queue.config.strict_turns
+    const borrowers = new Set(mayYield ? await slots.idleBorrowers().catch(() => []) : [])
     const due = this.#due([...borrowers.union(new Set(suspects))], startedMs)
     const check = async (id: string) => {
       if (borrowers.has(id)) await this.#yieldForSignal(id)

@@ -3,7 +3,7 @@
  * follows from the stored jobs (slot-store.ts), so any node can take it up after a crash.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import { errorLine } from '../../../core/wire/index.ts'
+import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import { cancelJob } from './cancel-job.ts'
@@ -17,28 +17,32 @@ const RETRY_MS = 500
 const REST_FACTOR = 4
 const SUPERSEDED = 'a newer run has the same replaceKey'
 
+type KeeperAccess = Pick<QueueAccess, 'isMerging'> & Partial<Pick<QueueAccess, 'flags'>>
+
 export class SlotKeeper {
   readonly #env: Env
   readonly #queue: Queue
-  readonly #access: Pick<QueueAccess, 'isMerging'>
+  readonly #access: KeeperAccess
   readonly #deadlocks: Pick<DeadlockFinder, 'close' | 'watch'>
   /** Whether something may have changed since the latest round began. */
   #isStale = false
   #isBusy = false
   #isFailing = false
   #isClosed = false
+  #warnsOfOverlap: boolean
   #cancelRest: Cancel | undefined
 
   constructor(
     env: Env,
     queue: Queue,
-    access: Pick<QueueAccess, 'isMerging'>,
+    access: KeeperAccess,
     deadlocks: Pick<DeadlockFinder, 'close' | 'watch'>,
   ) {
     this.#env = env
     this.#queue = queue
     this.#access = access
     this.#deadlocks = deadlocks
+    this.#warnsOfOverlap = !access.flags?.expectsSiblingsToOverlap
     queue.jobs.slots.follow(() => {
       deadlocks.watch()
       this.#isStale = true
@@ -74,7 +78,9 @@ export class SlotKeeper {
     const { clock } = this.#env
     const startedMs = clock.monotonic()
     try {
-      const { begun, superseded } = await queue.jobs.slots.advance()
+      const findsOverlap = this.#warnsOfOverlap && queue.config.strict_turns === undefined
+      const { begun, hasOverlap, superseded } = await queue.jobs.slots.advance({ findsOverlap })
+      if (hasOverlap) this.#warnOfOverlap()
       await Promise.all(superseded.map((id) => cancelJob(queue, id, SUPERSEDED)))
       this.#isFailing = false
       if (begun + superseded.length > 0) return 0
@@ -89,6 +95,15 @@ export class SlotKeeper {
       this.#isFailing = true
       return this.#retry()
     }
+  }
+
+  #warnOfOverlap(): void {
+    this.#warnsOfOverlap = false
+    this.#env.log
+      .scope('queue')
+      .warn(
+        `workflow ${workflowOfQueue(this.#queue.name)}: a child has begun in the slot of a sibling that waits for a signal, so both are open despite maxOpenPerKey. If each must end before the next begins, pass queue: { strictTurns: true } to workflow(). If they may overlap, set it to false. Further such cases are not reported`,
+      )
   }
 
   #retry(): number {

@@ -141,10 +141,10 @@ function suspendOperation(access: QueueAccess): Operation {
       ...(given !== null && { wait: given }),
       ...(token !== null && { token }),
     })
-    return access.at(name, isLocal, call, kwargs, async ({ jobs }) => {
+    return access.at(name, isLocal, call, kwargs, async ({ config, jobs }) => {
       checkPlaces(name, id, { signals, attempt })
       const wakeAt = at === null || at > LATEST_SECONDS ? null : Math.max(0, at)
-      const wait = given === null ? undefined : storedWaitOf(name, given)
+      const wait = given === null ? undefined : storedWaitOf(name, given, config)
       return { outcome: await jobs.steps.suspend(claimOf(input), signals, wakeAt, wait) }
     })
   })

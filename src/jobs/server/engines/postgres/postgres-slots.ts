@@ -42,11 +42,19 @@ export class PostgresSlots implements SlotStore {
     this.#listener = listener
   }
 
-  async advance(): ReturnType<SlotStore['advance']> {
-    const { begun, superseded } = await this.#store.advance(this.#queue.number, ADVANCED_AT_ONCE)
+  async advance({ findsOverlap = false } = {}): ReturnType<SlotStore['advance']> {
+    const { number } = this.#queue
+    const { begun, superseded, yieldedKeys } = await this.#store.advance(number, ADVANCED_AT_ONCE, {
+      findsOverlap,
+    })
+    // This is read before the workers are woken, because the run may end at once.
+    const hasOverlap =
+      begun > 0 &&
+      yieldedKeys !== undefined &&
+      (await this.#store.hasOverlap(number, yieldedKeys).catch(() => false))
     this.#queue.begun(begun)
     if (begun > 0) this.#queue.changed()
-    return { begun, superseded }
+    return { begun, hasOverlap, superseded }
   }
 
   async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {

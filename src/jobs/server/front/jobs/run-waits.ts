@@ -3,7 +3,7 @@
 import { foldIds } from '../../../../core/base/index.ts'
 import { JOB_WAIT_PATTERN, jobWaitReason, WAIT_FOR_TIMER } from '../../../../core/wire/index.ts'
 import type { StoredWait } from '../../../storage/index.ts'
-import { RUN_WAIT_NAMES_MAX, type RunWait } from '../../../wire/index.ts'
+import { type QueueConfig, RUN_WAIT_NAMES_MAX, type RunWait } from '../../../wire/index.ts'
 import { JobArgumentError } from './job-errors.ts'
 
 const REASON_CHARACTERS_MAX = 200
@@ -21,7 +21,11 @@ export const LATEST_SECONDS = 253_402_300_799
  * Returns undefined for a kind of wait that a later release has added.
  * @throws {JobArgumentError} If `given` is not a {@link RunWait}.
  */
-export function storedWaitOf(queue: string, given: object): StoredWait | undefined {
+export function storedWaitOf(
+  queue: string,
+  given: object,
+  config?: QueueConfig,
+): StoredWait | undefined {
   const { kind, names, signals, since, yields_slot } = given as RunWait
   const isTime = typeof since === 'number' && since >= 0 && since <= LATEST_SECONDS
   if (!isTime || !isNameList(names) || !isNameList(signals)) {
@@ -34,7 +38,7 @@ export function storedWaitOf(queue: string, given: object): StoredWait | undefin
     reason,
     sinceMs: Math.round(since * 1000),
     signals: signals.map(waitName),
-    ...(yields_slot === true && { yieldsSlot: true }),
+    ...(yields_slot === true && !config?.strict_turns && { yieldsSlot: true }),
   }
 }
 

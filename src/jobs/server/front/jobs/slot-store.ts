@@ -28,6 +28,7 @@
  *      does not hold that run up. Meanwhile, its ancestors lend only if they have stepped aside.
  *    - A woken run *returns* as soon as every user of the slot is its ancestor or its descendant,
  *      and before the slot is lent again. It keeps its place in the order of the slot.
+ *    - In a queue with `strict_turns`, the store is never asked to let a run yield, so none rests.
  *
  * No counter is stored. A slot is recorded on an open job, so it is free however that job ends.
  */
@@ -40,8 +41,11 @@ export interface SlotStore {
   /**
    * Begins the runs whose turn has come. Calls on one node must not overlap.
    * @returns Their number, and some of the runs that rule 5 cancels and that are not cleaning up.
+   *   With `findsOverlap`, it also says whether one has begun in a slot that a sibling has yielded.
    */
-  advance(): Promise<{ begun: number; superseded: readonly string[] }>
+  advance(options?: {
+    readonly findsOverlap: boolean
+  }): Promise<{ begun: number; superseded: readonly string[]; hasOverlap?: boolean }>
   /**
    * Notes which runs of this queue wait for a run through one relay, in place of the earlier ones.
    * It has no effect on a run that has begun.

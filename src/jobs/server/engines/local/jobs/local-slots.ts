@@ -88,7 +88,7 @@ export class LocalSlots implements SlotStore, JobSlots {
     if (this.#lastOrder > 0) listener()
   }
 
-  async advance(): ReturnType<SlotStore['advance']> {
+  async advance({ findsOverlap = false } = {}): ReturnType<SlotStore['advance']> {
     const limit = this.#state.config.max_open_per_key ?? Number.POSITIVE_INFINITY
     const begin = ({ borrowed, ticket }: SlotGrant) =>
       this.#turns.withRow(ticket.id, (job) => {
@@ -98,10 +98,10 @@ export class LocalSlots implements SlotStore, JobSlots {
         this.#write({ ...ticket, ...slot, stage: 'begun', turn: undefined, loans: undefined })
         this.#records.wake(job)
       })
-    const { length: begun } = await Promise.all(
-      [...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)].map(begin),
-    )
-    return { begun, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
+    const grants = [...this.#lines.admissible(limit).take(ADVANCED_AT_ONCE)]
+    const { length: begun } = await Promise.all(grants.map(begin))
+    const hasOverlap = findsOverlap && grants.some(({ borrowed }) => borrowed?.ancestors)
+    return { begun, hasOverlap, superseded: [...this.#lines.superseded().take(ADVANCED_AT_ONCE)] }
   }
 
   async lend(id: string, relay: string, lenders: readonly Lender[]): Promise<void> {
