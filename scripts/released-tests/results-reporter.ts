@@ -1,5 +1,6 @@
 /** A Vitest reporter that writes the outcome of each test to a file in the working directory. */
 import { writeFileSync } from 'node:fs'
+import { stripVTControlCharacters } from 'node:util'
 import type { Reporter, SerializedError, TestModule } from 'vitest/node'
 
 export const RESULTS_FILE = 'released-results.json'
@@ -32,8 +33,12 @@ function resultsOf(module: TestModule): Result[] {
   const results = failure(file, module.errors())
   for (const suite of module.children.allSuites())
     results.push(...failure(`${file} > ${suite.fullName}`, suite.errors()))
+  const counts = new Map<string, number>()
   for (const one of module.children.allTests()) {
-    const test = `${file} > ${one.fullName}`
+    // Tests with the same name are numbered, so that a judgement accepts only one of them.
+    const count = (counts.get(one.fullName) ?? 0) + 1
+    counts.set(one.fullName, count)
+    const test = `${file} > ${one.fullName}${count > 1 ? ` (${count})` : ''}`
     const { state, errors = [] } = one.result()
     if (state === 'pending') results.push({ test, state: 'failed', details: 'It did not finish.' })
     else results.push({ test, state, details: detailsOf(errors) })
@@ -49,5 +54,8 @@ function detailsOf(errors: readonly SerializedError[]): string {
   const text = errors
     .map(({ message, stack = message, diff = '' }) => `${stack}\n${diff}`)
     .join('\n')
-  return text.replace(/^ +at .*(node_modules|node:|<anonymous>\)).*\n/gm, '')
+  return stripVTControlCharacters(text).replace(
+    /^ +at .*(node_modules|node:|<anonymous>\)).*\n/gm,
+    '',
+  )
 }

@@ -160,7 +160,7 @@ it('finds uncommitted breaks that edits of tests and helpers hide', () => {
     'test/limit.test.ts': `import { limit } from '../src/limit.ts'
       import { wanted } from './helper.ts'
       it('stays', () => expect(limit).toBe(wanted))
-      it('is positive', () => expect(limit).toBeGreaterThan(0))`,
+      it('stays', () => expect(limit).toBeGreaterThan(0))`,
   })
   copyAsReleased(cwd, 'HEAD', copy)
   const results = [...compileTypeTests(copy, edits), ...runVitest(copy, testsOf(edits))]
@@ -168,7 +168,7 @@ it('finds uncommitted breaks that edits of tests and helpers hide', () => {
     'src/gone.test.ts': 'failed',
     'test/helper.ts > compiles': 'failed',
     'test/limit.test.ts > stays': 'failed',
-    'test/limit.test.ts > is positive': 'passed',
+    'test/limit.test.ts > stays (2)': 'passed',
     'test/omitted.test.ts': 'failed',
   })
 })
