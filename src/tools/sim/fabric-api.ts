@@ -61,6 +61,11 @@ export interface FabricOptions {
    * {@link Fabric.problems}. Defaults to false.
    */
   readonly monitored?: boolean | undefined
+  /**
+   * If true, each node with a `persistenceConfig` stores its data on a simulated disk, which survives
+   * a crash. A monitored fabric always has such disks, but takes longer. Defaults to false.
+   */
+  readonly disks?: boolean | undefined
   /** Whether to start the nodes immediately. Defaults to true. */
   readonly start?: boolean | undefined
   /**

@@ -197,16 +197,18 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
   }
 
   #settings(index: number): SettingsInput {
-    const { settings } = this.#options
+    const { disks, monitored = false, settings } = this.#options
     return {
       host: this.#slot(index).host.name,
       port: PORT,
       name: this.#slot(index).host.name,
       peers: index === 0 ? [] : [this.url(0)],
-      monitoringEnabled: this.#options.monitored ?? false,
+      monitoringEnabled: monitored,
       logLevel: 'WARNING',
       ...(this.#options.showStepErrors && { withholdErrorMessages: false }),
       ...(typeof settings === 'function' ? settings(index) : settings),
+      // Only a monitored fabric has loaded the code that this setting would start.
+      ...(disks && !monitored && { monitoringEnabled: false }),
       logFormat: 'json',
     }
   }
@@ -225,7 +227,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
         encryption: this.#options.encryption,
         env: incarnation.env,
         network: this.network.of(incarnation),
-        ...(this.#options.monitored && { machine: place.machine }),
+        ...((this.#options.monitored || this.#options.disks) && { machine: place.machine }),
         logSink: (record) => {
           incarnation.log(record)
           this.#deps.logged?.(place.host.name, record)

@@ -7,8 +7,7 @@ async function setUp(nodes: number, settings: SettingsInput = {}) {
   const fabric = await createTestFabric({
     nodes,
     seed: 1,
-    // Only monitored nodes have a simulated disk.
-    monitored: settings.persistenceConfig !== undefined,
+    disks: settings.persistenceConfig !== undefined,
     settings: { gossipInterval: 0.5, ...settings },
   })
   onTestFinished(() => fabric.close())

@@ -12,8 +12,8 @@ export async function divided(nodes: number, seed = 1) {
     nodes,
     seed,
     start: false,
-    monitored: true,
-    settings: { monitoringEnabled: false, persistenceConfig: { mode: 'memory' } },
+    disks: true,
+    settings: { persistenceConfig: { mode: 'memory' } },
   })
   onTestFinished(() => fabric.close())
   const indexes = [...Array(nodes).keys()]

@@ -10,7 +10,7 @@ async function setUp() {
   const fabric = await createTestFabric({
     nodes: 2,
     seed: 1,
-    monitored: true,
+    disks: true,
     settings: {
       enableDefaultQueue: true,
       gossipInterval: 0.5,
@@ -217,7 +217,7 @@ describe('a restarted node with stored jobs', () => {
 
 it('a restarted node remembers the queues that it knew before its first declaration', async () => {
   const settings = { persistenceConfig: { mode: 'memory' } } as const
-  const fabric = await createTestFabric({ nodes: 2, seed: 1, monitored: true, settings })
+  const fabric = await createTestFabric({ nodes: 2, seed: 1, disks: true, settings })
   onTestFinished(() => fabric.close())
   for (const index of [1, 0]) await fabric.settle(fabric.node(index).declareQueue('pages'))
   fabric.node(1).consume('pages', ({ output }) => output.write('a').then(() => 'done'))

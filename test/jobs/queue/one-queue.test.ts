@@ -11,8 +11,7 @@ async function setUp(nodes = 3, isStored = false) {
   const fabric = await createTestFabric({
     nodes,
     seed: 1,
-    // Only monitored nodes have a simulated disk.
-    monitored: isStored,
+    disks: isStored,
     settings: {
       gossipInterval: 0.5,
       enableDefaultQueue: true,

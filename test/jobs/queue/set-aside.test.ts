@@ -4,12 +4,12 @@ import { createTestFabric } from '../../../src/testing.ts'
 
 const NAME = 'bills'
 
-async function setUp({ isStored = true, older = -1 } = {}) {
+async function setUp({ isStored = true, monitored = false, older = -1 } = {}) {
   const fabric = await createTestFabric({
     nodes: 3,
     seed: 1,
-    // Only monitored nodes have a simulated disk.
-    monitored: isStored,
+    disks: isStored,
+    monitored,
     settings: (index) => ({
       defaults: index === older ? '0.6' : '0.7',
       enableDefaultQueue: true,
@@ -90,7 +90,7 @@ describe('a queue that returns after it was replaced', () => {
   })
 
   it('is a problem that names both commands', async () => {
-    const { fabric } = await returned()
+    const { fabric } = await returned({ monitored: true })
     const problem = JSON.stringify(
       fabric.problems(2).find(({ code }) => code === 'queue_set_aside'),
     )

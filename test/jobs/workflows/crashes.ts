@@ -52,10 +52,8 @@ async function disturb(fault: Fault, operation: number): Promise<boolean> {
   using fabric = await createTestFabric({
     nodes: 3,
     seed: operation,
-    // Only a monitored fabric has simulated disks.
-    monitored: true,
+    disks: true,
     settings: (index) => ({
-      monitoringEnabled: false,
       enableDefaultQueue: index === 0,
       ...(index === 0 && { persistenceConfig: { mode: 'memory' } }),
     }),

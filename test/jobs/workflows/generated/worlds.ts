@@ -66,11 +66,9 @@ export const simulated: OpenWorld = async (seed, isApart, options) => {
     seed,
     start: false,
     encryption: options?.encryption,
-    // Only a monitored fabric has simulated disks.
-    monitored: true,
+    disks: true,
     settings: (index) => ({
       defaults: options?.defaults,
-      monitoringEnabled: false,
       ...(index === 2 && { peers: [] }),
       ...(index < 2 && !options?.isVolatile && { persistenceConfig: { mode: 'memory' } }),
     }),
