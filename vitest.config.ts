@@ -1,4 +1,4 @@
-import { existsSync, globSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -6,67 +6,30 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
-import { LATER_TESTS } from './scripts/testing/later-tests.ts'
-import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
+import { ALONE, type Project, projectOf, SIMULATED } from './scripts/testing/projects.ts'
+import { readTimes } from './scripts/testing/recorded-times.ts'
+import { chosenFiles, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
 
-/** No project has the long tests, and a plain `npm test` also leaves some tests for later. */
-const omitted = ['**/*.long.test.ts', ...(process.env.MPREG_TEST_SHORT ? LATER_TESTS : [])]
-const system = 'test/**/*.system.test.ts'
-/** These files measure or change their process, so each gets a process of its own. */
-const alone = [
-  'jobs/workflows/untraced-versions',
-  'node/app/process-probe',
-  'node/storage/full-disk-journal',
-].map(testFiles)
+const SYSTEM = 'test/**/*.system.test.ts'
 
-/**
- * They run in virtual time and wait for nothing. scripts/test.ts gives them few workers, so that
- * the simulator is compiled once.
- */
-const simulated = [
-  'cache/{deciding,events,histories,lifetimes,shared-cache,writes-after-clock-set}',
-  'core/client/presence',
-  'observe/diagnosis/{accounts/accounts,detectors,releases/generated}',
-  'cluster/fabric/{doctor,explanations,fabric,forwarding,losses}',
-  'federation/{discovery,federation,hubs,namespace-policy}',
-  'cluster/fabric/{backlog-gaps,guide-situations,own-changes,topologies}',
-  'observe/monitoring/{measured-work,measured-messages}',
-  'jobs/queue/{jobs-in-fabric,one-queue,postponed-jobs,queue-federation,queue-reach,trouble,unattended}',
-  'jobs/erasure/erasure',
-  'jobs/output/generated',
-  'coordination/{histories,mixed-groups}',
-  'jobs/replay/generated',
-  'tools/simulator/**',
-  'jobs/workflows/{engine,generated,halts,paused-limits,simulated,step-retries,versions}',
-  'jobs/workflows/{changed-work,control/control,slots/deadlocks}',
-].map(testFiles)
-
-/** These files mostly wait. They start early, while other tests can keep the cores busy. */
-const early = [
-  'federation/autodiscovery/sources.system',
-  'tools/cli/{queue,tour}.system',
-  'observe/dashboard/browser.system',
-  'observe/monitoring/{moved-numbers,silences}.system',
-  'node/multiprocess/lifecycle.system',
-  'node/custom-systems/shared-counter',
-  'cluster/fabric/socket-fabric',
-  'observe/monitoring/node-actions',
-  'node/app/system-pages',
-  'jobs/queue/features',
-].map(testFiles)
-
-/** Keeps Vitest's order of projects, and within each moves the early files to the front. */
-class EarlyFirst extends BaseSequencer {
-  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const first = new Set(globSync(early, { cwd: root }).map((file) => path.join(root, file)))
-    const rank = ({ moduleId }: TestSpecification) => (first.has(path.resolve(moduleId)) ? 0 : 1)
-    const sorted = await super.sort(files)
-    return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b))
-  }
+/** Returns the name and the files of a project. No project has the long tests. */
+function project(
+  name: Project,
+  include: string[],
+  exclude: string[] = [],
+): { name: string; include: string[]; exclude: string[] } {
+  const chosen = chosenFiles?.filter((file) => projectOf(file) === name)
+  return { name, include: chosen ?? include, exclude: ['**/*.long.test.ts', ...exclude] }
 }
 
-function testFiles(name: string): string {
-  return `test/${name.endsWith('**') ? `${name}/*` : name}.test.ts`
+/** Within each project, starts the longest files first, so that the short ones fill the end. */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const times = new Map([...readTimes()].map(([name, own]) => [path.join(root, name), own]))
+    const ms = ({ moduleId }: TestSpecification): number =>
+      times.get(path.resolve(moduleId))?.clockMs ?? Number.MAX_SAFE_INTEGER
+    return files.toSorted((a, b) => a.project.name.localeCompare(b.project.name) || ms(b) - ms(a))
+  }
 }
 
 /** Vitest reads this once, so that a bundle would not follow the changes it watches for. */
@@ -123,31 +86,27 @@ export default defineConfig({
     // A test that passes on the second try is a bug report, not a pass.
     retry: 0,
     slowTestThreshold: 2_000,
-    sequence: isShuffled ? {} : { sequencer: EarlyFirst },
+    sequence: isShuffled ? {} : { sequencer: LongestFirst },
     // They run in the order of their names: what takes longest begins first, and the small ones
     // fill the end.
     projects: [
       {
         extends: true,
-        test: { name: 'alone', include: alone, exclude: omitted, isolate: true },
+        test: { ...project('alone', ALONE), isolate: true },
       },
       {
         extends: true,
         // They leave their process as they found it, so that the next file finds its modules, and
         // the threads that run commands, in it.
         test: {
-          name: 'shared',
-          include: ['test/**/*.test.ts'],
-          exclude: [...omitted, system, ...alone, ...simulated],
+          ...project('shared', ['test/**/*.test.ts'], [SYSTEM, ...ALONE, ...SIMULATED]),
           isolate: isMeasuringReach,
         },
       },
       {
         extends: true,
         test: {
-          name: 'simulated',
-          include: simulated,
-          exclude: [...omitted, system],
+          ...project('simulated', SIMULATED, [SYSTEM]),
           isolate: isMeasuringReach,
         },
       },
@@ -156,13 +115,11 @@ export default defineConfig({
         // Unit tests share their processes too. It holds because modules keep no state of their
         // own.
         test: {
-          name: 'unit',
-          include: ['src/**/*.test.ts'],
-          exclude: omitted,
+          ...project('unit', ['src/**/*.test.ts']),
           isolate: isMeasuringReach,
         },
       },
-      { extends: true, test: { name: 'system', include: [system], isolate: true } },
+      { extends: true, test: { ...project('system', [SYSTEM]), isolate: true } },
     ],
   },
 })

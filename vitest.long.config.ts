@@ -1,5 +1,5 @@
 import { defineConfig } from 'vitest/config'
-import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
+import { chosenFiles, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
 
 /**
  * Soak runs, wide seed sweeps and large clusters: too slow for every change, so `npm run test:long`
@@ -7,7 +7,7 @@ import { watchingSetupFiles } from './scripts/testing/setup-files.ts'
  */
 export default defineConfig({
   test: {
-    include: ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
+    include: chosenFiles ?? ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
     environment: 'node',
     setupFiles: [...watchingSetupFiles],
     pool: 'forks',

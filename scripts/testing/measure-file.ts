@@ -1,6 +1,6 @@
 /**
- * Vitest runs this before it imports each test file, if `TEST_TIMES` is set. It attaches the
- * processor time to the file and to each of its tests, where the reporter finds it.
+ * Vitest runs this before it imports each test file. It attaches the processor time to the file and
+ * to each of its tests, where the reporter finds it.
  */
 import { afterAll, beforeEach } from 'vitest'
 import { processorMs } from './processor-time.ts'

@@ -5,6 +5,7 @@ import { stateFile } from './worker-state.ts'
 
 // Some tests start Vitest themselves, on code that hangs on purpose. Those runs are not watched.
 delete process.env.MPREG_TEST_WATCH
+delete process.env.MPREG_TEST_FILES
 
 const file = path.relative(
   path.join(import.meta.dirname, '../..'),

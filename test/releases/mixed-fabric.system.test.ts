@@ -8,6 +8,7 @@ import semver from 'semver'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
+import { tested } from '../support/matrix.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
 import { buildAllReleases, RELEASES, type Release } from './releases.ts'
@@ -23,10 +24,14 @@ interface Cluster {
   readonly newer: string
 }
 
-const CLUSTERS = (await buildAllReleases()).map((release): Cluster => {
-  const id = `v${release.version.replaceAll('.', '-')}`
-  return { id, release, older: `${id}-old`, newer: `${id}-new` }
-})
+const BUILT = await buildAllReleases()
+/** Calls must also cross clusters, so a single release gets two of them. */
+const CLUSTERS = (BUILT.length > 1 ? BUILT : [...BUILT, ...BUILT]).map(
+  (release, index): Cluster => {
+    const id = `${index < BUILT.length ? 'v' : 'w'}${release.version.replaceAll('.', '-')}`
+    return { id, release, older: `${id}-old`, newer: `${id}-new` }
+  },
+)
 /** Presence and the merging of queues came with 0.3.0. */
 const BEFORE_0_3 = CLUSTERS.filter(({ release }) => semver.lt(release.version, '0.3.0'))
 const SINCE_0_3 = CLUSTERS.filter((cluster) => !BEFORE_0_3.includes(cluster))
@@ -39,7 +44,7 @@ const visits = CLUSTERS.flatMap(({ newer, older }) => [
   { from: older, to: newer },
 ])
 
-describe(`a fabric of ${RELEASES.join(', ')} and this release`, () => {
+describe(`a fabric of ${tested(...RELEASES).join(', ')} and this release`, () => {
   const actors = new Map<string, Actor>()
   const actor = (name: string) => actors.get(name) as Actor
 

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
 
@@ -39,3 +40,9 @@ export const STORAGES = [
   ['SQLite', inSqlite] as const,
   ...(isPostgresNeeded ? [['PostgreSQL', inPostgres] as const] : []),
 ]
+
+export async function clientOf(release: typeof Mpreg, url: string, authToken?: string) {
+  const client = await release.connect({ url, authToken, env: createRealEnv({ log: silentLog }) })
+  onTestFinished(() => client.close())
+  return client
+}

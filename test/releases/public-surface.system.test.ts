@@ -8,6 +8,7 @@ import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import type { Finished } from '../support/command-thread.ts'
+import { tested } from '../support/matrix.ts'
 import { mpreg, startProgram } from '../support/run-mpreg.ts'
 import { type Actor, startActor, startActorHere } from './actor.ts'
 import { buildAllReleases, buildRelease, RELEASES, type Release } from './releases.ts'
@@ -17,7 +18,7 @@ const ENTRIES = ['index', 'client/index', 'client-node', 'testing', 'transport',
 
 await buildAllReleases()
 
-describe.for(RELEASES)('what %s offered still exists', (version) => {
+describe.for(tested(...RELEASES))('what %s offered still exists', (version) => {
   const release = buildRelease(version)
 
   const declarations = (entry: string) => path.join(release.folder, 'dist', `${entry}.d.ts`)

@@ -1,18 +1,6 @@
 /** The earlier releases that this one works with. Each is built from its commit in git history. */
 import { execFileSync } from 'node:child_process'
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, symlinkSync } from 'node:fs'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
@@ -32,6 +20,17 @@ const COMMITS: Readonly<Record<string, string>> = {
 export const RELEASES: readonly string[] = Object.keys(COMMITS)
 export const LAST_RELEASE = RELEASES.at(-1) ?? ''
 
+export function releasesSince(version: string): string[] {
+  return RELEASES.slice(RELEASES.indexOf(version))
+}
+
+/** False in CI, which leaves older releases, frameworks and runtimes to `npm run test:release`. */
+export const hasWholeMatrices: boolean = (process.env.MPREG_TEST_TIER ?? 'release') === 'release'
+
+export function isTested(version: string): boolean {
+  return hasWholeMatrices || version === LAST_RELEASE
+}
+
 export interface Release {
   readonly version: string
   /** The folder of the package, laid out as in a project that has installed it. */
@@ -45,9 +44,20 @@ export interface Release {
  * this checkout, so it needs no network and is kept for the next run.
  */
 export function buildRelease(version: string): Release {
+  if (!isTested(version))
+    throw new Error(
+      `CI builds only release ${LAST_RELEASE}, and not ${version}. Choose this case with test/support/matrix.ts, or list its file in scripts/testing/tiers.ts.`,
+    )
   const commit = commitOf(version)
   const folder = path.join(root, 'node_modules', '.cache', `release-${commit.slice(0, 12)}`)
-  if (!existsSync(folder)) build(version, folder)
+  if (!existsSync(folder)) {
+    // The tests' preload would redirect the imports of the old build scripts.
+    const env = { ...process.env, NODE_OPTIONS: '', NODE_ENV: 'production' }
+    execFileSync(process.execPath, ['scripts/build-release.ts', version, folder], {
+      cwd: root,
+      env,
+    })
+  }
   return {
     version,
     folder,
@@ -58,7 +68,7 @@ export function buildRelease(version: string): Release {
 /** Lets timers run between the builds, because a worker that stays silent is taken to hang. */
 export async function buildAllReleases(): Promise<Release[]> {
   const releases: Release[] = []
-  for (const version of RELEASES) {
+  for (const version of RELEASES.filter(isTested)) {
     releases.push(buildRelease(version))
     await sleep(1)
   }
@@ -80,20 +90,6 @@ export function commitOf(version: string): string {
   return commit
 }
 
-function build(version: string, folder: string): void {
-  const checkout = mkdtempSync(path.join(tmpdir(), 'mpreg-release-'))
-  try {
-    checkOutRelease(version, checkout)
-    const { files } = setVersion(checkout, version)
-    // The tests' preload would redirect the imports of the old build scripts.
-    const env = { ...process.env, NODE_OPTIONS: '', NODE_ENV: 'production' }
-    execFileSync(process.execPath, ['scripts/build.ts'], { cwd: checkout, env })
-    publish(checkout, ['package.json', ...files], folder)
-  } finally {
-    rmSync(checkout, { recursive: true, force: true })
-  }
-}
-
 /** Uses an index of its own, so the index and the work tree of the repository stay untouched. */
 function checkOut(commit: string, into: string): void {
   const env = { ...process.env, GIT_INDEX_FILE: path.join(into, '.index') }
@@ -104,30 +100,4 @@ function checkOut(commit: string, into: string): void {
     throw new Error(`cannot read the release commit ${commit} from git. ${advice}`, { cause })
   }
   execFileSync('git', ['checkout-index', '--all', `--prefix=${into}/`], { cwd: root, env })
-}
-
-/** A release's commit may still carry its development version. Returns the manifest. */
-function setVersion(checkout: string, version: string): { readonly files: readonly string[] } {
-  const manifest = JSON.parse(readFileSync(path.join(checkout, 'package.json'), 'utf8'))
-  writeFileSync(path.join(checkout, 'package.json'), JSON.stringify({ ...manifest, version }))
-  for (const name of globSync('src/**/software-version.ts', { cwd: checkout })) {
-    const file = path.join(checkout, name)
-    writeFileSync(file, readFileSync(file, 'utf8').replace(`'${manifest.version}'`, `'${version}'`))
-  }
-  return manifest
-}
-
-/** Renaming makes the whole package appear at once to tests that run in parallel. */
-function publish(checkout: string, names: readonly string[], folder: string): void {
-  mkdirSync(path.dirname(folder), { recursive: true })
-  const unfinished = mkdtempSync(`${folder}-`)
-  for (const name of names)
-    cpSync(path.join(checkout, name), path.join(unfinished, name), { recursive: true })
-  try {
-    renameSync(unfinished, folder)
-  } catch (error) {
-    // Another process has built the same release meanwhile.
-    rmSync(unfinished, { recursive: true })
-    if (!existsSync(folder)) throw error
-  }
 }

@@ -1,16 +1,22 @@
 /** Programs of earlier releases keep their effects and results. The long test runs many more. */
 import { describe, expect, it } from 'vitest'
 import * as present from '../../src/index.ts'
+import { hasWholeMatrices, isTested } from '../support/matrix.ts'
 import { BASELINES, differencesFrom, observeOn, packageOf } from './same-results/compare.ts'
 import type { Part } from './same-results/programs.ts'
 
 const SEEDS = Array.from({ length: 200 }, (_, at) => 1 + at)
 
-it.for(BASELINES)('generated programs of $version behave as they did', async (baseline) => {
-  expect(await differencesFrom(baseline, SEEDS)).toEqual([])
-})
+it.for(BASELINES.filter(({ version }) => isTested(version)))(
+  'generated programs of $version behave as they did',
+  async (baseline) => {
+    expect(await differencesFrom(baseline, SEEDS)).toEqual([])
+  },
+)
 
-describe('the programs that are left out hung, and now finish', () => {
+if (hasWholeMatrices) describe('the programs that are left out hung, and now finish', checkLeftOut)
+
+function checkLeftOut() {
   const step = (name: string) =>
     ({ kind: 'step', name, retries: 0, hasLimit: false, failures: 0, thrown: {} }) as const
   const parts = [step('a'), step('b')]
@@ -34,4 +40,4 @@ describe('the programs that are left out hung, and now finish', () => {
     const [now] = await observeOn(present, defaults, programs)
     expect(now?.answers[0]).toHaveProperty('result')
   })
-})
+}

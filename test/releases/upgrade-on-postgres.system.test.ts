@@ -5,10 +5,11 @@ import { connectCluster } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 import { MIGRATIONS } from '../../src/node/storage/postgres/migrations/all.ts'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { buildRelease } from './releases.ts'
+import { tested } from '../support/matrix.ts'
+import { buildRelease, releasesSince } from './releases.ts'
 import { NAMES, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
-it.runIf(isPostgresNeeded).each(['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'])(
+it.runIf(isPostgresNeeded).each(tested(...releasesSince('0.2.0')))(
   'an upgrade from %s migrates the database under load, and loses no message and no job',
   async (version) => {
     const server = await createPostgresServer()

@@ -3,18 +3,21 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
+import { tested } from '../support/matrix.ts'
 import type { BusyEvent } from './busy-replica.ts'
-import { buildRelease } from './releases.ts'
+import { buildRelease, releasesSince } from './releases.ts'
 import { PRESENT } from './rolling-upgrade.ts'
 
 const ROUNDS = 5
 
-it.runIf(isPostgresNeeded).each([
-  ['0.3.0', 'send,submit,transaction'],
-  ['0.4.0', 'send,submit,transaction,workflow,lock'],
-  ['0.5.0', 'send,submit,transaction,workflow,lock'],
-  ['0.6.0', 'send,submit,transaction,workflow,lock'],
-])('a rolling upgrade from %s shows no error to any caller of %s', async (version, kinds) => {
+it
+  .runIf(isPostgresNeeded)
+  .each([
+    ...tested('0.3.0').map((version) => [version, 'send,submit,transaction'] as const),
+    ...tested(...releasesSince('0.4.0')).map(
+      (version) => [version, 'send,submit,transaction,workflow,lock'] as const,
+    ),
+  ])('a rolling upgrade from %s shows no error to any caller of %s', async (version, kinds) => {
   const server = await createPostgresServer()
   onTestFinished(() => server.dispose())
   await server.start()

@@ -4,11 +4,12 @@
  * all, with queues too.
  */
 import { expect, it, vi } from 'vitest'
+import { tested } from '../support/matrix.ts'
 import { buildRelease, RELEASES } from './releases.ts'
 import { NAMES, type Name, PRESENT, startLoad, startTrio } from './rolling-upgrade.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }
-const releases = RELEASES.slice(-NAMES.length)
+const releases = tested(...RELEASES).slice(-NAMES.length)
 
 it(`no call fails while nodes of ${releases.join(' and ')} are replaced`, async () => {
   const entries = releases.map((version) => buildRelease(version).module('index.js'))

@@ -4,5 +4,5 @@
  * a helper must not import it.
  */
 export function sampled(count: number): number {
-  return process.env.MPREG_TEST_SHORT ? Math.ceil(count / 4) : count
+  return process.env.MPREG_TEST_TIER === 'quick' ? Math.ceil(count / 4) : count
 }

@@ -1,17 +1,10 @@
 /** The package as it would be published from these sources, installed in a temporary project. */
 import { execFileSync } from 'node:child_process'
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { root } from '../../scripts/bootstrap.mjs'
+import { skipTypeCheck } from '../../scripts/skip-type-check.ts'
 
 export interface PackedProject {
   /** The copy of the checkout that was packed. */
@@ -46,7 +39,7 @@ export function packCheckout(): PackedProject {
   const checkout = path.join(base, 'checkout')
   for (const name of [...PACKED_FROM, ...PAGES])
     cpSync(path.join(root, name), path.join(checkout, name), { recursive: true })
-  skipTypeCheck(path.join(checkout, 'tsconfig.build.json'))
+  skipTypeCheck(checkout)
   const dependencies = path.join(root, 'node_modules')
   symlinkSync(dependencies, path.join(checkout, 'node_modules'), 'junction')
   const env = {
@@ -70,19 +63,4 @@ export function packCheckout(): PackedProject {
   writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }')
   execFileSync('tar', ['-xzf', tarball, '-C', installed, '--strip-components=1'])
   return { checkout, folder, tarball, remove: () => rmSync(base, { recursive: true, force: true }) }
-}
-
-/**
- * Makes the build emit its files without type checking. The first step of `npm test` already checks
- * the same sources.
- */
-function skipTypeCheck(file: string): void {
-  const config = JSON.parse(readFileSync(file, 'utf8')) as { compilerOptions: object }
-  writeFileSync(
-    file,
-    JSON.stringify({
-      ...config,
-      compilerOptions: { ...config.compilerOptions, noCheck: true, checkers: 1 },
-    }),
-  )
 }

@@ -14,8 +14,8 @@ export interface Combination {
   /** The application has rewrites, redirects and a middleware that match all other paths. */
   readonly hasRouting?: boolean
   readonly skipsBuild?: boolean
-  /** CI runs its development server. */
-  readonly isInCi?: boolean
+  /** The first tier that runs its development server. Without one, only the long test does. */
+  readonly tier?: 'ci' | 'release'
 }
 
 const serverExternalPackages = ['mpreg']
@@ -27,7 +27,7 @@ export const COMBINATIONS: readonly Combination[] = [
     manager: 'npm',
     file: 'app/layout.tsx',
     config: { serverExternalPackages },
-    isInCi: true,
+    tier: 'release',
   },
   {
     next: NEWEST_NEXT,
@@ -49,7 +49,7 @@ export const COMBINATIONS: readonly Combination[] = [
       reactCompiler: true,
       outputHashSalt: 'salt',
     },
-    isInCi: true,
+    tier: 'ci',
   },
   {
     next: '16.1.7',

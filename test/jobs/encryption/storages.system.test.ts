@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest'
 import type { EncryptionOptions, Node, ServerMethods, SettingsInput } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { isTested, tested } from '../../support/matrix.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
 import { dumpOf, filesIn } from '../erasure/stored.ts'
 import { suspended } from '../workflows/flows.ts'
@@ -188,7 +189,7 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
     })
   })
 
-  it('makes release 0.6.0 refuse the SQLite file', async () => {
+  it.for(tested('0.6.0'))('makes release %s refuse the SQLite file', async () => {
     const { start } = nodesOn(inSqlite())
     await (await start(withKeys('k1'))).stop()
     await expect(start(undefined, await loadOlderRelease())).rejects.toThrow(
@@ -255,7 +256,7 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
     )
   })
 
-  it.each([false, true])(
+  it.each(isTested('0.6.0') ? [false, true] : [])(
     'keeps a replica of release 0.6.0 away from encrypted work (fair: %s)',
     async (fairShare) => {
       const { logs, start } = nodesOn(inPostgres())

@@ -9,6 +9,7 @@ import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startActor } from '../../releases/actor.ts'
 import { inPostgres, startNode } from '../../releases/nodes.ts'
 import { buildRelease } from '../../releases/releases.ts'
+import { tested } from '../../support/matrix.ts'
 import {
   clientOf,
   inTransaction,
@@ -73,29 +74,32 @@ describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
   })
 })
 
-it('a node of release 0.5.0 refuses each of them with an error', async () => {
-  const old = await startActor(buildRelease('0.5.0').module('index.js'))
-  onTestFinished(() => old.end('SIGKILL'))
-  await old.start({ host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
-  await using client = await connect(old.url)
-  const options = { onError() {} }
-  await client.workflow('long', (run) => run.step('a', () => 1, { checkpoint: 0 }), options).ready
-  await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow(
-    'run_timeout_ms',
-  )
-  const scheduling = client.workflows.schedule('long', 'a', { cron: '* * * * *', timeoutMs: 1 })
-  await expect(scheduling).rejects.toThrow('run_timeout_ms')
-  const run = await client.workflows.start('long', null)
-  await expect(run.request('ask', 1)).rejects.toThrow('needs nodes of release 0.6.0')
-  await expect(run.result()).rejects.toThrow('needs nodes of release 0.6.0')
-})
+it.for(tested('0.5.0'))(
+  'a node of release %s refuses each of them with an error',
+  async (version) => {
+    const old = await startActor(buildRelease(version).module('index.js'))
+    onTestFinished(() => old.end('SIGKILL'))
+    await old.start({ host: '127.0.0.1', port: 0, monitoringEnabled: false, logLevel: 'ERROR' })
+    await using client = await connect(old.url)
+    const options = { onError() {} }
+    await client.workflow('long', (run) => run.step('a', () => 1, { checkpoint: 0 }), options).ready
+    await expect(client.workflows.start('long', 1, { timeoutMs: 1 })).rejects.toThrow(
+      'run_timeout_ms',
+    )
+    const scheduling = client.workflows.schedule('long', 'a', { cron: '* * * * *', timeoutMs: 1 })
+    await expect(scheduling).rejects.toThrow('run_timeout_ms')
+    const run = await client.workflows.start('long', null)
+    await expect(run.request('ask', 1)).rejects.toThrow('needs nodes of release 0.6.0')
+    await expect(run.result()).rejects.toThrow('needs nodes of release 0.6.0')
+  },
+)
 
-it.runIf(isPostgresNeeded)(
-  'a replica of release 0.5.0 loses no answer, and no deadline',
-  async () => {
+it.runIf(isPostgresNeeded).for(tested('0.5.0'))(
+  'a replica of release %s loses no answer, and no deadline',
+  async (version) => {
     const settings = await inPostgres()
     const node = await startNode(present, settings)
-    const last: typeof present = await import(buildRelease('0.5.0').module('index.js'))
+    const last: typeof present = await import(buildRelease(version).module('index.js'))
     const old = await startNode(last, { ...settings, peers: [node.url] })
     await using client = await connect(old.url)
     await client.workflow('echo', async (run) => {

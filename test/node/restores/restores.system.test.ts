@@ -4,6 +4,7 @@ import { beforeAll, describe, it, type TestContext } from 'vitest'
 import type * as Mpreg from '../../../src/index.ts'
 import { all, next, rest } from '../../jobs/output/events.ts'
 import { buildRelease } from '../../releases/releases.ts'
+import { tested } from '../../support/matrix.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { isPostgresNeeded, type PostgresServer } from '../storage/postgres-server.ts'
 import {
@@ -83,7 +84,7 @@ function watch(node: Mpreg.Node, after: number | undefined): unknown[] {
 
 describe.runIf(isPostgresNeeded)('a restored database', () => {
   // A build blocks the event loop, so no replica may be running in this process.
-  beforeAll(() => void buildRelease('0.4.0'))
+  beforeAll(() => void tested('0.4.0').map(buildRelease))
 
   it.for(Object.entries(BACKUPS))('under running replicas: %s', async ([, backUp], test) => {
     const { expect } = test
@@ -230,37 +231,43 @@ describe.runIf(isPostgresNeeded)('a restored database', () => {
     await test.expect.poll(stored, PATIENCE).toHaveLength(1)
   })
 
-  it('is migrated by running replicas if release 0.4.0 made the dump', async (test) => {
-    const { server, url } = await startShop(test)
-    const release = await import(buildRelease('0.4.0').module('index.js'))
-    const old = await startReplica(test, url, undefined, release)
-    await old.declareQueue('orders')
-    const job = await old.submit('orders', 1)
-    const restore = await dump(server, url)
-    await old.stop()
-    const node = await startReplica(test, url)
-    const highest = await tokenAfterMany(node)
-    await restore()
-    test.expect(await nextToken(node)).toBeGreaterThan(highest)
-    const handled = new Promise((resolve) =>
-      node.consume('orders', ({ messageId }) => resolve(messageId)),
-    )
-    test.expect(await handled).toBe(job.id)
-  })
+  it.for(tested('0.4.0'))(
+    'is migrated by running replicas if release %s made the dump',
+    async (version, test) => {
+      const { server, url } = await startShop(test)
+      const release = await import(buildRelease(version).module('index.js'))
+      const old = await startReplica(test, url, undefined, release)
+      await old.declareQueue('orders')
+      const job = await old.submit('orders', 1)
+      const restore = await dump(server, url)
+      await old.stop()
+      const node = await startReplica(test, url)
+      const highest = await tokenAfterMany(node)
+      await restore()
+      test.expect(await nextToken(node)).toBeGreaterThan(highest)
+      const handled = new Promise((resolve) =>
+        node.consume('orders', ({ messageId }) => resolve(messageId)),
+      )
+      test.expect(await handled).toBe(job.id)
+    },
+  )
 
-  it('is migrated again if a dump of release 0.4.0 with --clean has left the newer objects', async (test) => {
-    const { server, url } = await startShop(test)
-    const release = await import(buildRelease('0.4.0').module('index.js'))
-    await (await startReplica(test, url, undefined, release)).stop()
-    const file = join(server.folder, 'clean.sql')
-    await run(server, 'pg_dump', '--schema=mpreg', '--clean', `--file=${file}`, url)
-    const before = await startReplica(test, url)
-    const highest = await tokenAfterMany(before)
-    await before.stop()
-    // The dump fails to drop the schema, and psql goes on.
-    await run(server, 'psql', '-X', `--file=${file}`, url)
-    test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
-  })
+  it.for(tested('0.4.0'))(
+    'is migrated again if a dump of release %s with --clean has left the newer objects',
+    async (version, test) => {
+      const { server, url } = await startShop(test)
+      const release = await import(buildRelease(version).module('index.js'))
+      await (await startReplica(test, url, undefined, release)).stop()
+      const file = join(server.folder, 'clean.sql')
+      await run(server, 'pg_dump', '--schema=mpreg', '--clean', `--file=${file}`, url)
+      const before = await startReplica(test, url)
+      const highest = await tokenAfterMany(before)
+      await before.stop()
+      // The dump fails to drop the schema, and psql goes on.
+      await run(server, 'psql', '-X', `--file=${file}`, url)
+      test.expect(await nextToken(await startReplica(test, url))).toBeGreaterThan(highest)
+    },
+  )
 
   it('gets higher tokens from raise-tokens if nothing reveals the restore', async (test) => {
     const { expect } = test

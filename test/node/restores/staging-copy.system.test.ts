@@ -3,6 +3,7 @@ import { beforeAll, describe, it, type TestContext } from 'vitest'
 import * as present from '../../../src/index.ts'
 import { suspended } from '../../jobs/workflows/flows.ts'
 import { buildRelease } from '../../releases/releases.ts'
+import { tested } from '../../support/matrix.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 import { dump, PATIENCE, sql, startReplica, startServer } from './servers.ts'
@@ -70,9 +71,9 @@ async function ownWorkHasRun({ expect }: TestContext, node: present.Node): Promi
 
 describe.runIf(isPostgresNeeded)('a copy for staging', () => {
   // A build blocks the event loop, so no replica may be running in this process.
-  beforeAll(() => void buildRelease('0.4.0'))
+  beforeAll(() => void tested('0.4.0').map(buildRelease))
 
-  it.for(['this release', '0.4.0'])(
+  it.for(['this release', ...tested('0.4.0')])(
     'of %s runs none of the copied work until its queues are resumed',
     async (version, test) => {
       const { expect } = test

@@ -1,4 +1,5 @@
 /** Gives the same generated programs to an earlier release and to this one. */
+import type { DefaultsRelease } from '../../../src/core/base/index.ts'
 import * as present from '../../../src/index.ts'
 import { buildRelease } from '../releases.ts'
 import { errorOf, type Observation, observe } from './observe.ts'
@@ -8,20 +9,24 @@ export type Package = Pick<typeof present, 'connect' | 'createNode'>
 
 export interface Baseline extends Grammar {
   readonly version: string
-  readonly defaults?: '0.6'
+  readonly defaults?: DefaultsRelease
 }
 
 /** A program without `defaults` behaves as on 0.5.0, and one with them as on that release. */
 export const BASELINES: readonly Baseline[] = [
   { version: '0.5.0', retriesOuterSteps: false, hasSiblingSignals: true },
   { version: '0.6.0', defaults: '0.6', retriesOuterSteps: true, hasSiblingSignals: false },
+  { version: '0.7.0', defaults: '0.7', retriesOuterSteps: true, hasSiblingSignals: true },
 ]
 
 export const packageOf = (version: string): Promise<Package> =>
   import(buildRelease(version).module('index.js'))
 
 /** Starts a node that has the function which the programs call. */
-export async function startNode({ createNode }: Package, defaults?: '0.6'): Promise<present.Node> {
+export async function startNode(
+  { createNode }: Package,
+  defaults?: DefaultsRelease,
+): Promise<present.Node> {
   const settings = {
     host: '127.0.0.1',
     port: 0,
@@ -40,7 +45,7 @@ export async function startNode({ createNode }: Package, defaults?: '0.6'): Prom
 
 export async function observeOn(
   release: Package,
-  defaults: '0.6' | undefined,
+  defaults: DefaultsRelease | undefined,
   programs: readonly Program[],
   patienceMs?: number,
 ): Promise<Observation[]> {

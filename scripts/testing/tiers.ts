@@ -1,0 +1,72 @@
+/** Divides the test files into three tiers by their recorded times. README.md has the rules. */
+import type { RecordedTimes } from './recorded-times.ts'
+import { featureOf, findFiles, isSystemTest, type TestFile } from './test-files.ts'
+
+export type Tier = 'quick' | 'ci' | 'release'
+
+/** @internal The processor time of the files of `npm test`. */
+export const QUICK_BUDGET_MS = 230_000
+/** A file that mostly waits costs little, but would keep `npm test` from ending. */
+const QUICK_CLOCK_MAX_MS = 45_000
+
+/** A file that takes more processor time than this runs only before a release. */
+const CI_FILE_MAX_MS = 25_000
+
+/** @internal These files find what would break a released program, so their cost does not count. */
+export const ALWAYS_IN_CI: readonly string[] = [
+  'test/{guides,releases}/*.test.ts',
+  'test/**/guide.system.test.ts',
+  'test/integrations/next/matrix.system.test.ts',
+  'test/tooling/{packed,strict-options}.system.test.ts',
+]
+
+/** @internal All tests of these files need a release before the last one. */
+export const OLDER_RELEASES: readonly string[] = [
+  'cluster/users/privacy-beside-release',
+  'jobs/encryption/older-nodes',
+  'releases/{chats,erasure,events,http-polls,investigate,job-rows,jobs,late-cancellation,mcp}',
+  'releases/{older-answers,paused-schedules,rights,routes,self-report,set-aside,tags,workflows}',
+  'releases/{cases,older-workers,route-walk}',
+].map((name) => `test/${name}.system.test.ts`)
+
+/** Returns the files of each tier. A file that has run only in part is in the next tier too. */
+export function assignTiers(
+  files: readonly TestFile[],
+  times: RecordedTimes,
+): Readonly<Record<Tier, readonly TestFile[]>> {
+  const older = new Set(findFiles(OLDER_RELEASES))
+  const kept = new Set(findFiles(ALWAYS_IN_CI))
+  const isForRelease = ({ name }: TestFile): boolean =>
+    older.has(name) || (!kept.has(name) && (times.get(name)?.processorMs ?? 0) > CI_FILE_MAX_MS)
+  const quick = quickFiles(files, times)
+  return {
+    quick: files.filter((file) => quick.has(file)),
+    ci: files.filter((file) => (quick.has(file) ? isPartial(file, 'quick') : !isForRelease(file))),
+    release: files.filter((file) => isForRelease(file) || isPartial(file, 'ci')),
+  }
+}
+
+/** Returns whether a tier leaves out some of the file's cases. */
+export function isPartial({ hasMatrix, hasSamples }: TestFile, tier: Tier): boolean {
+  return (hasSamples && tier === 'quick') || (hasMatrix && tier !== 'release')
+}
+
+/** Takes the cheapest file of each feature, and then the cheapest others that fit the budget. */
+function quickFiles(files: readonly TestFile[], times: RecordedTimes): Set<TestFile> {
+  const costOf = ({ name }: TestFile): number => times.get(name)?.processorMs ?? 0
+  const candidates = files.filter(({ name }) => {
+    const recorded = times.get(name)
+    // Until a new file has been timed, it is assumed to be quick only if it is a unit test.
+    if (recorded === undefined) return name.startsWith('src/')
+    return !isSystemTest(name) && recorded.clockMs <= QUICK_CLOCK_MAX_MS
+  })
+  candidates.sort((a, b) => costOf(a) - costOf(b))
+  const byFeature = Map.groupBy(candidates, ({ name }) => featureOf(name))
+  const chosen = new Set([...byFeature.values()].flatMap((own) => own.slice(0, 1)))
+  let spentMs = 0
+  for (const file of new Set([...chosen, ...candidates])) {
+    spentMs += costOf(file)
+    if (spentMs <= QUICK_BUDGET_MS) chosen.add(file)
+  }
+  return chosen
+}
