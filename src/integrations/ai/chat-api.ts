@@ -31,6 +31,11 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly name?: string | undefined
   /** The `retries`, `timeoutMs` and `limit` of each call of the model. */
   readonly modelSteps?: StepOptions | undefined
+  /**
+   * If true, the `body` of a request reaches the store only if its answer has to be continued. By
+   * default, it is saved with the question.
+   */
+  readonly saveBodyLate?: boolean | undefined
   /** How many answers this node writes at the same time. The default is 200. */
   readonly concurrency?: number | undefined
   /** The options of the workflow's queue, such as `maxOpenPerKey`. */
@@ -182,7 +187,7 @@ export interface StoredChat {
   readonly runId?: string | undefined
   /** It is true until that answer has been added to the messages. */
   readonly isAnswering?: boolean | undefined
-  /** The `body` of the latest request, if its answer waits for the page or is being continued. */
+  /** The `body` of the latest request, for as long as its answer can be continued. */
   readonly body?:
     | {
         readonly value: unknown
@@ -191,7 +196,7 @@ export interface StoredChat {
         readonly answerId: string
       }
     | undefined
-  /** Set while an unfinished answer has a `body` that is only in the input of its run. */
+  /** With `saveBodyLate`, this is set while the `body` is only in the input of its run. */
   readonly bodyInRun?:
     | { readonly userId: string; readonly runId: string; readonly answerId: string }
     | undefined

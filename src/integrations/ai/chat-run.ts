@@ -79,7 +79,7 @@ export class ChatRun implements AnswerSource {
     this.#request = JSON.parse(input.request)
     this.#key = { userId: run.user.id, chatId: this.#request.chatId }
     const origin = { input, request: this.#request, runId: run.id, userId: this.#userId }
-    this.#body = new RequestBody(chats, origin)
+    this.#body = new RequestBody(chats, { ...origin, isSavedLate: options.saveBodyLate === true })
     this.#emptyAnswer = emptyAnswer
   }
 
@@ -231,12 +231,12 @@ export class ChatRun implements AnswerSource {
       const answered = await this.#chats.withAnswer(chat)
       const id = lastAnswerId(answered.messages) ?? ''
       const endings: StoredChat['endings'] = { ...chat.endings, [id]: end?.is ?? 'completed' }
-      const { hasTimedOut, hasStepTimedOut } = this.#steps
-      if (hasStepTimedOut && !hasText(answered.messages.at(-1))) this.#emptyAnswer.logOnce()
+      if (this.#steps.hasStepTimedOut && !hasText(answered.messages.at(-1)))
+        this.#emptyAnswer.logOnce()
       await this.#chats.save(this.#key, {
         ...withoutBody(answered),
         ...(id.startsWith(ASKED_PREFIX) && { endings }),
-        ...this.#body.fieldsAtEnd(answered, { hasEndedEarly: end !== undefined, hasTimedOut }),
+        ...this.#body.fieldsAtEnd(answered, end),
         ...(this.#explanation && { failure: { runId, message: this.#explanation } }),
       })
     } else if (

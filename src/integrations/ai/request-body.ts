@@ -1,12 +1,12 @@
 /**
  * Passes the `body` of a request on to the requests that continue its answer. A body may hold a
- * secret of its author, so it stays out of the application's store unless a continuation needs it.
+ * secret of its author, so `saveBodyLate` keeps it out of the store unless a continuation needs it.
  */
 import type { UIMessage } from 'ai'
-import { RUN_INPUT_KEPT } from '../../jobs/wire/index.ts'
 import { type ChatRequest, isToolPart } from '../ai-client/index.ts'
 import type { StoredChat } from './chat-api.ts'
 import type { Chats, RunInput } from './chats.ts'
+import type { EarlyEnd } from './open-answer.ts'
 
 type BodyFields = Pick<StoredChat, 'body' | 'bodyInRun'>
 
@@ -15,6 +15,7 @@ interface BodyOrigin {
   readonly request: ChatRequest
   readonly runId: string
   readonly userId: string
+  readonly isSavedLate: boolean
 }
 
 export class RequestBody {
@@ -46,27 +47,22 @@ export class RequestBody {
 
   /** Returns what is saved with the question. An inherited body is not in the input of this run. */
   async fieldsAtStart(before: StoredChat, answerId: string): Promise<BodyFields> {
-    const { request, runId, userId } = this.#origin
-    if (request.body !== undefined) return { bodyInRun: { userId, runId, answerId } }
-    const value = this.isInherited ? await this.inheritedFrom(before) : undefined
+    const { isSavedLate, request, runId, userId } = this.#origin
+    if (isSavedLate && request.body !== undefined) return { bodyInRun: { userId, runId, answerId } }
+    const value = this.isInherited ? await this.inheritedFrom(before) : request.body
     return value === undefined ? {} : { body: { value, userId, runId, answerId } }
   }
 
-  /** Returns what is saved with the answer, which is the last message of this chat. */
-  fieldsAtEnd(
-    { body, messages }: StoredChat,
-    { hasEndedEarly, hasTimedOut }: Readonly<Record<'hasEndedEarly' | 'hasTimedOut', boolean>>,
-  ): BodyFields {
+  /**
+   * Returns what is saved with the answer, which is the last message of this chat. The page may
+   * continue an unfinished answer long after the queue has dropped its run.
+   */
+  fieldsAtEnd({ body, messages }: StoredChat, end: EarlyEnd | undefined): BodyFields {
     const { input, request, runId, userId } = this.#origin
-    const waitsForPage = endsWithCall(messages)
-    if (!waitsForPage && !hasEndedEarly) return {}
-    if (request.body === undefined) return body === undefined ? {} : { body }
-    const owner = { userId, runId, answerId: messages.at(-1)?.id ?? input.answerId }
-    // After a time limit the run completes, and then keeps only the beginning of its input.
-    const losesInput = hasTimedOut && JSON.stringify(input).length >= RUN_INPUT_KEPT
-    return waitsForPage || losesInput
-      ? { body: { value: request.body, ...owner } }
-      : { bodyInRun: owner }
+    if (end === undefined && !endsWithCall(messages)) return {}
+    if (request.body === undefined || body?.runId === runId) return body ? { body } : {}
+    const answerId = messages.at(-1)?.id ?? input.answerId
+    return { body: { value: request.body, userId, runId, answerId } }
   }
 }
 

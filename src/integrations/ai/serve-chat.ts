@@ -55,6 +55,8 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
     throw new InvalidOptionError(
       'the option tags of serveChat must be a function, as in (user) => ({ customer: user.id })',
     )
+  if (options.saveBodyLate !== undefined && typeof options.saveBodyLate !== 'boolean')
+    throw new InvalidOptionError('the option saveBodyLate of serveChat must be true or false')
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
   const { cleanUps, hookLog: log } = lifecycleOf(node)

@@ -88,7 +88,7 @@ export class EmptyAnswerWarning {
     if (this.#isLogged) return
     this.#isLogged = true
     this.#log.warn(
-      `workflow ${this.#chat}: timeout.stepMs has ended an answer before its first word, so the user got no text and no error. To repeat a slow model call instead, replace stepMs with the option modelSteps: { timeoutMs } of serveChat. Further such cases are not reported`,
+      `workflow ${this.#chat}: timeout.stepMs has ended an answer before its first word, so the user got no text and no error. To repeat a slow model call instead, give serveChat the option modelSteps: { timeoutMs }, with less time than stepMs. Further such cases are not reported`,
     )
   }
 }

@@ -50,7 +50,7 @@ const TEXTS = {
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
   'Retry-After is ignored': ({ step }) =>
-    `step '${step}' has failed with a Retry-After, which its retries ignore, so it may use them up too early. To let it wait, give this node or client defaults: '0.6' or later`,
+    `step '${step}' has failed with a Retry-After, which counts as an ordinary failure, so it may use up its retries too early. To let it wait without using a retry, give this node or client defaults: '0.6' or later`,
   'returned a generator': ({ step }) =>
     `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
   'shield ignores its argument': () =>

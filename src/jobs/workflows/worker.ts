@@ -111,7 +111,7 @@ export class Worker implements WorkflowWorker {
           triggers = { ...triggers, triggers: undefined }
           this.#adviseOnce('node without events')
         } else if (queue?.strictTurns !== undefined && lacksOption(error, 'strict_turns')) {
-          this.#adviseOnce('node without strict turns')
+          if (queue.strictTurns) this.#adviseOnce('node without strict turns')
           queue = { ...queue, strictTurns: undefined }
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)

@@ -381,7 +381,16 @@ it('keeps the body through approvals and reloads, and forgets it with the end of
   expect(bodies).toEqual(['large', 'large', 'other', 'other', undefined])
 })
 
-describe('the body of a request', () => {
+it('saves the body with the question by default, where release 0.7.0 looks for it', async () => {
+  const { page, stored } = await chatWith([{ ...say('Well'), until: NEVER }])
+  void page.sendMessage({ text: 'Where?' }, { body: { model: 'large' } })
+  await expect.poll(() => textsOf(page.messages)).toContain('Well')
+  expect(await stored()).toMatchObject({ isAnswering: true, body: { value: { model: 'large' } } })
+  expect(await stored()).not.toHaveProperty('bodyInRun')
+  await page.cancel()
+})
+
+describe('with saveBodyLate, the body of a request', () => {
   const body = { key: 'secret' }
   const OPEN: Reply = { ...say('Well'), until: NEVER }
 
@@ -390,7 +399,7 @@ describe('the body of a request', () => {
     const store = memoryStore()
     const save = vi.spyOn(store, 'save')
     const more = ({ body }: AnswerTurn) => (bodies.push(body) === 1 ? ofFirst : {})
-    const site = await chatWith(replies, more, { store })
+    const site = await chatWith(replies, more, { store, saveBodyLate: true })
     return { ...site, bodies, wasSaved: () => JSON.stringify(save.mock.calls).includes(body.key) }
   }
 
@@ -403,27 +412,28 @@ describe('the body of a request', () => {
     expect([wasSaved(), bodies]).toEqual([false, [body, undefined, undefined]])
   })
 
-  it.each([false, true])('is not saved at a stop, and is inherited (force: %s)', async (force) => {
+  it.each([false, true])('is inherited after a stop (force: %s)', async (force) => {
     const { bodies, node, open, page, stored, wasSaved } = await chatWithBodies([OPEN, say('.')])
     const asked = page.sendMessage({ text: 'Where?' }, { body })
     await expect.poll(() => textsOf(page.messages)).toContain('Well')
     const run = node.workflows.get('chat', (await stored())?.runId ?? '')
+    expect(wasSaved()).toBe(false)
     await run.cancel('enough', { force })
     await Promise.allSettled([asked, run.result()])
-    expect(wasSaved()).toBe(false)
+    expect(wasSaved()).toBe(!force)
     await (await open()).sendMessage()
     expect(bodies).toEqual([body, body])
     expect(JSON.stringify(await stored())).not.toContain('body')
   })
 
   it.each([
-    ['a failure', { status: 400 }, {}, 1, false],
-    ['a time limit', OPEN, { timeout: 500 }, 1, false],
-    ['a time limit, if its run cannot keep it', OPEN, { timeout: 500 }, 5_000, true],
-  ])('is inherited after %s', async (_, reply, options, words, isSaved) => {
+    ['a failure', { status: 400 }, {}, 1],
+    ['a time limit', OPEN, { timeout: 500 }, 1],
+    ['a time limit, if its run cannot keep it', OPEN, { timeout: 500 }, 5_000],
+  ])('is saved and inherited after %s', async (_, reply, options, words) => {
     const { bodies, open, page, wasSaved } = await chatWithBodies([reply, say('.')], options)
     await page.sendMessage({ text: 'Where? '.repeat(words) }, { body })
-    expect(wasSaved()).toBe(isSaved)
+    expect(wasSaved()).toBe(true)
     const reloaded = await open()
     void reloaded.sendMessage()
     await expect.poll(() => bodies).toEqual([body, body])
