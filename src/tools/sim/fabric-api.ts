@@ -62,8 +62,9 @@ export interface FabricOptions {
    */
   readonly monitored?: boolean | undefined
   /**
-   * If true, each node with a `persistenceConfig` stores its data on a simulated disk, which survives
-   * a crash. A monitored fabric always has such disks, but takes longer. Defaults to false.
+   * If true, each node with a `persistenceConfig` stores its data on a simulated disk, which
+   * survives a crash. A monitored fabric always has such disks, but takes longer. Defaults to
+   * false.
    */
   readonly disks?: boolean | undefined
   /** Whether to start the nodes immediately. Defaults to true. */
