@@ -40,7 +40,7 @@ const ROUNDS: readonly (readonly Group[])[] = [
   ],
   [
     // Each system test starts processes of its own, so fewer of them run at once.
-    { title: 'system tests', projects: ['system'], workers: CORES + 1 },
+    { title: 'system tests', projects: ['system'], workers: CORES + 2 },
     { title: 'sample of the long tests', projects: ['long'], workers: 1 },
   ],
 ]

@@ -10,14 +10,21 @@ export const QUICK_BUDGET_MS = 230_000
 const QUICK_CLOCK_MAX_MS = 45_000
 
 /** A file that takes more processor time than this runs only before a release. */
-const CI_FILE_MAX_MS = 25_000
+const CI_FILE_MAX_MS = 30_000
 
-/** @internal These files find what would break a released program, so their cost does not count. */
+/** @internal CI runs these files whatever they cost. */
 export const ALWAYS_IN_CI: readonly string[] = [
+  // These find what would break a released program.
   'test/{guides,releases}/*.test.ts',
   'test/**/guide.system.test.ts',
   'test/integrations/next/matrix.system.test.ts',
   'test/tooling/{packed,strict-options}.system.test.ts',
+  // Each of these is the main suite of its subject, and is costly only because it has many tests.
+  'test/jobs/{erasure/storages,events/storages,output/output,queue/features}.system.test.ts',
+  'test/jobs/workflows/{sqlite,workflows}.system.test.ts',
+  'test/integrations/ai/chat.system.test.ts',
+  'test/node/worker/worker.system.test.ts',
+  'test/observe/dashboard/browser.system.test.ts',
 ]
 
 /** @internal All tests of these files need a release before the last one. */

@@ -1,5 +1,6 @@
 /** The markers that stand for a customer's data, and how to find them in bytes of any kind. */
 import { gunzipSync, inflateRawSync } from 'node:zlib'
+import { LRUCache } from 'lru-cache'
 
 /** These are handed over as data. */
 const VALUES = [
@@ -74,19 +75,28 @@ export const MARKERS = Object.fromEntries(
   MARKER_NAMES.map((name) => [name, `xax${name.toLowerCase()}xax`]),
 ) as Readonly<Record<MarkerName, string>>
 
+const SPELLINGS = new Map(MARKER_NAMES.map((name) => [name, spellings(MARKERS[name])]))
+/** Most contents have no marker, and one search shows that much sooner than hundreds. */
+const ANY_SPELLING = new RegExp([...SPELLINGS.values()].flat().join('|').replaceAll('+', '\\+'))
+
 /** Also finds markers in UTF-16, hex, base64, gzip, and deflated base64. */
 export function markersIn(content: string | Uint8Array): MarkerName[] {
   const all = readable(content)
-  return MARKER_NAMES.filter((name) => spellings(MARKERS[name]).some((one) => all.includes(one)))
+  if (!ANY_SPELLING.test(all)) return []
+  return MARKER_NAMES.filter((name) => SPELLINGS.get(name)?.some((one) => all.includes(one)))
 }
+
+/** The same ids stand in thousands of answers, and a failed attempt to inflate one is slow. */
+const inflatedRuns = new LRUCache<string, string>({
+  max: 100_000,
+  memoMethod: (run) => String(unpacked(inflateRawSync, Buffer.from(run, 'base64')) ?? ''),
+})
 
 /** Returns the content as text, followed by the parts of it that are compressed. */
 export function readable(content: string | Uint8Array): string {
   const bytes = Buffer.from(content)
   const text = (unpacked(gunzipSync, bytes) ?? bytes).toString('latin1')
-  const inflated = (text.match(/[A-Za-z\d+/]{24,}/g) ?? []).map((run) =>
-    unpacked(inflateRawSync, Buffer.from(run, 'base64')),
-  )
+  const inflated = (text.match(/[A-Za-z\d+/]{24,}/g) ?? []).map((run) => inflatedRuns.memo(run))
   return text + inflated.join('\n')
 }
 
