@@ -111,12 +111,17 @@ export class Worker implements WorkflowWorker {
           triggers = { ...triggers, triggers: undefined }
           this.#adviseOnce('node without events')
         } else if (queue?.strictTurns !== undefined && lacksOption(error, 'strict_turns')) {
-          if (queue.strictTurns) this.#adviseOnce('node without strict turns')
-          queue = { ...queue, strictTurns: undefined }
+          queue = this.#withoutStrictTurns(queue)
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
     }
+  }
+
+  /** An older node already behaves as `strictTurns: false` asks. */
+  #withoutStrictTurns(queue: QueueOptions): QueueOptions {
+    if (queue.strictTurns) this.#adviseOnce('node without strict turns')
+    return { ...queue, strictTurns: undefined }
   }
 
   get #cancellationOptions(): QueueOptions | undefined {
