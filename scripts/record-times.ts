@@ -12,11 +12,17 @@ function hasChanged(before: Times, now: Times): boolean {
   return differs('processorMs', 300) || differs('clockMs', 5000)
 }
 
+if (process.argv.length > 2) {
+  console.error('npm run test:record takes no arguments. See scripts/testing/README.md.')
+  process.exit(2)
+}
+
 const files = findTestFiles()
 const names = [...files.map(({ name }) => name), ...SAMPLED_TESTS]
 const known = new Set([...names, ...STATIC_CHECKS.map(({ title }) => title)])
 const times = new Map([...readTimes()].filter(([name]) => known.has(name)))
-const passes = new Journal().entries().filter(({ failed, skipped }) => failed + skipped === 0)
+// A file that lacks a program skips most of its tests, so its time means nothing.
+const passes = new Journal().entries().filter(({ failed, passed, skipped }) => failed === 0 && passed > skipped)
 let changes = 0
 for (const [name, entries] of Map.groupBy(passes, (entry) => entry.name)) {
   // A file's first tier is chosen by what it costs there, with only some of its cases.

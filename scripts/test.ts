@@ -9,7 +9,7 @@ import { root } from './bootstrap.mjs'
 import { features } from './modules.ts'
 import { runChecks } from './testing/checks.ts'
 import { signalChildren } from './testing/child-scripts.ts'
-import { type Command, readCommand, UsageError } from './testing/command-line.ts'
+import { type Command, readCommand, USAGE, UsageError } from './testing/command-line.ts'
 import { hashInputs } from './testing/inputs.ts'
 import { Journal, type Result, sum } from './testing/journal.ts'
 import { heading } from './testing/output.ts'
@@ -26,8 +26,9 @@ const journal = new Journal()
 const times = readTimes()
 
 async function main(args: readonly string[]): Promise<void> {
+  if (args.includes('--help') || args.includes('-h')) return console.log(USAGE)
   stopChildrenOnSignal()
-  const command = readCommand(args, process.env)
+  const command = await readCommand(args, process.env)
   const { patterns, suite } = command
   const results = await (suite === 'long'
     ? runLongTests(command)
@@ -39,7 +40,7 @@ async function main(args: readonly string[]): Promise<void> {
   recordTime({ kind: 'run', name, processorMs: processorMs(), clockMs: performance.now() })
   console.log()
   for (const result of results) if (result.failed > 0) console.log(`Failed: ${result.name}`)
-  if (command.isOnlyFailed && results.length === 0) console.log('There are no earlier failures.')
+  if (command.isOnlyFailed && results.length === 0) console.log('This command has no earlier failures. npm run test:release -- --failed looks in all tiers.')
   else console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`)
 }
 

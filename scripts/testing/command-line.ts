@@ -7,7 +7,7 @@ export type Suite = (typeof SUITES)[number] | 'default'
 export interface Command {
   readonly suite: Suite
   readonly patterns: readonly string[]
-  /** The first unknown option and the words after it. */
+  /** The options that the runner does not know, with their values. */
   readonly vitestArgs: readonly string[]
   readonly isListing: boolean
   readonly resumes: boolean
@@ -17,7 +17,16 @@ export interface Command {
 
 export class UsageError extends Error {}
 
-export function readCommand(args: readonly string[], env: NodeJS.ProcessEnv): Command {
+export const USAGE = `Usage: npm test -- [FEATURE or part of a path ...] [options]
+
+  --resume      Skip what has passed on this code
+  --failed      Run only what failed when it last ran
+  --shard=N/M   Run part N of M
+  --list        Print the checks and files, and run nothing
+
+Other options go to Vitest. scripts/testing/README.md describes the tiers and their commands.`
+
+export async function readCommand(args: readonly string[], env: NodeJS.ProcessEnv): Promise<Command> {
   const suite = SUITES.find((name) => args[0] === `--${name}`) ?? 'default'
   const words = args.slice(suite === 'default' ? 0 : 1).values()
   const patterns: string[] = []
@@ -42,6 +51,12 @@ export function readCommand(args: readonly string[], env: NodeJS.ProcessEnv): Co
     throw new UsageError(
       '--resume and --failed work neither with the long tests nor with options of Vitest, because the results of such runs are not kept.',
     )
+  if (vitestArgs.length > 0) {
+    // Only Vitest knows whether a word after one of its options is a value or a pattern.
+    const { parseCLI } = await import('vitest/node')
+    for (const pattern of parseCLI(['vitest', 'run', ...vitestArgs]).filter)
+      patterns.push(...vitestArgs.splice(vitestArgs.lastIndexOf(pattern), 1))
+  }
   const maySkip = !env.CI
   return {
     suite,

@@ -83,6 +83,7 @@ function runGroup(
       ...(hasWorkers ? [] : [`--maxWorkers=${workers}`]),
       ...args,
     ],
+    mayOmitFiles: args.length > 0,
     variables: { MPREG_TEST_TIER: tier, ...(isSample && sample) },
   })
 }

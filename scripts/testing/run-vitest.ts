@@ -11,6 +11,8 @@ export interface VitestOptions extends Pick<RunOptions, 'mode' | 'variables'> {
   readonly args: readonly string[]
   /** The files to run. Without this list, Vitest chooses them by its arguments. */
   readonly files?: readonly string[] | undefined
+  /** True if the arguments may leave out some of these files, as `--bail` does. */
+  readonly mayOmitFiles?: boolean
   /** Is called again for a file, with the new totals, if an unhandled error follows its end. */
   readonly onResult: (result: Result) => void
 }
@@ -71,11 +73,12 @@ export async function runVitest(options: VitestOptions): Promise<string> {
       },
     )
     read()
+    const expected = options.mayOmitFiles ? undefined : files
     // A file has no result if its worker died, or if Vitest did not start it.
-    for (const name of files ?? []) if (!results.has(name)) add({ name, ...FAILURE })
+    for (const name of expected ?? []) if (!results.has(name)) add({ name, ...FAILURE })
     // If no file explains a failed run, none of its files may count as passed.
     if ((!ok || watch.hangs > 0) && sum([...results.values()]).failed === 0)
-      for (const name of files ?? ['Vitest']) add({ name, ...FAILURE })
+      for (const name of expected ?? ['Vitest']) add({ name, ...FAILURE })
     return output
   } finally {
     interrupters.delete(interrupt)

@@ -62,7 +62,7 @@ function matches(name: string, pattern: string, suite: Suite): boolean {
   if (Object.hasOwn(features, pattern))
     return featureOf(name) === pattern && !(suite === 'default' && isSystemTest(name))
   const part = pattern.startsWith(root) ? path.relative(root, pattern) : path.normalize(pattern)
-  return name.includes(part.replaceAll(path.sep, '/'))
+  return name.includes(part.replaceAll(path.sep, '/').toLowerCase())
 }
 
 function stage(

@@ -22,6 +22,9 @@ export const ALWAYS_IN_CI: readonly string[] = [
   // Each of these is the main suite of its subject, and is costly only because it has many tests.
   'test/jobs/{erasure/storages,events/storages,output/output,queue/features}.system.test.ts',
   'test/jobs/workflows/{sqlite,workflows}.system.test.ts',
+  'test/jobs/workflows/workflows.test.ts',
+  'test/node/restores/restores.system.test.ts',
+  'test/observe/drivers/drivers.system.test.ts',
   'test/integrations/ai/chat.system.test.ts',
   'test/node/worker/worker.system.test.ts',
   'test/observe/dashboard/browser.system.test.ts',

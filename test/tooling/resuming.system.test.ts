@@ -112,3 +112,10 @@ it('runs each file in one of the shards', async () => {
   expect(await run(['--shard=1/2'])).toMatchObject({ code: 0, ran: 'ac' })
   expect(await run(['--shard', '2/2'])).toMatchObject({ code: 0, ran: 'b' })
 })
+
+it('takes patterns after options of Vitest, and blames no file for a mistyped option', async () => {
+  const { run } = repository()
+  expect(await run(['a.test', '-t', 'runs', 'c.test'])).toMatchObject({ code: 0, ran: 'ac' })
+  expect(await run(['--resum'])).toMatchObject({ code: 1, last: '0 passed, 1 failed, 0 skipped' })
+  expect(await run(['--help'])).toMatchObject({ code: 0, ran: '' })
+})

@@ -22,6 +22,6 @@ it('gives each file to one shard, and the shards differ by at most their longest
   )
 })
 
-it.for(['0/2', '3/2', '1', '1/0', 'a/b', ''])("refuses the shard '%s'", (text) => {
-  expect(() => readCommand([`--shard=${text}`], {})).toThrow(UsageError)
+it.for(['0/2', '3/2', '1', '1/0', 'a/b', ''])("refuses the shard '%s'", async (text) => {
+  await expect(readCommand([`--shard=${text}`], {})).rejects.toThrow(UsageError)
 })

@@ -80,6 +80,8 @@ export async function createFabric<C extends SimClient>(
     throw new InvalidOptionError(
       "startAt must be a Date after 1970, such as new Date('2030-03-29T16:00Z')",
     )
+  if (options.disks !== undefined && typeof options.disks !== 'boolean')
+    throw new InvalidOptionError('the option disks of a test fabric must be true or false')
   // Load the code up front, because nodes cannot read files in virtual time.
   await loadSystems()
   if (options.monitored) await loadMonitoring()
