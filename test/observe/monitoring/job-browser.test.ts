@@ -73,6 +73,7 @@ describe('mgmt_show_progress', () => {
       const { job } = await bob.get(path)
       expect(String(job.progress).includes('page')).toBe(isShown)
       expect(job.withheld.includes('progress')).toBe(!isShown)
+      expect(job.withheld.includes('mgmt_show_progress')).toBe(ofAsked === 'neither')
       expect(JSON.stringify(job)).not.toContain(SECRET)
       for (const headers of [{ Authorization: `Bearer ${READER}` }, {}])
         expect((await bob.json(`/mgmt/v1${path}`, { headers })).body.job.progress).toEqual([])

@@ -17,6 +17,7 @@ import {
 } from '../route.ts'
 import { askedTags, TAGS_QUERY } from './tags-query.ts'
 
+const PROGRESS_REMEDY = 'For progress alone, the setting mgmt_show_progress is enough.'
 const LIMIT_MAX = 500
 const LIST_QUERY = {
   state: `Only jobs in this state: ${JOB_STATES.join(', ')}`,
@@ -92,7 +93,9 @@ export function jobRoutes(
         const id = pathParameter(request, 'id')
         const withProgress = request.actor?.permissions.includes('read_progress') === true
         const parts = `Payloads, results${withProgress ? '' : ', progress'} and whole errors`
-        const withheld = withheldFrom(request, parts)
+        const reason = withheldFrom(request, parts)
+        const remedy = changesEnabled || withProgress ? '' : ` ${PROGRESS_REMEDY}`
+        const withheld = reason && reason + remedy
         return { job: await views.jobs.detail(queueOf(request), id, withheld, { withProgress }) }
       },
     },
