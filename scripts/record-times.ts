@@ -22,7 +22,9 @@ const names = [...files.map(({ name }) => name), ...SAMPLED_TESTS]
 const known = new Set([...names, ...STATIC_CHECKS.map(({ title }) => title)])
 const times = new Map([...readTimes()].filter(([name]) => known.has(name)))
 // A file that lacks a program skips most of its tests, so its time means nothing.
-const passes = new Journal().entries().filter(({ failed, passed, skipped }) => failed === 0 && passed > skipped)
+const passes = new Journal()
+  .entries()
+  .filter(({ failed, passed, skipped }) => failed === 0 && passed > skipped)
 let changes = 0
 for (const [name, entries] of Map.groupBy(passes, (entry) => entry.name)) {
   // A file's first tier is chosen by what it costs there, with only some of its cases.

@@ -40,7 +40,10 @@ async function main(args: readonly string[]): Promise<void> {
   recordTime({ kind: 'run', name, processorMs: processorMs(), clockMs: performance.now() })
   console.log()
   for (const result of results) if (result.failed > 0) console.log(`Failed: ${result.name}`)
-  if (command.isOnlyFailed && results.length === 0) console.log('This command has no earlier failures. npm run test:release -- --failed looks in all tiers.')
+  if (command.isOnlyFailed && results.length === 0)
+    console.log(
+      'This command has no earlier failures. npm run test:release -- --failed looks in all tiers.',
+    )
   else console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`)
 }
 

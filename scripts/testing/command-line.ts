@@ -26,7 +26,10 @@ export const USAGE = `Usage: npm test -- [FEATURE or part of a path ...] [option
 
 Other options go to Vitest. scripts/testing/README.md describes the tiers and their commands.`
 
-export async function readCommand(args: readonly string[], env: NodeJS.ProcessEnv): Promise<Command> {
+export async function readCommand(
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+): Promise<Command> {
   const suite = SUITES.find((name) => args[0] === `--${name}`) ?? 'default'
   const words = args.slice(suite === 'default' ? 0 : 1).values()
   const patterns: string[] = []
