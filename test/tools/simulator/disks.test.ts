@@ -11,7 +11,9 @@ it.for([true, false])('keeps a queue through a crash only with disks: %s', async
 })
 
 it('refuses another value of disks than true or false', async () => {
-  await expect(createTestFabric({ nodes: 1, disks: 'false' as never })).rejects.toMatchObject({
+  await expect(
+    createTestFabric({ nodes: 1, seed: 1, disks: 'false' as never }),
+  ).rejects.toMatchObject({
     name: 'InvalidOptionError',
   })
 })
