@@ -14,6 +14,7 @@ import type {
   QueueSchedule,
   RouteShare,
 } from '../../wire/index.ts'
+import type { PollStart } from '../engines/postgres/postgres-engine.ts'
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, type QueuesConfig, storedConfig } from '../front/config.ts'
@@ -312,7 +313,7 @@ export class PostgresCatalog implements QueueCatalog {
     if (this.#nextLook !== undefined) return this.#nextLook
     this.#nextLook = this.#reloading.then(async () => {
       this.#nextLook = undefined
-      const before = new Map([...this.#queues.values()].map((one) => [one, one.engine.delivered]))
+      const before = new Map([...this.#queues.values()].map((one) => [one, one.engine.beginPoll()]))
       this.#apply(await this.#store.list(), before)
     })
     this.#reloading = this.#nextLook.catch(() => {})
@@ -335,7 +336,7 @@ export class PostgresCatalog implements QueueCatalog {
 
   #apply(
     found: readonly PostgresQueueState[],
-    deliveredBefore?: ReadonlyMap<PostgresQueue, number>,
+    starts?: ReadonlyMap<PostgresQueue, PollStart>,
   ): void {
     if (this.open.isClosed) return
     // After a restore of the database, a number may mean another queue.
@@ -347,7 +348,7 @@ export class PostgresCatalog implements QueueCatalog {
       if (this.#appliedConfigs.get(name) !== state.config)
         this.open.reconfigure(queue, this.#configOf(state))
       this.#appliedConfigs.set(name, state.config)
-      void queue.engine.polled(state, deliveredBefore?.get(queue))
+      void queue.engine.polled(state, starts?.get(queue))
       if (this.#appliedRoutes.get(name) !== routes + shares) this.#applyRoutes(state)
       this.#schedules.polled(state)
     }

@@ -53,6 +53,14 @@ export interface PostgresEngineInit {
   readonly onDelivered: DeliveryListener
 }
 
+/** What was known when a poll began. */
+export interface PollStart {
+  /** Counts the polls of the queue. */
+  readonly sequence: number
+  /** The number of deliveries that this node had made. */
+  readonly delivered: number
+}
+
 const NOTES_LISTED = 100
 /** The limit on dead letters whose errors are counted. The oldest ones are used. */
 const LETTERS_COUNTED_MAX = 1_000
@@ -80,6 +88,8 @@ export class PostgresEngine implements QueueEngine {
   #progress: readonly QueueProgress[] = []
   #services: readonly PostgresService[] = []
   #pollFailure: string | undefined
+  #pollsBegun = 0
+  #lastAppliedPoll = 0
 
   constructor(state: QueueState, { id, number, onDelivered, store }: PostgresEngineInit) {
     this.wakeUps = new WakeUps(store, number)
@@ -283,9 +293,9 @@ export class PostgresEngine implements QueueEngine {
 
   // --- poll results ---
 
-  /** Read it when a poll begins, and pass it to {@link polled}. */
-  get delivered(): number {
-    return this.#rows.counts.delivered
+  /** Call it before the database is read, and pass its result to {@link polled}. */
+  beginPoll(): PollStart {
+    return { sequence: ++this.#pollsBegun, delivered: this.#rows.counts.delivered }
   }
 
   noteDefinition({ firstConfig, isPaused }: PostgresQueueDefinition): void {
@@ -297,7 +307,7 @@ export class PostgresEngine implements QueueEngine {
     else state.gate.lift('paused')
   }
 
-  noteCounts(found: PostgresQueueState, deliveredBefore = this.delivered): void {
+  noteCounts(found: PostgresQueueState, deliveredBefore = this.#rows.counts.delivered): void {
     const { counts, slots, state } = this.#rows
     counts.polled(found, state.arrivals.size, deliveredBefore)
     this.intake.polled()
@@ -305,10 +315,13 @@ export class PostgresEngine implements QueueEngine {
   }
 
   /** Applies the polled state of the queue. Resolves after the upkeep, and never rejects. */
-  async polled(found: PostgresQueueState, deliveredBefore = this.delivered): Promise<void> {
+  async polled(found: PostgresQueueState, start = this.beginPoll()): Promise<void> {
+    // An operator's request polls beside the catalog, so a later poll may have answered first.
+    if (start.sequence < this.#lastAppliedPoll) return
+    this.#lastAppliedPoll = start.sequence
     const ready = found.waiting - found.delayed
     this.#pollFailure = undefined
-    this.noteCounts(found, deliveredBefore)
+    this.noteCounts(found, start.delivered)
     this.noteDefinition(found)
     this.#deliveries.leftFlight()
     this.settlements.pushed.expire()
@@ -362,13 +375,13 @@ export class PostgresEngine implements QueueEngine {
 
   async #refresh(): Promise<void> {
     const { counts, number, store } = this.#rows
-    const { delivered } = counts
+    const start = this.beginPoll()
     const [states, notes] = await Promise.all([
       store.list(number),
       store.listProgress(number, NOTES_LISTED),
       this.jobs.refresh(),
     ])
-    for (const found of states) await this.polled(found, delivered)
+    for (const found of states) await this.polled(found, start)
     await this.#fairShare?.look(counts.waiting - counts.delayed)
     this.#progress = notes.map(({ attempt, consumer, id, progress, reportedAt }) => ({
       message_id: id,
