@@ -56,7 +56,8 @@ describe(`a fabric of ${tested(...RELEASES).join(', ')} and this release`, () =>
       name,
       clusterId: id,
       peers: peers.map((peer) => actor(peer).url),
-      gossipInterval: 0.3,
+      // The cost of gossip grows with the fabric, and half of the nodes share one event loop.
+      gossipInterval: 0.075 * NAMES.length,
       enableDefaultQueue: true,
       monitoringPort: 0,
       logLevel: 'ERROR',
