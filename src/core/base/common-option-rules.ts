@@ -57,6 +57,12 @@ export const textsByName: OptionRule = {
     !(Symbol.toStringTag in (value as object)) &&
     Object.values(value as object).every(isText),
   wanted: 'an object whose values are all non-empty strings',
+  got: (value) => {
+    const [name, wrong] = Object.entries(Object(value)).find(([, one]) => !isText(one)) ?? []
+    if (name === undefined) return undefined
+    if (typeof wrong === 'number') return `a number in '${name}'; convert it with String()`
+    return `no text in '${name}'`
+  },
 }
 export const anything: OptionRule = { holds: () => true, wanted: 'anything' }
 export const list: OptionRule = { holds: Array.isArray, wanted: 'a list' }

@@ -9,6 +9,8 @@ export interface OptionRule {
   readonly holds: (value: unknown) => boolean
   /** A description of the valid values, which follows "must be" in the error message. */
   readonly wanted: string
+  /** Names the wrong part of an invalid value. The result follows "got" in the error message. */
+  readonly got?: (value: unknown) => string | undefined
 }
 
 export type OptionRules<T> = { readonly [K in keyof Required<T>]: OptionRule }
@@ -36,7 +38,7 @@ export function optionProblem(
     if (rule === undefined)
       return `${where} has no option '${name}'; there are ${Object.keys(rules).slice(0, NAMES_MAX).join(', ')}`
     if (!rule.holds(value))
-      return `option '${name}' of ${where} must be ${rule.wanted}, got ${shown(value, SECRET_OPTION.test(name))}`
+      return `option '${name}' of ${where} must be ${rule.wanted}, got ${rule.got?.(value) ?? shown(value, SECRET_OPTION.test(name))}`
   }
   return undefined
 }

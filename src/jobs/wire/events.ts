@@ -21,9 +21,16 @@ export const EVENT_NAME_TAG = 'mpreg.event'
 /** Runs and batches have their workflow and key in this tag, by which later events find them. */
 export const EVENT_KEY_TAG = 'mpreg.key'
 
-export const EVENTS_PER_CALL_MAX = 1_000
+const EVENTS_PER_CALL_MAX = 1_000
+/** It counts the copy that each workflow gets of an event. */
+export const EVENT_CHARACTERS_PER_CALL_MAX = 8_000_000
 export const WORKFLOWS_PER_EVENT_MAX = 100
 export const CHAIN_NAMES_MAX = 12
+
+export function eventCountProblem(count: number): string | undefined {
+  if (count <= EVENTS_PER_CALL_MAX) return undefined
+  return `one call can send ${EVENTS_PER_CALL_MAX} events, and this one has ${count}; divide the list`
+}
 
 /**
  * The runs that have led to an event, each started by the one before, with an event or as a child.

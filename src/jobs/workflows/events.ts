@@ -20,6 +20,7 @@ import {
 } from '../wire/browser.ts'
 import type { EventOptions, Events, NamedEvent, SentEvent } from './event-api.ts'
 import { currentChain } from './event-chain.ts'
+import { checkListSize } from './event-list-size.ts'
 import type { WorkflowsClient } from './workflows.ts'
 
 export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'job'> {
@@ -47,6 +48,10 @@ export class ClientEvents implements Events {
   }
 
   readonly send: Events['send'] = async (name, data, options = {}) => {
+    if (is.object.holds(name))
+      throw new InvalidOptionError(
+        'the name of an event must be a non-empty string: use events.send(name, data), or events.sendMany([{ name, data }])',
+      )
     checkByRules('events.send', options, { ...EVENT_RULES, transaction })
     const [sent] = await this.store([{ name, data, id: options.id, tags: options.tags }], options)
     return sent as SentEvent
@@ -57,6 +62,7 @@ export class ClientEvents implements Events {
       throw new InvalidOptionError('events.sendMany needs a list, such as [{ name, data }]')
     for (const event of events) checkByRules('an event', event, NAMED)
     checkByRules('events.sendMany', options, { transaction })
+    checkListSize(events)
     return events.length === 0 ? [] : this.store(events, options)
   }
 

@@ -15,12 +15,13 @@ import {
 } from '../../../core/wire/index.ts'
 import {
   CHAIN_NAMES_MAX,
+  EVENT_CHARACTERS_PER_CALL_MAX,
   EVENT_KEY_TAG,
   EVENT_NAME_TAG,
-  EVENTS_PER_CALL_MAX,
   EVENTS_QUEUE,
   type EventChain,
   type EventsAnswer,
+  eventCountProblem,
   eventName,
   JOB_RESULT_CHARACTERS_MAX,
   type OutgoingEvent,
@@ -43,9 +44,8 @@ import type { QueueAccess } from '../registry/queue-access.ts'
 import { type Operation, operation } from './operation.ts'
 
 const ID_CHARACTERS_MAX = 1_000
-/** These two bound one transaction. Each workflow gets its own copy of an event. */
+/** This bounds one transaction. Each workflow gets its own copy of an event. */
 const COPIES_MAX = 10_000
-const CHARACTERS_MAX = 8_000_000
 
 const RULES: OptionRules<OutgoingEvent> = {
   name: eventName,
@@ -153,9 +153,9 @@ function plan(
     seen.add(idOfEvent(event))
     copies += jobs.length
     for (const { payload } of jobs) characters += payload.text.length
-    if (copies > COPIES_MAX || characters > CHARACTERS_MAX)
+    if (copies > COPIES_MAX || characters > EVENT_CHARACTERS_PER_CALL_MAX)
       throw new InvalidOptionError(
-        `each workflow gets a copy of its events, and one call may store ${COPIES_MAX} copies with ${CHARACTERS_MAX} characters; send fewer or smaller events`,
+        `each workflow gets a copy of its events, and one call may store ${COPIES_MAX} copies with ${EVENT_CHARACTERS_PER_CALL_MAX} characters; send fewer or smaller events`,
       )
     return { jobs, isUnique: event.is_unique === true }
   })
@@ -168,10 +168,8 @@ function tooManyWorkflows(event: string): InvalidOptionError {
 }
 
 function check(events: readonly OutgoingEvent[]): void {
-  if (events.length > EVENTS_PER_CALL_MAX)
-    throw new InvalidOptionError(
-      `one call can send ${EVENTS_PER_CALL_MAX} events, and this one has ${events.length}; divide the list`,
-    )
+  const tooMany = eventCountProblem(events.length)
+  if (tooMany !== undefined) throw new InvalidOptionError(tooMany)
   for (const [at, event] of events.entries()) {
     const problem =
       optionProblem('an event', { name: null, id: null, ...(event as object) }, RULES) ??
