@@ -105,6 +105,8 @@ export class NodeUsers implements Users {
   readonly #accounts = new Map<string, Account>()
   readonly #orders: UserOrders
   readonly #once: OncePer
+  /** The workflows that have had runs for a list. */
+  readonly #listedWorkflows = new Set<string>()
   readonly #admissions: SystemHost['admissions']
   readonly #storage: SystemHost['storage']
   /** Undefined if the node has no storage, and while it reads the stored revocations. */
@@ -242,6 +244,21 @@ export class NodeUsers implements Users {
     const answers = this.#followedBy(login)
     answers.listed ??= new RunVerdicts(this.#env.clock, login, answers.jobs)
     return answers.listed
+  }
+
+  /**
+   * Call it for a list that had runs to choose from. The user must not learn of hidden runs, so the
+   * log explains an empty list. It does so only for the first, because a new user's is empty too.
+   */
+  noteList(workflow: string, shownCount: number): void {
+    if (this.#listedWorkflows.has(workflow)) return
+    this.#listedWorkflows.add(workflow)
+    if (shownCount > 0) return
+    this.#env.log
+      .scope('server')
+      .info(
+        `a user's list of workflow '${workflow}' is empty, because canFollow has allowed none of its runs. If the user should see some, return true for them, or start them with the option user`,
+      )
   }
 
   /** Over HTTP, each request has a login of its own, so the answers belong to the account. */

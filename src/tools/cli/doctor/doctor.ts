@@ -79,6 +79,11 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       })
       const others = await withSilences(compared.others, named.client, walk)
       const findings = [...compared.known, ...others]
+      const isUnexamined = walk.nodes.length === 0 && !walk.unreachable.some(isDashboard)
+      if (isUnexamined && known !== undefined)
+        notice(
+          'The node has listed its problems, but could not be examined. If it is busy, try again with a longer --timeout.',
+        )
       printReport({
         walk,
         compared: { ...compared, others },
@@ -88,7 +93,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
         format: flags.format ?? 'table',
         named: findings.length > 0 ? await nodeNames(named.client) : (text) => text,
         completed:
-          walk.nodes.length === 0 && !walk.unreachable.some(isDashboard)
+          isUnexamined && known === undefined
             ? askAnother(flags)
             : await nextCommands(
                 withCommand,

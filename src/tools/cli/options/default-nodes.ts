@@ -106,7 +106,7 @@ async function replicasAt({
     )
   if (replicas.length === 0)
     throw new CommandFailure(
-      `No node${wanted ? ` of cluster ${printable(wanted)}` : ''} is running on the database of ${source}. Start your application or its worker, or name a node with --url.`,
+      `No node${wanted ? ` of cluster ${printable(wanted)}` : ''} is running on the database of ${source}. Start your application or its worker, or name a node with --url. A serverless application has no node: for one, run "mpreg server start --host 127.0.0.1" with its database in MPREG_DATABASE_URL.`,
     )
   const urls = replicas.map(({ url }) => url)
   const local = urls.flatMap((url) => onLoopback(url) ?? [])

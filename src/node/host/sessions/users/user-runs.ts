@@ -86,6 +86,7 @@ class UserRunSearch {
   readonly #query: UserRunQuery
   readonly #askUntilMs: number
   readonly #found = new Map<string, ListedRun>()
+  #hasSeenRuns = false
 
   constructor(deps: Deps, asker: Asker, query: UserRunQuery) {
     this.#deps = deps
@@ -104,6 +105,7 @@ class UserRunSearch {
       if (source.decidesOnJobs) await this.#searchGrantedTags()
       await this.#search({ user: user.id })
     }
+    if (this.#hasSeenRuns) this.#deps.users.noteList(this.#query.workflow, this.#found.size)
     return [...this.#found.values()].sort(newestFirst).slice(0, this.#query.limit)
   }
 
@@ -119,6 +121,7 @@ class UserRunSearch {
     let cursor: string | undefined
     for (const limit of [missing, FURTHER_RUNS_MAX]) {
       const page = await this.#read({ ...this.#query, ...filter, limit, cursor })
+      this.#hasSeenRuns ||= page.runs.length > 0
       for (let at = 0; at < page.runs.length && missing > 0; at += ASKED_AT_ONCE) {
         if (this.#asker.hasEnded()) return true
         const allowed = await this.#allowed(page.runs.slice(at, at + ASKED_AT_ONCE))
