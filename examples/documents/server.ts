@@ -20,7 +20,7 @@ const storage = DATABASE_URL
   ? { databaseUrl: DATABASE_URL }
   : { persistenceConfig: { mode: 'sqlite', dataDir: 'node' } as const }
 const node = await createNode(
-  { ...storage, ...settingsFromEnvironment(), defaults: '0.7' },
+  { ...storage, ...settingsFromEnvironment(), defaults: '0.8' },
   { contract },
 )
 

@@ -11,7 +11,7 @@ void test('a report adds up the words of its pages', async (t) => {
     nodes: 1,
     seed: 1,
     contract,
-    settings: { defaults: '0.7' },
+    settings: { defaults: '0.8' },
   })
   t.after(() => fabric.close())
   const node = fabric.node(0)
