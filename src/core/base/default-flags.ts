@@ -154,6 +154,25 @@ export const DEFAULT_FLAGS = {
     off: 'The node of their queue warns once.',
     option: '`queue: { strictTurns }`',
   },
+  passesSlowKeyLookups: {
+    since: '0.8',
+    subject: 'Work whose encryption key is [being looked up](encryption.md#a-key-service)',
+    on: 'Sends and deliveries with other keys pass it, unless they have the same order key.',
+    off: 'The later work of its queue waits for up to five seconds.',
+  },
+  choosesEventKeysByWorkflow: {
+    since: '0.8',
+    subject: 'The `queue` that [`keyFor`](encryption.md#which-key-a-value-gets) gets for an event',
+    on: 'That of the workflow for which the event is stored.',
+    off: '`mpreg.events`.',
+  },
+  rekeysContinuedRuns: {
+    since: '0.8',
+    subject:
+      'The encryption key of a run that [continues as a new one](encryption.md#retire-a-key)',
+    on: 'The run moves to the key that a new run would get.',
+    off: 'The run keeps its key, or stays unencrypted.',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

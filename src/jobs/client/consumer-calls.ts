@@ -12,6 +12,7 @@ import { consumerId, type ProgramName } from '../../core/wire/browser.ts'
 import type { QueueOperationName } from '../wire/browser.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import type { QueuedMessage } from './queued-message.ts'
+import { withheldHint } from './withheld-hint.ts'
 
 export interface ConsumerDeps {
   readonly env: Env
@@ -94,14 +95,18 @@ export class ConsumerCalls {
     const onError = this.#onError
     try {
       if (onError !== undefined) await onError(error, message)
-      else if (message !== undefined)
-        this.log.error(`consumer of queue ${this.queue} failed on ${message.messageId}`, error)
+      else if (message !== undefined) this.#logFailure(error, message)
       // Log only the error's message, because the stack of a remote error shows only this client,
       // and the next attempt may fail in the same way.
       else this.log.error(`consumer of queue ${this.queue}: ${loggedMessage(this.log, error)}`)
     } catch (other) {
       this.log.error('onError failed', other)
     }
+  }
+
+  #logFailure(error: unknown, { messageId }: QueuedMessage): void {
+    const hint = withheldHint(this.log, `queue dead-letters ${this.queue}`)
+    this.log.error(`consumer of queue ${this.queue} failed on ${messageId}${hint}`, error)
   }
 }
 

@@ -15,7 +15,7 @@ export interface EncryptionOptions {
   readonly current: string | null
   /**
    * The keys by their ids, or a function that finds one. The function returns undefined for a key
-   * that does not exist, and is asked again after a minute.
+   * that does not exist, and is asked again within a minute.
    */
   readonly keys:
     | Readonly<Record<string, EncryptionKey | undefined>>

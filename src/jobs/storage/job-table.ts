@@ -200,6 +200,8 @@ export const JOB_PARTS = {
   announcedHold: 'hold/ announced',
   /** For each queue that was merged into this one, the last copy of the job that it has sent. */
   merged: 'merged/',
+  /** Unlike the `ENCRYPTED_ONLY_HEADER` of the message, it outlasts the job's end. */
+  encryptedOnly: 'encrypted-only',
   /** Parts with this prefix are deleted when the job completes or is removed. */
   input: 'input/',
   /** The message that a blocked job will send, or that a retry sends again. */

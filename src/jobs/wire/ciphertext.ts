@@ -11,6 +11,12 @@ export const ENCRYPTED_HEADER = 'x-mpreg-encrypted'
 /** The id for which a message was encrypted, if the queue has since had to give it another. */
 export const FIRST_ID_HEADER = 'x-mpreg-first-id'
 
+/** Marks work that was sent while its queue required encryption. It is inside the ciphertext. */
+export const ENCRYPTED_ONLY_HEADER = 'x-mpreg-encrypted-only'
+
+/** Stands for the key in an error that concerns none. No key can have this id. */
+export const NO_KEY_ID = '(none)'
+
 /** Begins a JSON value that is a ciphertext. A parser ignores the tab. */
 export const ENCRYPTED_JSON = `\t"${CIPHERTEXT_START}`
 
@@ -20,7 +26,13 @@ export const ENCRYPTED_PART = `!${CIPHERTEXT_START}`
 /** The tag of `queue_nack` on a node that would not deliver a ciphertext as a value. */
 export const KNOWS_ENCRYPTION_TAG = 'knows-encryption'
 
-export type EncryptionFault = 'key_missing' | 'key_unavailable' | 'key_wrong' | 'value_changed'
+export type EncryptionFault =
+  | 'key_missing'
+  | 'key_unavailable'
+  | 'key_wrong'
+  | 'value_changed'
+  | 'key_required'
+  | 'value_plain'
 
 export const ENCRYPTION_REMEDIES: Readonly<Record<EncryptionFault, string>> = {
   key_missing:
@@ -28,6 +40,9 @@ export const ENCRYPTION_REMEDIES: Readonly<Record<EncryptionFault, string>> = {
   key_unavailable: 'Fix the function in the option encryption, or the service that it asks',
   key_wrong: 'Restore the secret that this id had, and give a new secret a new id',
   value_changed: 'Find out who has written to the storage, and restore or erase that data',
+  key_required: 'Give that process the option encryption, with a current key',
+  value_plain:
+    'Find out who has written to the storage, and restore or erase that data. To accept it, set requireEncryption to false',
 }
 
 /** Returns words that fit after the name of a process. */
@@ -39,6 +54,10 @@ export function encryptionFaultText(fault: EncryptionFault, keyId: string): stri
       return `could not get the encryption key '${keyId}'`
     case 'key_wrong':
       return `has the wrong secret for the encryption key '${keyId}'`
+    case 'key_required':
+      return 'has no current encryption key, which requireEncryption demands'
+    case 'value_plain':
+      return 'refuses an unencrypted value in a job that requires encryption'
     case 'value_changed':
       return `refuses a value that was changed or moved after it was encrypted with '${keyId}'`
   }
@@ -98,6 +117,8 @@ export function isKeyId(given: unknown): given is string {
  */
 export function readablePart(value: string): string {
   if (!value.startsWith(ENCRYPTED_PART)) return value
+  const keyId = keyIdIn(value.slice(1))
+  if (keyId === NO_KEY_ID) throw new EncryptionError('value_plain', keyId)
   const why = 'or has the wrong secret for it, or the stored value was changed'
-  throw new EncryptionError('key_missing', keyIdIn(value.slice(1)), why)
+  throw new EncryptionError('key_missing', keyId, why)
 }

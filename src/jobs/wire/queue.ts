@@ -91,6 +91,11 @@ export interface QueueConfig {
    * messages are meant to wait for a consumer. The doctor reports a missing consumer only after it.
    */
   readonly consumer_interval_seconds?: number | null | undefined
+  /**
+   * If true, a process without a current encryption key cannot add work to the queue, and the jobs
+   * that are sent from now on accept no unencrypted record.
+   */
+  readonly require_encryption?: boolean | undefined
   /** The triggers of a workflow, as JSON. `workflow()` sets this from its options. */
   readonly triggers?: string | null | undefined
 }

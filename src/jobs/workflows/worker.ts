@@ -9,6 +9,7 @@ import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../client/spare-receives.ts'
+import { withheldHint } from '../client/withheld-hint.ts'
 import type { StoredTrigger } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
 import type { TriggerOptions } from './event-api.ts'
@@ -201,8 +202,10 @@ export class Worker implements WorkflowWorker {
       (async () => onError(error, runId))().catch((other: unknown) =>
         log.error('onError failed', other),
       )
-    else if (runId !== undefined) log.error(`workflow ${workflow} failed on run ${runId}`, error)
-    else log.error(`workflow ${workflow}: ${loggedMessage(log, error)}`)
+    else if (runId !== undefined) {
+      const hint = withheldHint(log, `workflow show ${workflow} ${runId}`)
+      log.error(`workflow ${workflow} failed on run ${runId}${hint}`, error)
+    } else log.error(`workflow ${workflow}: ${loggedMessage(log, error)}`)
   }
 }
 

@@ -2,6 +2,7 @@
  * Opens the storage of a node, in SQLite or PostgreSQL, with the tables of all features. Start
  * reading at sqlite/storage.ts or postgres/storage.ts.
  */
+export type { KeyUse } from './key-use.ts'
 export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'
 /** @internal A node imports only the file of its own database. */
 export { openPostgresStorage } from './postgres/storage.ts'
@@ -16,6 +17,8 @@ export { openSqliteStorage, type SqliteOptions } from './sqlite/storage.ts'
 export const loadMaintenance = () => import('./sqlite/maintenance.ts')
 /** Loads the operations on a restored PostgreSQL database, which only the command line uses. */
 export const loadRestoredDatabase = () => import('./postgres/restored-database.ts')
+/** Loads the search for encryption keys in PostgreSQL, which only the command line uses. */
+export const loadKeyUses = () => import('./postgres/key-uses.ts')
 /** Loads the search for running replicas, which only the command line uses. */
 export const loadLiveReplicas = () => import('./postgres/live-replicas.ts')
 /**

@@ -382,6 +382,7 @@ export const topCommands: readonly TopCommand[] = [
       restore: 'mpreg storage restore monday.sqlite --force',
       compact: 'mpreg storage compact',
       repair: 'mpreg storage repair',
+      keys: 'mpreg storage keys k1 --from postgres://mpreg@localhost/shop',
       'prepare-copy': 'mpreg storage prepare-copy postgres://mpreg@localhost/staging',
       'raise-tokens': 'mpreg storage raise-tokens postgres://mpreg@localhost/shop',
     },

@@ -8,6 +8,7 @@ import { printable } from './output/lines.ts'
 import { CommandFailure, UsageError } from './output/outcome.ts'
 import { printTable } from './output/table.ts'
 import { declareRestoredDatabaseCommands } from './restored-database.ts'
+import { declareKeysCommand } from './storage-keys.ts'
 
 interface PlaceFlags {
   readonly from?: string
@@ -79,6 +80,7 @@ export function declareStorageCommands(storage: Command): void {
       console.log(`${megabytes(before)} before, ${megabytes(after)} now.`)
     })
 
+  declareKeysCommand(storage)
   declareRestoredDatabaseCommands(storage)
 }
 

@@ -34,6 +34,7 @@ const OWN_CLASSES = new Map<string, OwnClass>([
   ['WorkflowCrashError', { code: /^workflow_crashes$/ }],
   ['WorkflowDefinitionError', { code: /^invalid_workflow$/, advice: withoutQuotation }],
   ['WorkflowNotFoundError', { code: /^workflow_not_found$/ }],
+  ['WorkTimeLimitError', { code: /^work_time_limit$/ }],
 ])
 
 /** Returns the message without values, or undefined if the error is not one of these. */

@@ -21,6 +21,7 @@ import { digestOf } from '../registry/publication-key.ts'
 
 export interface WorkflowTrigger extends StoredTrigger {
   readonly workflow: string
+  readonly requiresEncryption?: true
 }
 
 /** What an event is to do to one workflow. It is decided at the send, so no deploy changes it. */

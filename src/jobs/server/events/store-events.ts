@@ -97,5 +97,5 @@ async function checkAll(queue: Queue, jobs: readonly EventJob[]): Promise<void> 
 }
 
 function loadKeys({ encryption }: Queue, jobs: readonly EventJob[]): Promise<unknown> {
-  return Promise.all(jobs.map(({ options }) => encryption.cipher.load(options)))
+  return Promise.all(jobs.map(({ options, payload }) => encryption.cipher.load(options, payload)))
 }

@@ -34,11 +34,15 @@ export class TriggerTable {
     if (this.#known?.text === text) return this.#known.triggers
     // Before a merge, two queues can have the same name.
     const all = new Map<string, WorkflowTrigger>()
-    for (const { name, triggers } of stored) {
+    for (const { name, requiresEncryption, triggers } of stored) {
       const workflow = workflowOfQueue(name)
       if (workflow === undefined) continue
       for (const one of readTriggers(triggers) ?? [])
-        all.set(`${one.event} ${workflow}`, { ...one, workflow })
+        all.set(`${one.event} ${workflow}`, {
+          ...one,
+          workflow,
+          ...(requiresEncryption && { requiresEncryption }),
+        })
     }
     this.#known = { text, triggers: Map.groupBy(all.values(), ({ event }) => event) }
     return this.#known.triggers

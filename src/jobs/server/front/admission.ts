@@ -14,7 +14,7 @@
  * still being stored, or on data that only the storage has. Such a send waits, and later sends wait
  * behind it, so a burst gets the same results as the same sends made one after another.
  */
-import { InOrder, isThenable, loggedError } from '../../../core/base/index.ts'
+import { isThenable, loggedError } from '../../../core/base/index.ts'
 import {
   errorLine,
   type QueueRefusal,
@@ -26,7 +26,8 @@ import { EncryptionError } from '../../wire/index.ts'
 import { andThen } from './and-then.ts'
 import { fingerprintOf } from './deduplication.ts'
 import { isEncrypted, withId } from './encryption/encrypted-content.ts'
-import { encryptSend } from './encryption/encrypted-sends.ts'
+import { encryptSend, linesOf } from './encryption/encrypted-sends.ts'
+import { OrderedLines } from './encryption/ordered-lines.ts'
 import type { Admitted, Intake, LookedUp, MaybePromise, OutgoingMessage, Send } from './intake.ts'
 import { isJob } from './jobs/job-store.ts'
 import { rawOf } from './message-format.ts'
@@ -56,7 +57,7 @@ export class Admission {
   readonly #intake: Intake
   /** The sends that could not be decided at once, oldest first. */
   readonly #waitingSends: WaitingSend[] = []
-  readonly #order = new InOrder()
+  readonly #order = new OrderedLines()
 
   constructor(state: QueueState, intake: Intake) {
     this.#state = state
@@ -96,8 +97,11 @@ export class Admission {
   }
 
   send(send: Send): Answer {
-    if (this.#state.cipher.keyring === undefined && !isEncrypted(send)) return this.#send(send)
-    return this.#order.pass(this.#encrypted(send), (ready) =>
+    const { cipher } = this.#state
+    if (!cipher.isInUse && !isEncrypted(send)) return this.#send(send)
+    const encrypted = this.#encrypted(send)
+    const lines = this.#order.isEmpty && !isThenable(encrypted) ? [] : linesOf(cipher, send)
+    return this.#order.pass(lines, encrypted, (ready) =>
       ready instanceof EncryptionError ? this.#refuseWithoutKey(send, ready) : this.#send(ready),
     )
   }
@@ -155,7 +159,7 @@ export class Admission {
     const sends = payloads.map((payload) => this.prepare({ topic: name, payload }))
     const allFit =
       !isClosed &&
-      this.#state.cipher.keyring === undefined &&
+      !this.#state.cipher.isInUse &&
       !config.enable_deduplication &&
       (config.max_size_per_key ?? null) === null &&
       this.#waitingSends.length === 0 &&

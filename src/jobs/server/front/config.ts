@@ -153,6 +153,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   unwind_cancelled_jobs: flag,
   report_cancelled_jobs: flag,
   consumer_interval_seconds: orNull(positiveSeconds),
+  require_encryption: flag,
   triggers: orNull({
     holds: (value) => readTriggers(value) !== undefined,
     wanted: 'the JSON text of valid triggers',
@@ -391,7 +392,12 @@ const NO_HEADERS: Readonly<Record<string, string>> = {}
 export function announcedConfig(config: QueueConfig): Readonly<Record<string, string>> {
   const options = Object.fromEntries(ANNOUNCED.map((option) => [option, String(config[option])]))
   const { triggers } = config
-  return { ...options, keys: announcedKeys(config), ...(triggers && { triggers }) }
+  return {
+    ...options,
+    keys: announcedKeys(config),
+    ...(triggers && { triggers }),
+    ...(config.require_encryption && { require_encryption: 'true' }),
+  }
 }
 
 /**

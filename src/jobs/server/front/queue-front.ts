@@ -39,25 +39,21 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
   readonly #admission: Admission
   readonly durably: DurableCalls
   readonly blocking: BlockingCalls | undefined
-  readonly operations: MessageOperations
   readonly erasure: ErasureStore
-  readonly jobs: Engine['jobs']
   readonly shared: Engine['shared']
   readonly moves: Engine['moves']
   readonly hasPast: boolean
   readonly encryption: QueueEncryption
 
   constructor(state: QueueState, given: Engine) {
-    this.encryption = new QueueEncryption(state.cipher, given)
+    this.encryption = new QueueEncryption(state, given)
     const engine = this.encryption.engine as Engine
     const { blocking, settlements } = engine
     const admission = new Admission(state, engine.intake)
     this.#state = state
     this.#engine = engine
     this.#admission = admission
-    this.operations = engine.operations
     this.erasure = engine.erasure
-    this.jobs = engine.jobs
     this.shared = engine.shared
     this.moves = engine.moves
     this.hasPast = engine.hasPast
@@ -87,6 +83,14 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   get config(): QueueConfig {
     return this.#state.config
+  }
+
+  get jobs(): Engine['jobs'] {
+    return this.encryption.engine.jobs
+  }
+
+  get operations(): MessageOperations {
+    return this.encryption.engine.operations
   }
 
   enqueue(message: OutgoingMessage): MaybePromise<QueueSendResult> {
@@ -135,10 +139,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   #readable(
     messages: ReceivedQueueMessage[],
-    { subscriberId }: ReceiveRequest,
+    { subscriberId, waitSeconds = 0 }: ReceiveRequest,
   ): MaybePromise<ReceivedQueueMessage[]> {
-    if (this.#state.cipher.keyring === undefined && !messages.some(isEncrypted)) return messages
-    return this.encryption.deliver(messages, subscriberId)
+    if (!this.#state.cipher.isInUse && !messages.some(isEncrypted)) return messages
+    return this.encryption.deliver(messages, subscriberId, { asksAgain: waitSeconds > 0 })
   }
 
   cancelReceive(subscriberId: string): number {

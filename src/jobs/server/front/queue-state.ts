@@ -83,7 +83,7 @@ export class QueueState {
     this.#defaults = defaultOptions(config)
     this.#storedDefaults = this.#defaults
     this.clusterIds = clusterId === undefined ? [] : [clusterId]
-    this.cipher = new QueueCipher(env, name, init.keyring)
+    this.cipher = new QueueCipher(env, name, init.keyring, this)
     this.tally = new QueueTally(env, name, init.observer)
     this.arrivals = new Arrivals(env.timers)
     this.sends = new IdempotentSends(env.timers)

@@ -52,6 +52,7 @@ export interface QueueCatalog {
 export interface QueueTriggers {
   readonly name: string
   readonly triggers: string
+  readonly requiresEncryption?: boolean | undefined
 }
 
 export interface FoundSchedule {

@@ -86,7 +86,10 @@ export class QueueRegistry {
   async triggers(): Promise<readonly QueueTriggers[]> {
     return (
       this.#catalog.triggers?.() ??
-      this.list().flatMap(({ config: { triggers }, name }) => (triggers ? { name, triggers } : []))
+      this.list().flatMap(
+        ({ config: { require_encryption: requiresEncryption, triggers }, name }) =>
+          triggers ? { name, triggers, requiresEncryption } : [],
+      )
     )
   }
 

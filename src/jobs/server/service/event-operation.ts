@@ -30,6 +30,7 @@ import {
   WORKFLOWS_PER_EVENT_MAX,
 } from '../../wire/index.ts'
 import { idOfEvent, jobsOfEvent } from '../events/event-jobs.ts'
+import { checkRequiredEncryption } from '../events/required-encryption.ts'
 import {
   EventRefusedError,
   type PlannedEvent,
@@ -74,11 +75,13 @@ export function eventOperation(
     call: Call,
     { prepares }: { readonly prepares: boolean },
   ): Promise<EventsAnswer> {
-    const planned = plan(access, await table.read(), events, call)
+    const triggers = await table.read()
+    const planned = plan(access, triggers, events, call)
     const { shared } = queue
     const answer = (areNew: readonly boolean[]) =>
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
     try {
+      checkRequiredEncryption(queue, triggers, events)
       if (!prepares) return { events: answer(await storeEvents(queue, planned)) }
       const row = shared ? await prepareEvents(queue, shared, planned) : null
       return { events: answer([]), queue_id: shared?.id ?? null, row }

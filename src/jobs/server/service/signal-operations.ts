@@ -55,9 +55,8 @@ export function signalOperations(
         checkPlaces(queue.name, id, {})
         const { cipher, keys } = queue.encryption
         const plain = { name: name.toWellFormed(), value: checkedSignal(input) }
-        const signal = cipher.keyring
-          ? await keys.encrypt({ id }, plain, (job) => job.signal(plain))
-          : plain
+        const keyId = cipher.isInUse ? keys.forSignal(id, await queue.jobs.stored(id)) : undefined
+        const signal = await keys.encryptWith(keyId, id, plain, (job) => job.signal(plain))
         const row = encodeJson({
           id,
           key: JOB_PARTS.signalKey + (input.signal_id ?? jobs.newId()),

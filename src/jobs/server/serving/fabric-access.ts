@@ -121,7 +121,11 @@ export class FabricAccess extends QueueAccess {
     const others = this.#otherQueues().flatMap(({ entry: { metadata, queue_name: name } }) =>
       typeof metadata.triggers !== 'string' || (isReplica && metadata.shared_id !== undefined)
         ? []
-        : { name, triggers: metadata.triggers },
+        : {
+            name,
+            triggers: metadata.triggers,
+            requiresEncryption: metadata.require_encryption === 'true',
+          },
     )
     return [...others, ...(await super.triggers())]
   }

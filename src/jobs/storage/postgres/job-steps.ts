@@ -18,6 +18,7 @@ import {
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { DEADLINE, IS_START, isClaimed } from './functions/fragments.ts'
+import { JobRewrites } from './job-rewrites.ts'
 import type { PostgresJobSignals } from './job-signals.ts'
 import { timeAt } from './job-statements.ts'
 import { deliverSignals } from './pending-starts.ts'
@@ -229,6 +230,7 @@ const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
 
 export class PostgresJobSteps {
+  readonly rewrites: JobRewrites
   readonly #query: Query
   readonly #cursors: Cursors
   readonly #signals: PostgresJobSignals
@@ -290,6 +292,7 @@ export class PostgresJobSteps {
 
   constructor(query: Query, cursors: Cursors, signals: PostgresJobSignals) {
     this.#query = query
+    this.rewrites = new JobRewrites(query)
     this.#cursors = cursors
     this.#signals = signals
   }

@@ -146,7 +146,7 @@ export class PostgresQueueTables {
     return rows.map(({ name }) => name)
   }
 
-  triggers(): Promise<readonly { readonly name: string; readonly triggers: string }[]> {
+  triggers(): ReturnType<typeof queues.listTriggers> {
     return queues.listTriggers(this.#query, { cluster: this.#deps.cluster })
   }
 

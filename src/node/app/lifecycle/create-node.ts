@@ -269,7 +269,7 @@ async function assemble(
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
       program: network === undefined ? ownProgram().program : undefined,
       contract,
-      keyring: createKeyring(env, deps.encryption),
+      keyring: createKeyring(env, deps.encryption, settings.defaults),
       users: deps.users,
       supervised,
     }),

@@ -18,6 +18,8 @@ import {
 import { checkFormat } from '../../../core/storage/sqlite/format.ts'
 import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
 import { walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
+import type { KeyUse } from '../key-use.ts'
+import { keyUsesIn } from './key-uses.ts'
 import { hasNotedDamage, repairDatabase, repairedText } from './repair.ts'
 import { placeRestored, restoredCopy } from './restored.ts'
 
@@ -73,6 +75,14 @@ export function inspectDatabase(path: string) {
     /** The journal files next to the database, which hold additional logs. */
     journals: journalsOf(path).map(inspectJournal),
   }))
+}
+
+/** @throws {StorageError} If the database cannot be read. */
+export function keyUsesOfDatabase(path: string): KeyUse[] {
+  return reading(path, (db) => {
+    checkFormat(db, path)
+    return keyUsesIn(db)
+  })
 }
 
 function diskReport(folder: string) {

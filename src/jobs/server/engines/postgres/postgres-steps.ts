@@ -9,7 +9,15 @@ import type {
 import { DUE_SOON_MS } from '../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../wire/index.ts'
 import { isJobWait } from '../../front/jobs/run-waits.ts'
-import type { Appended, StepClaim, StepStore } from '../../front/jobs/step-store.ts'
+import {
+  type Appended,
+  type MessageContent,
+  type Rewritten,
+  type StepClaim,
+  type StepStore,
+  withContent,
+} from '../../front/jobs/step-store.ts'
+import { messageIn, storedText } from '../../front/message-format.ts'
 import type { QueueState } from '../../front/queue-state.ts'
 
 /** What {@link PostgresSteps} needs from its queue. */
@@ -87,7 +95,22 @@ export class PostgresSteps implements StepStore {
     return this.#store.append({ ...claim, queue: this.#queue.number, place, records, parts })
   }
 
-  async restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {
+  rewrite(claim: StepClaim, { parts = [], progress = new Map() }: Rewritten): Promise<void> {
+    return this.#store.rewrites.values({ ...claim, queue: this.#queue.number }, parts, progress)
+  }
+
+  async restart(
+    claim: StepClaim,
+    records: string,
+    dropped: readonly number[],
+    content?: MessageContent,
+  ): Promise<boolean> {
+    const { storedDefaults } = this.#state
+    // After a crash between the two writes, the run replays its old history, and restarts again.
+    if (content !== undefined)
+      await this.#store.rewrites.body({ ...claim, queue: this.#queue.number }, (body) =>
+        storedText(withContent(messageIn(body, storedDefaults), content), storedDefaults),
+      )
     const ms = await this.#store.restart({ ...claim, queue: this.#queue.number, records, dropped })
     if (ms !== null && claim.token !== undefined) this.#queue.suspended(claim, ms)
     return ms !== null

@@ -1,31 +1,40 @@
 /**
- * Wraps an engine for a process that has keys. It covers everything but sends and deliveries, which
- * a process without keys must check too. Merges move ciphertexts as they are.
+ * Wraps an engine for a process that has keys, or for a queue that requires them. It covers
+ * everything but sends and deliveries, which every process must check.
  */
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { MessageOperations } from '../message-operations.ts'
 import type { BlockingEngine, QueueEngine, Settlements } from '../queue-engine.ts'
+import type { QueueState } from '../queue-state.ts'
 import type { Rejection } from '../stored-message.ts'
-import { ciphertextOf, decryptContent, encryptContent, isEncrypted } from './encrypted-content.ts'
+import {
+  asNewWork,
+  ciphertextOf,
+  decryptContent,
+  encryptContent,
+  isEncrypted,
+} from './encrypted-content.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
-import { OrderByJob } from './order-by-job.ts'
+import { OrderedLines } from './ordered-lines.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+import type { Unwrapped } from './readable.ts'
 
 export function encryptedEngine(
   engine: QueueEngine,
-  cipher: QueueCipher,
+  state: QueueState,
   keys: JobKeys,
 ): QueueEngine {
-  return overriding(engine, {
-    jobs: encryptedJobs(engine.jobs, cipher, keys),
+  const { cipher } = state
+  return overriding<QueueEngine, Unwrapped['engine']>(engine, {
+    jobs: encryptedJobs(engine.jobs, state, keys),
     settlements: encryptedSettlements(engine.settlements, keys),
     operations: encryptedOperations(engine.operations, cipher),
-    ...(engine.blocking && { blocking: encryptedBlocking(engine.blocking, cipher) }),
+    blocking: engine.blocking && encryptedBlocking(engine.blocking, cipher),
     deadLetters: (...limits) => decryptAll(cipher, engine.deadLetters(...limits), decryptLetter),
     peek: async (...limits) => decryptAll(cipher, engine.peek(...limits), decryptMessage),
     progress: () =>
@@ -37,7 +46,7 @@ export function encryptedEngine(
 }
 
 function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
-  const order = new OrderByJob()
+  const order = new OrderedLines()
   return {
     acknowledge: (id, consumer, attempt, token) =>
       inner.acknowledge(id, consumer, attempt, storedToken(token)),
@@ -55,7 +64,7 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
     },
     noteProgress: (id, consumer, text, attempt, token) =>
       order.pass(
-        id,
+        [id],
         keys.encryptOrGiveBack({ id, consumer, attempt, token }, text, (job) =>
           job.text('progress', text),
         ),
@@ -67,7 +76,7 @@ function encryptedSettlements(inner: Settlements, keys: JobKeys): Settlements {
 }
 
 function encryptedBlocking(inner: BlockingEngine, cipher: QueueCipher): BlockingEngine {
-  return overriding(inner, {
+  return overriding<BlockingEngine, Unwrapped['blocking']>(inner, {
     reject(id, consumer, given) {
       const keyId = cipher.recall(id)
       const job = keyId === undefined ? undefined : new JobEncrypter(cipher, keyId, id)
@@ -79,7 +88,7 @@ function encryptedBlocking(inner: BlockingEngine, cipher: QueueCipher): Blocking
 }
 
 function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): MessageOperations {
-  return overriding(inner, {
+  return overriding<MessageOperations, Unwrapped['operations']>(inner, {
     letters: async () =>
       decryptAll(cipher, inner.letters(), (_, note) => ({
         ...note,
@@ -96,7 +105,9 @@ function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): Mes
       if (isEncrypted(sent)) throw cipher.refusal(id, ciphertextOf(sent))
       const keyId = cipher.choose(options)
       if (keyId === undefined) return inner.addLetter(sent, death)
-      const message = await cipher.withKeys(() => encryptContent(cipher, keyId, id, sent))
+      const message = await cipher.withKeys(() =>
+        encryptContent(cipher, keyId, id, asNewWork(cipher, sent)),
+      )
       const detail = death.detail && cipher.encryptError(keyId, id, death.detail)
       return inner.addLetter(message, { ...death, detail })
     },

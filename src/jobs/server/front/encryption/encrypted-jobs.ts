@@ -1,6 +1,6 @@
 /**
  * Wraps the jobs of an engine, so that the engine gets only ciphertexts, and the rest of the node
- * gets only values. **A new method of `JobStore` that takes or returns a value needs a case here.**
+ * gets only values. Each method needs a case here, unless readable.ts lists it.
  */
 import { isThenable } from '../../../../core/base/index.ts'
 import { RawJson } from '../../../../core/wire/index.ts'
@@ -17,27 +17,43 @@ import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
 import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
-import { decryptContent, encryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
-import { ciphertextInJson, decryptPart, holdsValue, JobEncrypter } from './encrypted-parts.ts'
-import { type JobKeys, tokenWithKey, withStoredToken } from './job-keys.ts'
-import { OrderByJob } from './order-by-job.ts'
-import { overriding } from './overriding.ts'
+import type { QueueState } from '../queue-state.ts'
+import {
+  asNewWork,
+  decryptContent,
+  encryptContent,
+  isEncrypted,
+  keyIdOf,
+} from './encrypted-content.ts'
+import { ciphertextInJson, decryptPart, JobEncrypter, needsNoKey } from './encrypted-parts.ts'
+import { type JobKeys, storedToken, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { OrderedLines } from './ordered-lines.ts'
+import { overriding, type Wrappers } from './overriding.ts'
+import { PlainRecords } from './plain-records.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+import { isReadablePart, type Unwrapped } from './readable.ts'
+import { rekeyRun } from './rekey-run.ts'
 
-export function encryptedJobs(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): JobStore {
-  return overriding(jobs, {
+type Read = 'blockedJob' | 'parts' | 'recentlyEnded' | 'reports' | 'scan' | 'stored' | 'watch'
+type Reads = Pick<Wrappers<JobStore, never>, Read>
+type Writes = Wrappers<JobStore, Unwrapped['jobs'] | Read | 'signals' | 'steps'>
+
+export function encryptedJobs(jobs: JobStore, state: QueueState, keys: JobKeys): JobStore {
+  const { cipher } = state
+  return overriding<JobStore, Unwrapped['jobs']>(jobs, {
     ...reads(jobs, cipher),
     ...writes(jobs, cipher, keys),
-    steps: encryptedSteps(jobs, cipher, keys),
+    steps: encryptedSteps(jobs, state, keys),
     signals: encryptedSignals(jobs, cipher, keys),
   })
 }
 
-function reads(jobs: JobStore, cipher: QueueCipher): Partial<JobStore> {
+function reads(jobs: JobStore, cipher: QueueCipher): Reads {
+  const plain = new PlainRecords(cipher, jobs)
   const decryptAll = (reports: JobReport[]) =>
     cipher.withKeys(() => reports.map((report) => decryptReport(cipher, report)))
   return {
-    reports: async (ids) => decryptAll(await jobs.reports(ids)),
+    reports: async (ids) => decryptAll(await plain.checkReports(await jobs.reports(ids))),
     recentlyEnded(ids) {
       const ended = jobs.recentlyEnded?.(ids)
       const reports = ended && decryptAll(ended)
@@ -60,7 +76,7 @@ function reads(jobs: JobStore, cipher: QueueCipher): Partial<JobStore> {
       return job && cipher.withKeys(() => decryptJob(cipher, job))
     },
     async parts(id, ...range) {
-      const parts = await jobs.parts(id, ...range)
+      const parts = await plain.checkParts(id, await jobs.parts(id, ...range))
       return cipher.withKeys(() =>
         parts.map(({ name, value }) => ({ name, value: decryptPart(cipher, id, name, value) })),
       )
@@ -68,7 +84,7 @@ function reads(jobs: JobStore, cipher: QueueCipher): Partial<JobStore> {
   }
 }
 
-function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<JobStore> {
+function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Writes {
   const completion = (given: JobCompletion) =>
     keys.encryptOrGiveBack(given, given, (job) => ({
       ...withStoredToken(given),
@@ -94,8 +110,12 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
     failBlocked: async (id, error, cause) =>
       jobs.failBlocked(id, await keys.encrypt({ id }, error, (job) => job.error(error)), cause),
     async block(id, given, history) {
-      const [job, parts = []] = await encryptNew(cipher, keys, id, given, (encrypter) =>
-        history?.parts.map((part) => encrypter?.part(part) ?? part),
+      const [job, parts = []] = await encryptNew(
+        cipher,
+        keys,
+        id,
+        asNewWork(cipher, given),
+        (encrypter) => history?.parts.map((part) => encrypter?.part(part) ?? part),
       )
       return jobs.block(id, job, history && { ...history, parts })
     },
@@ -104,7 +124,8 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
       // An open run keeps its message, and therefore its key.
       const keyId =
         seen.endedMs === undefined ? await keys.lookUp(id) : cipher.choose(given.options)
-      const job = await cipher.withKeys(() => encryptContent(cipher, keyId, id, given))
+      const next = await asSuccessor(jobs, cipher, id, given)
+      const job = await cipher.withKeys(() => encryptContent(cipher, keyId, id, next))
       const parts = await keys.encryptWith(keyId, id, history.parts, encrypt)
       return jobs.rewind(id, seen, { ...history, parts }, job)
     },
@@ -116,7 +137,8 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
     async addParts(parts, claim) {
       // A reader adds the last mark of an output, when the job may no longer name its key.
       const isPlain = (part: (typeof parts)[number]) =>
-        !holdsValue(part) || (claim === undefined && part.name.startsWith(JOB_PARTS.outputMark))
+        isReadablePart(part.name) ||
+        (claim === undefined && part.name.startsWith(JOB_PARTS.outputMark))
       if (parts.every(isPlain)) return jobs.addParts(parts, withStoredToken(claim))
       const groups = [...Map.groupBy(parts, ({ id }) => id)].map(async ([id, own]) => {
         const encrypt = (job: JobEncrypter) => own.map((part) => job.part(part))
@@ -128,16 +150,19 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Partial<Job
   }
 }
 
-function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): StepStore {
+function encryptedSteps(jobs: JobStore, state: QueueState, keys: JobKeys): StepStore {
+  const { cipher } = state
+  const plain = new PlainRecords(cipher, jobs)
   const { steps } = jobs
   /** The engines recognise a repeated write by its text, which differs with each encryption. */
   async function storedAs(id: string, name: string, records: string): Promise<string | undefined> {
     const [part] = await jobs.parts(id, name, '')
     return part && decryptPart(cipher, id, name, part.value) === records ? part.value : undefined
   }
-  return overriding(steps, {
+  return overriding<StepStore, Unwrapped['steps']>(steps, {
     async history(id, stepPlace, signalPlace, claim) {
-      const page = await steps.history(id, stepPlace, signalPlace, withStoredToken(claim))
+      const stored = await steps.history(id, stepPlace, signalPlace, withStoredToken(claim))
+      const page = await plain.checkHistory(id, stored)
       return cipher.withKeys(() => ({
         ...page,
         steps: page.steps.map((text, at) =>
@@ -162,10 +187,14 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
     },
     async restart(claim, records, dropped) {
       const name = numberedPart(JOB_PARTS.step, 0)
-      const text = await keys.encryptOrGiveBack(claim, records, (job) => job.list(name, records))
+      const rekeyed = await rekeyRun(state, jobs, claim)
+      const token = rekeyed ? tokenWithKey(storedToken(claim.token), rekeyed.keyId) : claim.token
+      const text = await keys.encryptOrGiveBack({ ...claim, token }, records, (job) =>
+        job.list(name, records),
+      )
       if (text === undefined) return false
       const earlier = claim.token ? undefined : await storedAs(claim.id, name, records)
-      return steps.restart(withStoredToken(claim), earlier ?? text, dropped)
+      return steps.restart(withStoredToken(claim), earlier ?? text, dropped, rekeyed?.content)
     },
     suspend: (claim, ...others) => steps.suspend(withStoredToken(claim), ...others),
   })
@@ -173,7 +202,7 @@ function encryptedSteps(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Ste
 
 function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): SignalStore {
   const { signals } = jobs
-  const order = new OrderByJob()
+  const order = new OrderedLines()
   /** If no job can take the signal, the engine is not asked: a new run may have another key. */
   async function prepare(
     id: string,
@@ -187,26 +216,39 @@ function encryptedSignals(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): S
       job = await jobs.stored(id)
     }
     if (job === undefined) return { outcome: 'refused', state: 'unknown' }
-    if (!needsNoInput(job))
-      return keys.encryptWith(keys.of(id, job), id, signal, (encrypter) => encrypter.signal(signal))
+    if (!needsNoInput(job)) {
+      const keyId = needsNoKey(signal) ? keys.of(id, job) : keys.forSignal(id, job)
+      return keys.encryptWith(keyId, id, signal, (encrypter) => encrypter.signal(signal))
+    }
     const name = JOB_PARTS.signalKey + signal.key
     const [known] = await jobs.partSizes(id, name)
     return { outcome: known?.name === name ? 'repeated' : 'refused', state: job.state as JobState }
   }
-  return overriding(signals, {
+  return overriding<SignalStore, Unwrapped['signals']>(signals, {
     add: async (id, signal, ...others) =>
-      order.pass(id, prepare(id, signal, others[0]), (ready) =>
+      order.pass([id], prepare(id, signal, others[0]), (ready) =>
         'outcome' in ready ? ready : signals.add(id, ready, ...others),
       ),
     close: (claim, seen) => signals.close(withStoredToken(claim), seen),
     async start(id, given, signal, ended) {
-      const [job, { inherited, own }] = await encryptNew(cipher, keys, id, given, (encrypter) => ({
+      const next = ended ? await asSuccessor(jobs, cipher, id, given) : asNewWork(cipher, given)
+      const [job, { inherited, own }] = await encryptNew(cipher, keys, id, next, (encrypter) => ({
         own: encrypter?.signal(signal) ?? signal,
         inherited: ended?.signals.map((text) => encrypter?.signalRecord(text) ?? text) ?? [],
       }))
       return signals.start(id, job, own, ended && { ...ended, signals: inherited })
     },
   })
+}
+
+/** Like `asNewWork`, for a run that takes the place of another. */
+async function asSuccessor(
+  jobs: JobStore,
+  cipher: QueueCipher,
+  id: string,
+  job: BlockedJob,
+): Promise<BlockedJob> {
+  return (await new PlainRecords(cipher, jobs).hasPlainAnswers(id)) ? job : asNewWork(cipher, job)
 }
 
 /** Chooses the key of a job that begins without a message, and encrypts what it begins with. */
@@ -219,7 +261,7 @@ async function encryptNew<T>(
 ): Promise<[BlockedJob, T]> {
   // A relay holds an outcome for its run, and so shares that run's key.
   const run = id.startsWith(JOB_RELAY_PREFIX) ? job.options.headers?.[JOB_RELAY_HEADER] : undefined
-  const keyId = run === undefined ? cipher.choose(job.options) : await keys.lookUp(run)
+  const keyId = run === undefined ? cipher.choose(job.options, job.payload) : await keys.lookUp(run)
   cipher.remember(id, keyId)
   return cipher.withKeys(() => [
     encryptContent(cipher, keyId, id, job),

@@ -17,34 +17,21 @@ import {
 } from '../../../wire/index.ts'
 import type { AttemptError } from '../jobs/job-parts.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+import { isReadablePart, readableMembers } from './readable.ts'
 
-/**
- * The marks of output hold no value. They are encrypted because every reader begins with them, so
- * a node without the key cannot serve the live chunks either.
- */
-const WITH_VALUES = [
-  JOB_PARTS.answer,
-  JOB_PARTS.checkpoint,
-  JOB_PARTS.dependency,
-  JOB_PARTS.inheritedError,
-  JOB_PARTS.outputChunks,
-  JOB_PARTS.outputMark,
-]
 const LIST_MEMBER = ',"encrypted":'
 const VALUE_MEMBER = ',"value":'
 const HIDDEN = '(encrypted)'
 
-export function holdsValue({ name }: JobPart): boolean {
-  return WITH_VALUES.some((prefix) => name.startsWith(prefix))
-}
+type Encrypting = Pick<QueueCipher, 'encrypt' | 'encryptError'>
 
 /** Encrypts the values of one job. */
 export class JobEncrypter {
-  readonly #cipher: QueueCipher
+  readonly #cipher: Encrypting
   readonly #keyId: string
   readonly #id: string
 
-  constructor(cipher: QueueCipher, keyId: string, id: string) {
+  constructor(cipher: Encrypting, keyId: string, id: string) {
     this.#cipher = cipher
     this.#keyId = keyId
     this.#id = id
@@ -70,7 +57,12 @@ export class JobEncrypter {
     const { name, value } = part
     if (name.startsWith(JOB_PARTS.step)) return { ...part, value: this.list(name, value) }
     if (name.startsWith(JOB_PARTS.signal)) return { ...part, value: this.signalRecord(value) }
-    return holdsValue(part) ? { ...part, value: `!${this.text(name, value)}` } : part
+    if (name === JOB_PARTS.error) {
+      const attempt = JSON.parse(value) as AttemptError
+      if ('encrypted' in attempt.error) return part
+      return { ...part, value: JSON.stringify({ ...attempt, error: this.thrown(attempt.error) }) }
+    }
+    return isReadablePart(name) ? part : { ...part, value: `!${this.text(name, value)}` }
   }
 
   /** The records stay readable without their values. The last one carries the whole list. */
@@ -131,16 +123,21 @@ export function ciphertextInJson(text: string): string {
   return text.slice(start, text.indexOf('"', start))
 }
 
-function isEncryptedList(text: string): boolean {
+/** The node itself sends these two. A cancellation must work without a key. */
+export function needsNoKey({ name }: { readonly name: string }): boolean {
+  return name === CANCEL_SIGNAL || name === LENDERS_SIGNAL
+}
+
+export function isEncryptedList(text: string): boolean {
   return text.endsWith('"}]') && text.includes(LIST_MEMBER + ENCRYPTED_JSON)
 }
 
-function isEncryptedSignal(text: string): boolean {
+export function isEncryptedSignal(text: string): boolean {
   return text.startsWith(ENCRYPTED_JSON, text.indexOf(VALUE_MEMBER) + VALUE_MEMBER.length)
 }
 
 function decryptSignal(cipher: QueueCipher, id: string, text: string): string {
-  if (text.startsWith(`{"name":"${CANCEL_SIGNAL}"`)) {
+  if (text.startsWith(`{"name":"${CANCEL_SIGNAL}"`) && !isEncryptedSignal(text)) {
     const record = JSON.parse(text) as SignalRecord & { readonly value: CancelRequest }
     const reason = cipher.decryptText(id, 'error', record.value.reason)
     return JSON.stringify({ ...record, value: { ...record.value, reason } })
@@ -163,14 +160,12 @@ function hiddenError({ name }: StoredError): StoredError {
   return { name, message: HIDDEN }
 }
 
-function withoutValues(record: StepRecord): StepRecord {
+function withoutValues(record: StepRecord): object {
   const { error, note, origin, result } = record
   return {
-    ...record,
-    attributes: undefined,
+    ...readableMembers('record', record),
     error: error && hiddenError(error),
-    input: undefined,
-    origin: origin && { ...origin, input: undefined },
+    origin: origin && readableMembers('origin', origin),
     result: result === undefined || note !== undefined ? undefined : HIDDEN,
   }
 }

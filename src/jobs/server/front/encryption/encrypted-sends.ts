@@ -3,6 +3,7 @@ import { EncryptionError } from '../../../wire/index.ts'
 import type { Send } from '../intake.ts'
 import type { QueueState } from '../queue-state.ts'
 import {
+  asNewWork,
   type Content,
   ciphertextOf,
   decryptContent,
@@ -30,13 +31,30 @@ function encrypted<T extends Sent>({ cipher, env }: QueueState, given: T): T {
   if (given.isRelease && isEncrypted(given)) return given
   const send = isEncrypted(given) ? decryptTick(cipher, given) : given
   if (send.guarantee === 'fire_and_forget') return send
-  const keyId = send.isRelease ? keyIdOf(send) : cipher.choose(send.options)
+  const keyId = send.isRelease ? keyIdOf(send) : cipher.choose(send.options, send.payload)
   if (keyId === undefined) return send
   const { fingerprint, id = env.random.ulid() } = send
   return {
-    ...encryptContent(cipher, keyId, id, send),
+    ...encryptContent(cipher, keyId, id, send.isRelease ? send : asNewWork(cipher, send)),
     id,
     fingerprint: fingerprint && cipher.key(keyId).digest(fingerprint),
+  }
+}
+
+/** Names the lines in which a send keeps its place while keys are being looked up. */
+export function linesOf(cipher: QueueCipher, send: Send): string[] {
+  if (!cipher.passesLookups) return ['queue']
+  const { order_key, replace_key } = send.options
+  const lines = { key: expectedKeyOf(cipher, send), id: send.id, order_key, replace_key }
+  return Object.entries(lines).flatMap((line) => (line[1] === undefined ? [] : line.join(' ')))
+}
+
+function expectedKeyOf(cipher: QueueCipher, send: Send): string | undefined {
+  try {
+    return keyIdOf(send) ?? cipher.choose(send.options, send.payload)
+  } catch {
+    // The send is refused with this error.
+    return undefined
   }
 }
 

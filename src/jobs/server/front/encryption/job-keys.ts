@@ -1,6 +1,7 @@
 /**
  * Finds the key with which a write of a job is encrypted. A job keeps the key that it got when it
  * was sent, and a job that was sent unencrypted stays so, because an older worker may have it.
+ * rekey-run.ts has the one exception.
  *
  * The token of a delivery names that key, so the writes of a worker need no lookup. A node without
  * encryption does not recognise such a token. It therefore stores nothing for the worker, and tells
@@ -8,7 +9,7 @@
  */
 
 import { CONSUMER_STOPPED } from '../../../../core/wire/index.ts'
-import { EncryptionError } from '../../../wire/index.ts'
+import { EncryptionError, EVENTS_QUEUE } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { StoredJob } from '../jobs/job-store.ts'
@@ -28,6 +29,10 @@ export interface Delivered {
 
 export function tokenWithKey<T extends string | undefined>(token: T, keyId: string | undefined): T {
   return token === undefined || keyId === undefined ? token : (`${token}${SEPARATOR}${keyId}` as T)
+}
+
+export function keyIdInToken(token: string): string | undefined {
+  return token.split(SEPARATOR)[1]
 }
 
 /** Returns the token as the engine knows it. */
@@ -57,7 +62,7 @@ export class JobKeys {
     plain: T,
     encrypt: (job: JobEncrypter) => T,
   ): MaybePromise<T> {
-    const key = token === undefined ? this.lookUp(id) : token.split(SEPARATOR)[1]
+    const key = token === undefined ? this.lookUp(id) : keyIdInToken(token)
     return andThen(key, (keyId) => this.encryptWith(keyId, id, plain, encrypt))
   }
 
@@ -92,17 +97,33 @@ export class JobKeys {
   }
 
   /** Ends a delivery without counting it, so that the work waits for a process that has its key. */
-  async giveBack({ attempt, consumer, id, token }: Delivered, why: EncryptionError): Promise<void> {
+  giveBack(delivered: Delivered, why: EncryptionError): Promise<void> {
+    return this.postpone(delivered, this.#cipher.faults.retrySeconds(why))
+  }
+
+  async postpone({ attempt, consumer, id, token }: Delivered, seconds: number): Promise<void> {
     await this.#engine.settlements.reject(id, consumer, {
       attempt,
       token: storedToken(token),
       detail: CONSUMER_STOPPED,
-      unreadSeconds: this.#cipher.faults.retrySeconds(why),
+      unreadSeconds: seconds,
     })
   }
 
   async lookUp(id: string): Promise<string | undefined> {
     return this.of(id, await this.#engine.jobs.stored(id))
+  }
+
+  /**
+   * A signal has the key of its job. If that has none, the signal is still encrypted where the
+   * queue requires it, and where it is an event for a debounce or a batch.
+   * @throws {EncryptionError}
+   */
+  forSignal(id: string, job: StoredJob | undefined): string | undefined {
+    const cipher = this.#cipher
+    const own = this.of(id, job)
+    if (!cipher.isRequired && cipher.queue !== EVENTS_QUEUE) return own
+    return own ?? cipher.choose(job?.message?.options ?? {}, job?.message?.payload)
   }
 
   of(id: string, job: StoredJob | undefined): string | undefined {

@@ -15,6 +15,7 @@ export interface KeyFault {
 const RETRY_SECONDS = { min: 1, max: 30 }
 /** It spans several tries, because other replicas make some of them. */
 const KEPT_SECONDS = 3 * RETRY_SECONDS.max
+const LATE_SECONDS = 0.5
 const FAULTS_MAX = 100
 /** Processes without keys are expected for this long, during the deploy that brings the keys. */
 const DEPLOY_SECONDS = 600
@@ -46,9 +47,15 @@ export class KeyFaults {
    * Returns when to offer work again. That is soon at first, since another process may have the
    * key.
    */
-  retrySeconds({ keyId }: EncryptionError): number {
+  retrySeconds({ keyId }: Pick<EncryptionError, 'keyId'>): number {
     const lasted = this.#env.clock.wall() - (this.#faults.get(keyId)?.fault.since ?? 0)
     return Math.min(RETRY_SECONDS.max, RETRY_SECONDS.min + Math.max(0, lasted) / 10)
+  }
+
+  /** Like {@link retrySeconds}, for a key whose lookup may still succeed. */
+  lateSeconds(keyId: string): number {
+    const hasFailed = this.list().some(({ key }) => key === keyId)
+    return hasFailed ? this.retrySeconds({ keyId }) : LATE_SECONDS
   }
 
   /** Notes work that was sent without encryption, although this process encrypts. */

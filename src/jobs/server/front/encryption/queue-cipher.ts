@@ -6,12 +6,21 @@
 
 import type { Env } from '../../../../core/base/index.ts'
 import { strictErrorText } from '../../../../core/telemetry/index.ts'
-import { ciphertextIn, ERROR_TEXT_MAX, type StoredError } from '../../../../core/wire/index.ts'
+import {
+  ciphertextIn,
+  ERROR_TEXT_MAX,
+  type RawJson,
+  type StoredError,
+  workflowQueue,
+} from '../../../../core/wire/index.ts'
 import type { DataKey, Keyring } from '../../../encryption/index.ts'
 import {
   EncryptionError,
+  EVENTS_QUEUE,
   isKeyId,
   keyIdIn,
+  NO_KEY_ID,
+  type QueueConfig,
   type QueueSendOptions,
   tagsIn,
 } from '../../../wire/index.ts'
@@ -21,10 +30,15 @@ import { KeyFaults } from './key-faults.ts'
 
 const REMEMBERED_MAX = 10_000
 
+interface Configured {
+  readonly config: QueueConfig
+}
+
 export class QueueCipher {
   readonly keyring: Keyring | undefined
   readonly faults: KeyFaults
   readonly queue: string
+  readonly #state: Configured | undefined
   /** The keys of work that cannot be looked up: plain messages, and runs in open transactions. */
   #recentKeys = new Map<string, string>()
   /** The previous generation of those keys. Some of that work is still going on. */
@@ -32,29 +46,61 @@ export class QueueCipher {
   /** The lookups that the present call of {@link withKeys} has begun. */
   #lookups: Set<Promise<void>> | undefined
 
-  constructor(env: Pick<Env, 'clock' | 'log'>, queue: string, keyring: Keyring | undefined) {
+  constructor(
+    env: Pick<Env, 'clock' | 'log'>,
+    queue: string,
+    keyring: Keyring | undefined,
+    state?: Configured,
+  ) {
+    this.#state = state
     this.keyring = keyring
     this.faults = new KeyFaults(env, queue)
     this.queue = queue
   }
 
+  get isRequired(): boolean {
+    return this.#state?.config.require_encryption === true
+  }
+
+  /** Whether new values must pass this cipher, which then encrypts or refuses them. */
+  get isInUse(): boolean {
+    return this.keyring !== undefined || this.isRequired
+  }
+
+  /** Whether work may pass other work whose key is being looked up. Events have no other order. */
+  get passesLookups(): boolean {
+    return this.queue === EVENTS_QUEUE || this.keyring?.flags.passesSlowKeyLookups === true
+  }
+
   /**
    * Returns the id of the key for new work, or undefined if it is not encrypted.
+   * @param payload That of an event or of a collector names its workflow.
    * @throws {EncryptionError}
    */
-  choose(options: QueueSendOptions): string | undefined {
-    return this.keyring?.choose(
-      this.queue,
+  choose(options: QueueSendOptions, payload?: RawJson | string): string | undefined {
+    const keyId = this.keyring?.choose(
+      this.#queueFor(this.keyring, payload),
       tagsIn(withTagsHeader(this.queue, options).headers ?? undefined),
     )
+    if (keyId === undefined && this.isRequired)
+      throw new EncryptionError('key_required', NO_KEY_ID, `for queue ${this.queue}`)
+    return keyId
+  }
+
+  #queueFor({ flags, hasKeyFor }: Keyring, payload: RawJson | string = 'null'): string {
+    if (this.queue !== EVENTS_QUEUE || !hasKeyFor || !flags.choosesEventKeysByWorkflow)
+      return this.queue
+    const text = typeof payload === 'string' ? payload : payload.text
+    const workflow: unknown = JSON.parse(text)?.delivery?.workflow
+    return typeof workflow === 'string' ? workflowQueue(workflow) : this.queue
   }
 
   /**
    * Looks up the key for new work, for a caller that cannot use {@link withKeys}.
    * @throws {EncryptionError}
    */
-  load(options: QueueSendOptions): Promise<void> | undefined {
-    const keyId = this.choose(options)
+  load(options: QueueSendOptions, payload?: RawJson): Promise<void> | undefined {
+    const keyId = this.choose(options, payload)
     return keyId === undefined ? undefined : this.keyring?.load(keyId)
   }
 
@@ -114,6 +160,7 @@ export class QueueCipher {
   /** Says why a ciphertext could not be decrypted. */
   explain(ciphertext: string): EncryptionError {
     const keyId = keyIdIn(ciphertext)
+    if (keyId === NO_KEY_ID) return new EncryptionError('value_plain', keyId)
     if (!isKeyId(keyId)) return new EncryptionError('value_changed', 'unknown')
     try {
       this.key(keyId).decrypt(ciphertext, '')

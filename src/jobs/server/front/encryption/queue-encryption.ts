@@ -14,30 +14,53 @@ import {
 import type { DeliverMessage } from '../handler-timeout.ts'
 import { jobReport, type StoredJob } from '../jobs/job-store.ts'
 import type { QueueEngine } from '../queue-engine.ts'
+import type { QueueState } from '../queue-state.ts'
 import { ciphertextOf, decryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { encryptedEngine } from './encrypted-engine.ts'
 import { ciphertextInJson, unreadIn } from './encrypted-parts.ts'
-import { JobKeys, tokenWithKey } from './job-keys.ts'
+import { type Delivered, JobKeys, tokenWithKey } from './job-keys.ts'
+import { PlainRecords, REFUSED_TEXT } from './plain-records.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+
+const UNCHECKED_SECONDS = 1
 
 export class QueueEncryption {
   readonly cipher: QueueCipher
   readonly keys: JobKeys
-  /** The engine as the rest of the node uses it. Without keys, it is not wrapped. */
-  readonly engine: QueueEngine
+  readonly #state: QueueState
+  readonly #inner: QueueEngine
+  #wrapped: QueueEngine | undefined
 
-  constructor(cipher: QueueCipher, engine: QueueEngine) {
-    this.cipher = cipher
-    this.keys = new JobKeys(cipher, engine)
-    this.engine = cipher.keyring ? encryptedEngine(engine, cipher, this.keys) : engine
+  constructor(state: QueueState, engine: QueueEngine) {
+    this.cipher = state.cipher
+    this.keys = new JobKeys(state.cipher, engine)
+    this.#state = state
+    this.#inner = engine
   }
 
-  /** Resolves with the messages that can be read. */
+  /**
+   * The engine as the rest of the node uses it. Without keys, it is wrapped only while the queue
+   * requires encryption, so code that stores values must not keep it.
+   */
+  get engine(): QueueEngine {
+    if (!this.cipher.isInUse) return this.#inner
+    this.#wrapped ??= encryptedEngine(this.#inner, this.#state, this.keys)
+    return this.#wrapped
+  }
+
+  /**
+   * Resolves with the messages that can be read.
+   * @param options.asksAgain Whether the consumer will take a message that is offered later.
+   */
   async deliver(
-    messages: readonly ReceivedQueueMessage[],
+    taken: readonly ReceivedQueueMessage[],
     consumer: string,
+    { asksAgain = true } = {},
   ): Promise<ReceivedQueueMessage[]> {
     const { cipher } = this
+    let messages = taken
+    if (asksAgain && cipher.passesLookups) messages = await this.#withoutLate(messages, consumer)
+    if (cipher.isRequired) messages = await this.#withoutRefused(messages, consumer)
     const all = await cipher.withKeys(() =>
       messages.map((message) => ({
         ...decryptContent(cipher, message.message_id, message),
@@ -52,13 +75,56 @@ export class QueueEncryption {
       if (expectsKey && !isEncrypted(message)) cipher.faults.noteUnencrypted(id, created_at)
     }
     const returning = all.filter(isEncrypted).map((message) => {
-      const { attempt, message_id: id, token } = message
-      const why = cipher.refusal(id, ciphertextOf(message))
-      return this.keys.giveBack({ id, consumer, attempt, token }, why)
+      const why = cipher.refusal(message.message_id, ciphertextOf(message))
+      return this.keys.giveBack(deliveryOf(message, consumer), why)
     })
     // The engine repeats a write that fails.
     await Promise.allSettled(returning)
     return all.filter((message) => !isEncrypted(message))
+  }
+
+  /** Gives back the messages whose key is late, so that the consumer can take those of others. */
+  async #withoutLate(
+    messages: readonly ReceivedQueueMessage[],
+    consumer: string,
+  ): Promise<ReceivedQueueMessage[]> {
+    const { faults, keyring } = this.cipher
+    const late = new Set<string | undefined>()
+    const checks = [...Map.groupBy(messages, keyIdOf)].map(async ([keyId, own]) => {
+      if (keyId === undefined || keyring === undefined || (await keyring.loadInTime(keyId))) return
+      late.add(keyId)
+      const { message_id: example } = own[0] as ReceivedQueueMessage
+      // The doctor must learn of it if the lookup fails.
+      keyring
+        .load(keyId)
+        ?.then(() => keyring.get(keyId))
+        .catch((error: EncryptionError) => faults.note(error, example))
+      const seconds = faults.lateSeconds(keyId)
+      await Promise.all(own.map((one) => this.keys.postpone(deliveryOf(one, consumer), seconds)))
+    })
+    await Promise.allSettled(checks)
+    return messages.filter((message) => !late.has(keyIdOf(message)))
+  }
+
+  /** A message that could not be checked goes back too. */
+  async #withoutRefused(
+    messages: readonly ReceivedQueueMessage[],
+    consumer: string,
+  ): Promise<ReceivedQueueMessage[]> {
+    const { cipher, keys } = this
+    const plain = new PlainRecords(cipher, this.#inner.jobs)
+    const admitted = new Set<ReceivedQueueMessage>()
+    const checks = messages.map(async (message) => {
+      const delivery = deliveryOf(message, consumer)
+      try {
+        if (await plain.admit(message, consumer)) admitted.add(message)
+        else await keys.giveBack(delivery, cipher.refusal(delivery.id, REFUSED_TEXT))
+      } catch {
+        await keys.postpone(delivery, UNCHECKED_SECONDS)
+      }
+    })
+    await Promise.allSettled(checks)
+    return messages.filter((message) => admitted.has(message))
   }
 
   /** Wraps the handler of a subscriber. The engine stores what that throws. */
@@ -120,6 +186,13 @@ export class QueueEncryption {
     // Release 0.6.0 ignores `unreadable`, and must not take a ciphertext for the outcome.
     return { ...jobReport(id, 'waiting'), unreadable: String(refusal) }
   }
+}
+
+function deliveryOf(
+  { attempt, message_id: id, token }: ReceivedQueueMessage,
+  consumer: string,
+): Delivered {
+  return { id, consumer, attempt, token }
 }
 
 export function mayBeEncrypted({ error, progress, result }: JobReport): boolean {

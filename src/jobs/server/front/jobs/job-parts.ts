@@ -132,6 +132,21 @@ export function timeoutMsOf({ headers }: QueueSendOptions): number | undefined {
   return text !== undefined && /^\d{1,13}$/.test(text) ? Number(text) : undefined
 }
 
+/** Yields all parts of a job that have a prefix, a bounded number at a time. */
+export async function* pagesOfParts(
+  store: JobStore,
+  id: string,
+  prefix: string,
+): AsyncGenerator<readonly JobPart[]> {
+  for (let afterName = ''; ; ) {
+    const parts = await store.parts(id, prefix, afterName)
+    const last = parts.at(-1)
+    if (last === undefined) return
+    afterName = last.name
+    yield parts
+  }
+}
+
 /** Yields the values of a job's numbered parts, from a place on. */
 export async function* numberedParts(
   store: JobStore,

@@ -5,8 +5,14 @@
  * A suspended job has no message. It is a stored row that becomes a message again when its time
  * comes or a signal arrives, so until then it is in no backlog and uses no attempt.
  */
+import type { RawJson } from '../../../../core/wire/index.ts'
 import type { JobPart, StoredWait } from '../../../storage/index.ts'
-import { JOB_PLACE_MAX, type JobHistoryPage, type Suspension } from '../../../wire/index.ts'
+import {
+  JOB_PLACE_MAX,
+  type JobHistoryPage,
+  type QueueMessage,
+  type Suspension,
+} from '../../../wire/index.ts'
 
 /** Names one delivery of a job. Only the delivery that is in flight may change the job. */
 export interface StepClaim {
@@ -22,9 +28,28 @@ export async function isInFlight(steps: StepStore, claim: StepClaim): Promise<bo
   return (await steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim)).is_held === true
 }
 
+export function withContent(
+  message: QueueMessage,
+  { headers, payload }: MessageContent,
+): QueueMessage {
+  return { ...message, payload, options: { ...message.options, headers } }
+}
+
 export interface Appended {
   /** If the job has been signalled during this attempt, the number of its signals. */
   readonly signals: number
+}
+
+export interface MessageContent {
+  readonly payload: RawJson
+  readonly headers: Readonly<Record<string, string>>
+}
+
+/** Other stored forms of values that a job already has. */
+export interface Rewritten {
+  readonly parts?: readonly JobPart[]
+  /** The new notes, by those that they replace. */
+  readonly progress?: ReadonlyMap<string, string>
 }
 
 /** Promises reject with StorageError, and resolve once their change is durable. */
@@ -57,8 +82,16 @@ export interface StepStore {
    * others from 0. The keys of signals age as `ageSignalKeys` describes. With a token, the same
    * write ends the attempt and puts the job back into its queue. Without one, repeating a restart
    * changes nothing. Returns false if the attempt is over.
+   * @param content It replaces that of the job's message. It needs a claim with a token.
    */
-  restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean>
+  restart(
+    claim: StepClaim,
+    records: string,
+    dropped: readonly number[],
+    content?: MessageContent,
+  ): Promise<boolean>
+  /** Stores values under another encryption key, unless the attempt is over. */
+  rewrite(claim: StepClaim, values: Rewritten): Promise<void>
   /**
    * Ends the attempt and suspends the job, unless it has more than `signalsSeen` signals.
    * @param wakeAt Unix seconds. With null, only a signal resumes the job.

@@ -80,8 +80,13 @@ export const listQueueNames = statement<{ cluster: string }, { name: string }>(`
   WHERE cluster = @cluster
   ORDER BY name`)
 
-export const listTriggers = statement<{ cluster: string }, { name: string; triggers: string }>(`
-  SELECT name, config::json->>'triggers' AS triggers FROM mpreg.queue
+export const listTriggers = statement<
+  { cluster: string },
+  { name: string; triggers: string; requiresEncryption: boolean }
+>(`
+  SELECT name, config::json->>'triggers' AS triggers,
+    (config::json->>'require_encryption' = 'true') IS TRUE AS "requiresEncryption"
+  FROM mpreg.queue
   WHERE cluster = @cluster AND strpos(config::text, '"triggers":"') > 0`)
 
 export const sendPrepared = statement<{ id: string; rows: string }, { answer: string | null }>(`

@@ -27,7 +27,14 @@ import {
 } from '../../../../wire/index.ts'
 import { blockedParts, newRow } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
-import type { Appended, StepClaim, StepStore } from '../../../front/jobs/step-store.ts'
+import {
+  type Appended,
+  type MessageContent,
+  type Rewritten,
+  type StepClaim,
+  type StepStore,
+  withContent,
+} from '../../../front/jobs/step-store.ts'
 import type { BlockAnswer, BlockedJob } from '../../../front/jobs/stored-job.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
@@ -130,7 +137,24 @@ export class LocalSteps implements StepStore {
     return { signals: this.#records.signalCounts.get(id) ?? 0 }
   }
 
-  restart(claim: StepClaim, records: string, dropped: readonly number[]): Promise<boolean> {
+  rewrite(claim: StepClaim, { parts = [], progress: notes }: Rewritten): Promise<void> {
+    const { archive, queued } = this.#records
+    return this.#turns.inTurn(claim.id, async () => {
+      if (this.#turns.delivered(claim) === undefined) return
+      archive.writeParts(claim.id, parts)
+      // The row is stored when the delivery ends.
+      const job = queued.get(claim.id) as JobRow
+      queued.set(job.id, { ...job, progress: job.progress.map((one) => notes?.get(one) ?? one) })
+      await this.#state.journal?.written()
+    })
+  }
+
+  restart(
+    claim: StepClaim,
+    records: string,
+    dropped: readonly number[],
+    content?: MessageContent,
+  ): Promise<boolean> {
     const { id } = claim
     const { archive, signalCounts } = this.#records
     return this.#turns.inTurn(id, async () => {
@@ -160,7 +184,7 @@ export class LocalSteps implements StepStore {
         signalCounts.delete(id)
       }
       if (claim.token === undefined) await this.#state.journal?.written()
-      else await this.#requeue(stored, claim.consumer, after)
+      else await this.#requeue(stored, claim.consumer, after, content)
       return true
     })
   }
@@ -170,10 +194,11 @@ export class LocalSteps implements StepStore {
     stored: StoredMessage,
     consumer: string,
     after: readonly JobReference[],
+    content?: MessageContent,
   ): Promise<void> {
     const { attempt, message } = stored
     const job = this.#records.queued.get(message.message_id) as JobRow
-    const parts = this.#messageParts(message, after)
+    const parts = this.#messageParts(content ? withContent(message, content) : message, after)
     this.#records.apply('restart', job, { row: { row: null }, stored, parts })
     await this.#acknowledgements.acknowledge(job.id, consumer, attempt)
   }
