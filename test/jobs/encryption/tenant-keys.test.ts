@@ -91,6 +91,26 @@ it.each([
   expect([...asked].sort()).toEqual(queues)
 })
 
+it('a continued run in memory outlives its first key', async () => {
+  const ids = ['old']
+  const keys = (id: string) => (ids.includes(id) ? secretOf(id) : undefined)
+  const { fabric, node } = await setUp('0.8', { keyFor: () => ids[0], keys })
+  node.workflow(
+    'count',
+    async (run, count: number) => {
+      await run.sleep('pause', 70_000)
+      return count === 0 ? run.continueAsNew(1) : run.waitFor('kept')
+    },
+    { queue: { requireEncryption: true } },
+  )
+  const run = await fabric.settle(node.workflows.start('count', 0))
+  await fabric.settle(run.signal('kept', 'for the end'))
+  ids.unshift('new')
+  await fabric.advance(71_000)
+  ids.pop()
+  expect(await fabric.settle(run.result(), 80_000)).toBe('for the end')
+})
+
 it('a continued run goes on with its old key while the new one is missing', async () => {
   let next = 'old'
   const keys = (id: string) => (id === 'old' ? secretOf(id) : undefined)

@@ -1,5 +1,5 @@
 /** Encrypts what enters a queue. */
-import { EncryptionError } from '../../../wire/index.ts'
+import { EncryptionError, EVENT_HEADER } from '../../../wire/index.ts'
 import type { Send } from '../intake.ts'
 import type { QueueState } from '../queue-state.ts'
 import {
@@ -44,8 +44,10 @@ function encrypted<T extends Sent>({ cipher, env }: QueueState, given: T): T {
 /** Names the lines in which a send keeps its place while keys are being looked up. */
 export function linesOf(cipher: QueueCipher, send: Send): string[] {
   if (!cipher.passesLookups) return ['queue']
-  const { order_key, replace_key } = send.options
-  const lines = { key: expectedKeyOf(cipher, send), id: send.id, order_key, replace_key }
+  const { headers, order_key, replace_key } = send.options
+  // The job that stands for an event must not be stored before the other copies.
+  const event = headers[EVENT_HEADER]
+  const lines = { key: expectedKeyOf(cipher, send), id: send.id, event, order_key, replace_key }
   return Object.entries(lines).flatMap((line) => (line[1] === undefined ? [] : line.join(' ')))
 }
 

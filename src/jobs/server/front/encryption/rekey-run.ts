@@ -89,6 +89,7 @@ async function rekeyValues(
   const job = new JobEncrypter(cipher, keyId, id)
   const plain = new PlainRecords(cipher, jobs)
   function rekeyPart({ name, value: stored }: JobPart): JobPart[] {
+    if (stored.startsWith(`${ENCRYPTED_PART}${keyId}:`)) return []
     const value = decryptPart(cipher, id, name, stored)
     if (value === stored && value.startsWith(ENCRYPTED_PART)) return []
     const part = job.part({ name, value })
