@@ -173,6 +173,19 @@ export const DEFAULT_FLAGS = {
     on: 'The run moves to the key that a new run would get.',
     off: 'The run keeps its key, or stays unencrypted.',
   },
+  ordersDebounces: {
+    since: '0.8',
+    subject: 'Events of one key that are [debounced separately](events.md#debounces-and-batches)',
+    on: 'A debounce that is due first ends those with older events, so the last run has the latest event.',
+    off: 'Each ends at its own time. A process warns if it starts their runs in the wrong order.',
+  },
+  shedsRefusedEvents: {
+    since: '0.8',
+    subject:
+      'An event for a [full or unreachable workflow](events.md#a-workflow-that-takes-no-events), while `mpreg.events` is half full',
+    on: 'Its job fails at once, and can be retried. The other workflows go on getting events.',
+    off: 'Its job waits, and a warning is logged. When `mpreg.events` is full, all events are refused.',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

@@ -22,6 +22,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
+import { retirementAdvice } from './event-doctor.ts'
 import {
   consumerName,
   faultsOf,
@@ -237,12 +238,13 @@ export const queueRules = [
         ),
       ),
     ],
-    remedy: ({ queue: { dead_letters: dead, name } }) => {
+    remedy: ({ queue: { dead_letters: dead, has_triggers: hasTriggers, name } }) => {
       const workflow = workflowOfQueue(name)
       const repair = dead > 0 ? `, and then ${repairText(name, ' with')}` : ''
       const who = workflow
         ? `a worker whose code defines workflow '${workflow}'`
         : `the consumer of '${name}'`
+      if (hasTriggers) return `Start ${who}${repair}. ${retirementAdvice(name)}`
       return `Start ${who}${repair}. Delete the queue if it is no longer needed. If it is consumed in batches, set its option consumer_interval_seconds.`
     },
     command: whyMessagesDied,
@@ -331,6 +333,8 @@ export const queueRules = [
     evidence: ({ nodes, queue }) => [countsLine(nodes, queue)],
     remedy: ({ queue }) => {
       if (queue.paused === true) return RESUME
+      if (isUnattended(queue) && queue.has_triggers)
+        return `Start a worker for this workflow. ${retirementAdvice(queue.name)}`
       return isUnattended(queue)
         ? `Start the consumer of '${queue.name}'. Delete the queue if it is no longer needed.`
         : moreConsumers(queue)

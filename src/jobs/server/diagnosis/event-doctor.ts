@@ -6,6 +6,7 @@ import {
   type FactsOf,
   factsOf,
   rule,
+  shellCommand,
   subjects,
 } from '../../../core/telemetry/index.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
@@ -25,6 +26,11 @@ export interface EventFacts {
   /** `keyless` names a workflow whose key field the events lack. */
   readonly untaken_events?: readonly FactsOf<typeof untaken>[]
   readonly event_loops?: readonly FactsOf<typeof loop>[]
+}
+
+/** The triggers of a workflow outlast its workers, so a renamed one goes on getting runs. */
+export function retirementAdvice(queue: string): string {
+  return `If it was renamed or removed, events still start its runs until you retire it: deploy it once without triggers, or delete it and its runs with ${shellCommand('mpreg queue delete', queue)}`
 }
 
 /** Replicas share the events, so each of them may report the same name. */

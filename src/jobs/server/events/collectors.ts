@@ -4,8 +4,8 @@
  *
  * Collectors and their events share an order key, so only one of them acts at a time.
  */
-import { encodeJson, parseJson } from '../../../core/wire/index.ts'
-import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
+import { encodeJson, errorLine, parseJson } from '../../../core/wire/index.ts'
+import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   EVENT_KEY_TAG,
   type EventEffect,
@@ -22,7 +22,18 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { listJobs } from '../jobs/job-inspection.ts'
-import { type EventPayload, groupOf, laneOf, runIdOf, TOPICS } from './event-jobs.ts'
+import { type DebounceOrder, olderThan } from './debounce-order.ts'
+import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
+import type { EventRetries } from './event-retries.ts'
+import {
+  firstTally,
+  joinedTally,
+  readTally,
+  SEAL,
+  type StoredTally,
+  type Tally,
+  tallyPart,
+} from './tallies.ts'
 import {
   cancellationReason,
   type DeliveredEvent,
@@ -31,51 +42,47 @@ import {
   UndeliverableEventError,
 } from './triggered-runs.ts'
 
-/** A collector, with the number and size of its events. */
-export interface Tally {
-  readonly id: string
-  readonly count: number
-  readonly characters: number
-  /** It is due at the earlier of these times, in Unix seconds on the clock of the storage. */
-  readonly quietAt: number
-  readonly latestAt: number
-  /** The earlier collector that had no room for the first event. */
-  readonly follows?: string | undefined
+export interface CollectorParts {
+  readonly queue: Queue
+  readonly runs: TriggeredRuns
+  readonly order: DebounceOrder
+  readonly retries: EventRetries
 }
 
-/** These parts are numbered downwards, so that one short read finds the latest. */
-const TALLY = 'tally/'
-/** This part comes first. It says that the run may have started, so no event may be added. */
-const SEALED = numberedPart(TALLY, 0)
-/** The other half of a job's signals is left for the events that its run receives. */
-const EVENTS_MAX = JOB_STEPS_MAX / 2
 const ROUNDING_SECONDS = 0.001
-const BATCH_CHARACTERS_MAX = 500_000
-const DEBOUNCE_CHARACTERS_MAX = 16_000_000
+const LISTED_AT_ONCE = 500
+/** A collector that has to make room tries again for as long as an event is retried. */
+const POSTPONED_SECONDS = { min: 10, max: 86_400 }
+/** The reasons with which a collector is cancelled if another job starts its run. */
+const FULL = 'it is full, and its run has started'
+const OVERTAKEN = 'a later debounce of its key was due, so its run has started'
 
+/** The collectors of a lane, as the delivery that holds its order key sees them. */
 export class Collectors {
   readonly #queue: Queue
   readonly #runs: TriggeredRuns
+  readonly #order: DebounceOrder
+  readonly #retries: EventRetries
+  readonly #claim: StepClaim
+  /** When the delivery began, in Unix seconds. {@link ownPlaceFor} reads it. */
+  #deliveredAt = 0
 
-  constructor(queue: Queue, runs: TriggeredRuns) {
+  constructor({ order, queue, retries, runs }: CollectorParts, claim: StepClaim) {
     this.#queue = queue
     this.#runs = runs
+    this.#order = order
+    this.#retries = retries
+    this.#claim = claim
   }
 
   /** Returns the open collectors of an event's lane. It first finishes those that are sealed. */
   async open(event: DeliveredEvent, more?: Tags): Promise<Tally[]> {
-    const query = { tags: { ...more, [EVENT_KEY_TAG]: laneOf(event) }, open: true }
-    const found: Tally[] = []
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const page = await listJobs(this.#queue.jobs, { ...query, cursor })
-      for (const { job_id: id } of page.jobs) {
-        const tally = await this.#tallyOf(id)
-        if (tally === 'sealed') await this.#finish(id)
-        else found.push(tally)
-      }
-      cursor = page.cursor
-    }
-    return found
+    const all = await this.list(event, more)
+    const sealed = all.filter(({ isSealed }) => isSealed)
+    if (sealed.length === 0) return all
+    for (const { id } of sealed.reverse()) await this.finish(id).catch(leaveUndeliverable)
+    // Finishing a debounce may have finished older ones too.
+    return (await this.list(event, more)).filter(({ isSealed }) => !isSealed)
   }
 
   /** Returns the collector for an event, as it will be with that event. */
@@ -87,51 +94,40 @@ export class Collectors {
     ])
     const open = all.find(({ id }) => id.startsWith(group))
     if (open === undefined) return own
-    const characters = open.characters + own.characters
-    const charactersMax = event.starts?.batch ? BATCH_CHARACTERS_MAX : DEBOUNCE_CHARACTERS_MAX
-    if (open.count < countMaxOf(event) && characters <= charactersMax)
-      return {
-        ...open,
-        follows: undefined,
-        count: open.count + 1,
-        characters,
-        quietAt: Math.max(open.quietAt, own.quietAt),
-      }
     // This attempt may be over, so nothing is sealed until its plan is stored.
-    return { ...own, follows: open.id }
+    return joinedTally(open, event, own) ?? { ...own, follows: open.id }
   }
 
   /** Returns the collector that an event opens if it joins no other. */
   async ownPlaceFor(event: DeliveredEvent, jobId: string): Promise<Tally> {
-    const { maxMs = 0, quietMs = maxMs } = { ...event.starts?.batch, ...event.starts?.debounce }
-    const { submittedMs = 0 } = (await this.#queue.jobs.stored(jobId)) ?? {}
-    return {
-      id: runIdOf(event),
-      count: 1,
-      characters: encodeJson(event.data).length,
-      quietAt: (submittedMs + quietMs) / 1000,
-      latestAt: (submittedMs + maxMs) / 1000,
-    }
+    const job = await this.#queue.jobs.stored(jobId)
+    this.#deliveredAt = job?.attemptLog.at(-1)?.started_at ?? 0
+    return this.nextPlaceFor(event, job?.submittedMs ?? 0)
   }
 
-  /** Resolves with false if the collector has ended without this event. */
+  /** Like {@link ownPlaceFor}, which must come first, for a further event of this delivery. */
+  nextPlaceFor(event: DeliveredEvent, submittedMs: number): Tally {
+    return firstTally(event, submittedMs, this.#order.nextMoment(this.#deliveredAt))
+  }
+
+  /**
+   * Resolves with false if the collector has ended without this event. If it is now full, the
+   * caller must {@link finish} it.
+   */
   async add(event: DeliveredEvent, tally: Tally): Promise<boolean> {
     const { count, follows, id } = tally
     const { jobs } = this.#queue
-    if (follows !== undefined) await this.#finish(follows)
+    if (follows !== undefined) await this.finish(follows)
     if (count === 1 && (await jobs.reports([id]))[0]?.state === 'unknown')
       await this.#create(event, id)
     if (!(await this.keep(event, id))) return false
-    const name = numberedPart(TALLY, JOB_STEPS_MAX - count)
-    await jobs.addParts([{ id, name, value: JSON.stringify(tally) }])
-    if (count >= countMaxOf(event)) await this.#finish(id)
+    await jobs.addParts([{ id, ...tallyPart(tally) }])
     return true
   }
 
   /** Stores an event for the run: as its input, or as a signal if the workflow receives it. */
   async keep(event: DeliveredEvent, id: string): Promise<boolean> {
-    const signal = { key: signalIdOf(event), name: event.origin.name, value: encodeJson(event) }
-    const added = await this.#queue.jobs.signals.add(id, signal, 'sender')
+    const added = await this.#queue.jobs.signals.add(id, collectedSignal(event), 'sender')
     if (added.outcome === 'full' && event.signals)
       throw new UndeliverableEventError(
         `a debounce or batch of workflow '${event.workflow}' already has ${JOB_STEPS_MAX} events; retry this job when its run has started`,
@@ -144,29 +140,77 @@ export class Collectors {
     return [{ workflow: event.workflow, effect: 'cancelled', runId }]
   }
 
-  /** Handles a delivery of a collector. Resolves with undefined if it is not due yet. */
-  async handle(claim: StepClaim): Promise<EventEffect[] | undefined> {
-    const { steps } = this.#queue.jobs
+  /** Handles the delivery of a collector. Resolves with undefined if it goes on waiting. */
+  async handle(): Promise<EventEffect[] | undefined> {
+    const [claim, { jobs }] = [this.#claim, this.#queue]
     const [tally, { is_held: isHeld, now }] = await Promise.all([
-      this.#tallyOf(claim.id),
-      steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim),
+      readTally(jobs, claim.id),
+      jobs.steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim),
     ])
-    const dueAt = tally === 'sealed' ? 0 : Math.min(tally.quietAt, tally.latestAt)
-    if (isHeld && dueAt <= now + ROUNDING_SECONDS) return this.#startRun(claim.id)
-    await steps.suspend(claim, JOB_PLACE_MAX, dueAt)
-    return undefined
+    const dueAt = Math.min(tally.quietAt, tally.latestAt)
+    const suspend = async (wakeAt: number) =>
+      void (await jobs.steps.suspend(claim, JOB_PLACE_MAX, wakeAt))
+    if (!isHeld || (!tally.isSealed && dueAt > now + ROUNDING_SECONDS)) return suspend(dueAt)
+    try {
+      return await this.#startRun(claim.id)
+    } catch (error) {
+      const [event] = await this.#eventsOf(claim.id)
+      if (!event || !(await this.#retries.mustMakeRoom(this.#queue, event, error))) throw error
+      const late = now - dueAt
+      if (late > POSTPONED_SECONDS.max) throw new UndeliverableEventError(errorLine(error))
+      // A dead letter would not have the events, so the collector makes room by being suspended.
+      return suspend(now + Math.max(POSTPONED_SECONDS.min, late / 2))
+    }
+  }
+
+  /** Starts the run of a collector that is full or sealed. */
+  async finish(id: string): Promise<void> {
+    if (!(await this.#isOpen(id))) return
+    await this.#startRun(id)
+    await this.#queue.jobs.cancel(id, FULL)
   }
 
   /** Starts the run of a collector. Repeating this changes nothing. */
   async #startRun(id: string): Promise<EventEffect[]> {
     const { jobs } = this.#queue
-    await jobs.addParts([{ id, name: SEALED, value: '' }])
+    await jobs.addParts([{ id, ...SEAL }])
+    const events = await this.#eventsOf(id)
+    const [first] = events
+    if (first === undefined || !isDebounce(id)) return this.#submit(id, events)
+    const tally = await readTally(jobs, id)
+    if (this.#order.isEnforced) await this.#startOlder(first, tally)
+    const effects = await this.#submit(id, events)
+    this.#order.noteStarted(first, tally)
+    return effects
+  }
+
+  /** Starts the runs of the lane's debounces whose events are older than the last one of `own`. */
+  async #startOlder(event: DeliveredEvent, own: Tally): Promise<void> {
+    const { followers, jobs } = this.#queue
+    const others = (await this.list(event)).filter(({ id }) => id !== own.id && isDebounce(id))
+    for (const { id } of await olderThan(jobs, own, others)) {
+      // No stored plan names this collector, so only a delivery in flight may seal it.
+      const recipients = [{ id, signals: [], parts: [SEAL] }]
+      if (!(await followers.absorb(this.#claim, { completed: [], recipients })))
+        throw new Error('an older debounce of this key has changed, or the delivery has timed out')
+      await this.#submit(id, await this.#eventsOf(id)).then(
+        () => jobs.cancel(id, OVERTAKEN),
+        leaveUndeliverable,
+      )
+    }
+  }
+
+  async #eventsOf(id: string): Promise<DeliveredEvent[]> {
     const events: DeliveredEvent[] = []
-    for await (const text of numberedParts(jobs, id, JOB_PARTS.signal)) {
+    for await (const text of numberedParts(this.#queue.jobs, id, JOB_PARTS.signal)) {
       const { value } = parseJson(text) as { readonly value: DeliveredEvent | string }
       if (typeof value === 'string') throw this.#queue.encryption.cipher.explain(value)
       events.push(value)
     }
+    return events
+  }
+
+  async #submit(id: string, events: readonly DeliveredEvent[]): Promise<EventEffect[]> {
     const inputs = events.filter(({ signals }) => !signals)
     const last = inputs.at(-1)
     if (last === undefined) return []
@@ -174,7 +218,8 @@ export class Collectors {
     // An erasure judges the run by the time of its oldest data.
     const givenMs = inputs[0]?.headers[SCHEDULED_HEADER]
     const headers = { ...last.headers, ...(givenMs && { [SCHEDULED_HEADER]: givenMs }) }
-    const started = await this.#runs.start({ ...last, data, headers }, id)
+    const key = last.isKeyless ? undefined : last.key
+    const started = await this.#runs.start({ ...last, data, headers, key }, id)
     for (const event of events.filter(({ signals }) => signals)) {
       const effects = await this.#runs.signal(event, id)
       if (event.starts && effects.length === 0) await this.#runs.startOrSignal(event)
@@ -182,18 +227,21 @@ export class Collectors {
     return [started]
   }
 
-  /** Starts the run of a collector that is full. */
-  async #finish(id: string): Promise<void> {
-    const { jobs } = this.#queue
-    if (!(await jobs.reports([id])).some(({ state }) => isOpenJob(state))) return
-    await this.#startRun(id)
-    await jobs.cancel(id, 'it is full, and its run has started')
+  async #isOpen(id: string): Promise<boolean> {
+    return (await this.#queue.jobs.reports([id])).some(({ state }) => isOpenJob(state))
   }
 
-  async #tallyOf(id: string): Promise<Tally | 'sealed'> {
-    const [latest] = await this.#queue.jobs.parts(id, TALLY, '', 1)
-    if (latest === undefined) return { id, count: 0, characters: 0, quietAt: 0, latestAt: 0 }
-    return latest.name === SEALED ? 'sealed' : JSON.parse(latest.value)
+  /** Returns the collectors of an event's lane that have not ended, newest first. */
+  async list(event: DeliveredEvent, more?: Tags): Promise<StoredTally[]> {
+    const { jobs } = this.#queue
+    const tags = { ...more, [EVENT_KEY_TAG]: laneOf(event) }
+    const found: StoredTally[] = []
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page = await listJobs(jobs, { tags, open: true, limit: LISTED_AT_ONCE, cursor })
+      found.push(...(await Promise.all(page.jobs.map(({ job_id }) => readTally(jobs, job_id)))))
+      cursor = page.cursor
+    }
+    return found
   }
 
   async #create(event: DeliveredEvent, id: string): Promise<void> {
@@ -210,6 +258,11 @@ export class Collectors {
   }
 }
 
-function countMaxOf({ starts }: DeliveredEvent): number {
-  return starts?.batch?.max ?? EVENTS_MAX
+export function collectedSignal(event: DeliveredEvent): NewJobSignal {
+  return { key: signalIdOf(event), name: event.origin.name, value: encodeJson(event) }
+}
+
+/** A collector whose run can never start fails in its own delivery, and fails no other job. */
+function leaveUndeliverable(error: unknown): void {
+  if (!(error instanceof UndeliverableEventError)) throw error
 }

@@ -5,16 +5,12 @@
  */
 import { type EventEffect, JOB_PLACE_MAX, type StepRecord } from '../../wire/index.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
-import type { Queue } from '../front/queue.ts'
-import type { Collectors, Tally } from './collectors.ts'
+import { Burst, type BurstParts } from './bursts.ts'
 import { idOfEvent, noEffect } from './event-jobs.ts'
-import type { DeliveredEvent, TriggeredRuns } from './triggered-runs.ts'
+import { roomIn, type Tally } from './tallies.ts'
+import type { DeliveredEvent } from './triggered-runs.ts'
 
-export interface DeliveryParts {
-  readonly queue: Queue
-  readonly runs: TriggeredRuns
-  readonly collectors: Collectors
-}
+export type DeliveryParts = BurstParts
 
 export interface DeliveryAttempt {
   readonly event: DeliveredEvent
@@ -73,17 +69,39 @@ async function signalAll(
 
 /** The planned collector has ended if an operator has cancelled it, or has retried this job. */
 async function collect(
-  { collectors, queue }: DeliveryParts,
-  { claim, event }: DeliveryAttempt,
+  parts: DeliveryParts,
+  attempt: DeliveryAttempt,
   planned: Tally,
 ): Promise<EventEffect> {
+  const { collectors, queue, retries } = parts
+  const { claim, event } = attempt
   const { workflow } = event
-  if (await collectors.add(event, planned))
-    return { workflow, effect: 'collected', runId: planned.id }
-  if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
-  const own = await collectors.ownPlaceFor(event, claim.id)
-  if (await collectors.add(event, own)) return { workflow, effect: 'collected', runId: own.id }
-  return noEffect(workflow, 'its debounce or batch was cancelled or erased')
+  let place = planned
+  if (!(await collectors.add(event, place))) {
+    if (!(await isInFlight(queue.jobs.steps, claim))) throw new Error(LOST)
+    place = await collectors.ownPlaceFor(event, claim.id)
+    if (!(await collectors.add(event, place)))
+      return noEffect(workflow, 'its debounce or batch was cancelled or erased')
+  }
+  await fillAndStart(parts, attempt, place).catch(async (error: unknown) => {
+    // The collector has the event, and will start its run by itself.
+    if (!(await retries.mustMakeRoom(queue, event, error))) throw error
+  })
+  return { workflow, effect: 'collected', runId: place.id }
+}
+
+/** Collects the events that wait behind this one, and starts the run of a full collector. */
+async function fillAndStart(
+  parts: DeliveryParts,
+  { claim, event }: DeliveryAttempt,
+  place: Tally,
+): Promise<void> {
+  const { collectors } = parts
+  if (roomIn(place, event) <= 0) return collectors.finish(place.id)
+  // The burst of an earlier attempt may have sealed a collector, which `open` finishes.
+  if (claim.attempt > 1) return void (await collectors.open(event))
+  const full = await new Burst(parts, claim).collect(event, place)
+  if (full !== undefined) await collectors.finish(full)
 }
 
 async function planOf(

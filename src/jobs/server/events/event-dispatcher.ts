@@ -2,31 +2,30 @@
 
 import { backOff, type Env, pause } from '../../../core/base/index.ts'
 import { type KeyValueStore, type Promised, StorageError } from '../../../core/storage/index.ts'
-import { errorLine, thrownClassOf, workflowQueue } from '../../../core/wire/index.ts'
+import { CONSUMER_STOPPED, errorLine, workflowQueue } from '../../../core/wire/index.ts'
 import {
-  EVENT_HEADER,
-  EVENT_NAME_TAG,
-  EVENT_RUN_HEADER,
   EVENTS_QUEUE,
-  type EventOrigin,
   type EventOutcome,
   eventOriginIn,
   QUEUE_WAIT_SECONDS_MAX,
   type QueueConfig,
   type ReceivedQueueMessage,
-  SCHEDULED_HEADER,
-  tagsIn,
 } from '../../wire/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
+import type { Rejection } from '../front/stored-message.ts'
 import { MISSING_MS_MAX } from '../jobs/job-dependencies.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { Collectors } from './collectors.ts'
-import { type DeliveryParts, deliverEvent } from './event-delivery.ts'
+import { DebounceOrder } from './debounce-order.ts'
+import { deliverEvent } from './event-delivery.ts'
 import { type EventPayload, TOPICS } from './event-jobs.ts'
+import { contentOf, deliveredEvent, outcomeOf } from './event-messages.ts'
+import { classOf, EventRetries } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
+import { RunningDeliveries } from './running-deliveries.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
 
 export interface EventDispatcherDeps {
@@ -37,6 +36,14 @@ export interface EventDispatcherDeps {
   keys(): Promised<KeyValueStore>
   /** Lets the doctor know that the queue has a consumer. */
   asked?(consumer: string): KnownConsumer | undefined
+}
+
+interface ReceivedJob {
+  readonly queue: Queue
+  readonly runs: TriggeredRuns
+  readonly claim: StepClaim
+  readonly message: ReceivedQueueMessage
+  readonly content: EventPayload
 }
 
 /** The retries last for about a day, and so does the record that recognises a repeated event. */
@@ -54,26 +61,31 @@ export const EVENTS_CONFIG: Partial<QueueConfig> = {
 const APPEARING_MS = 5_000
 /** A delivery that takes longer waits for another node or for a run, and is left to time out. */
 const FINISH_MS = 3_000
-const RUNNING_MAX = 256
+/** An event of a stuck workflow goes back to its queue for at least this long. */
+const DEFERRED_SECONDS = 1
 const EXTENSIONS_PER_TIMEOUT = 3
 const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
-const PASSED_HEADERS = [EVENT_HEADER, EVENT_RUN_HEADER, 'baggage', 'traceparent', 'tracestate']
 
 export class EventDispatcher {
   readonly watch: EventWatch
   readonly #deps: EventDispatcherDeps
-  readonly #running = new Set<Promise<void>>()
+  readonly #running: RunningDeliveries
+  readonly #retries: EventRetries
+  readonly #order: DebounceOrder
   /** It is set while a queue is being consumed. */
   #consuming: AbortController | undefined
   #stopObserving: (() => void) | undefined
 
   constructor(deps: EventDispatcherDeps) {
     this.#deps = deps
+    this.#running = new RunningDeliveries(deps.env)
+    this.#retries = new EventRetries(deps.env, deps.access.flags)
+    this.#order = new DebounceOrder(deps.env, deps.access.flags)
     this.watch = new EventWatch(deps.env.clock, deps.keys)
   }
 
   get isBusy(): boolean {
-    return this.#running.size > 0
+    return this.#running.all.size > 0
   }
 
   start(): void {
@@ -95,7 +107,7 @@ export class EventDispatcher {
     if (!this.isBusy) return undefined
     const late = Promise.withResolvers<void>()
     const cancel = this.#deps.env.timers.after(FINISH_MS, late.resolve)
-    return Promise.race([Promise.all(this.#running), late.promise]).finally(cancel)
+    return Promise.race([Promise.all(this.#running.all), late.promise]).finally(cancel)
   }
 
   stop(): void {
@@ -108,14 +120,16 @@ export class EventDispatcher {
     const subscriberId = `dispatcher_${env.random.ulid()}`
     for (let failures = 0; !signal.aborted; ) {
       try {
-        while (this.#running.size >= RUNNING_MAX) await Promise.race(this.#running)
+        const max = await this.#running.room()
         if (signal.aborted) return
-        const max = RUNNING_MAX - this.#running.size
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const runs = new TriggeredRuns(env, service)
-        const parts = { queue, runs, collectors: new Collectors(queue, runs) }
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
-        for (const message of messages) this.#begin(parts, subscriberId, message, signal)
+        for (const message of messages) {
+          const { attempt, message_id: id, token } = message
+          const claim = { id, consumer: subscriberId, attempt, token }
+          this.#begin({ queue, runs, claim, message, content: contentOf(message) }, signal)
+        }
         failures = 0
         // In memory, no call waits for I/O, so the event loop needs a turn.
         if (queue.shared === undefined || messages.length === 0) await pause(env.timers, 0, signal)
@@ -132,84 +146,74 @@ export class EventDispatcher {
     }
   }
 
-  #begin(
-    parts: DeliveryParts,
-    consumer: string,
-    message: ReceivedQueueMessage,
-    signal: AbortSignal,
-  ): void {
-    const { attempt, message_id: id, options, token } = message
-    const { queue } = parts
-    const everyMs = (1000 * options.visibility_timeout_seconds) / EXTENSIONS_PER_TIMEOUT
+  #begin(job: ReceivedJob, signal: AbortSignal): void {
+    const { claim, content, message, queue } = job
+    const { attempt, consumer, id, token } = claim
+    const workflow = content.delivery?.workflow
+    const reject = async (rejection: Rejection): Promise<boolean> => {
+      await queue.durably.reject(id, consumer, { ...rejection, attempt, token })
+      return false
+    }
+    // The delivery times out if it cannot be settled.
+    const unsettled = () => false
+    if (workflow !== undefined && !this.#running.admits(workflow)) {
+      const seconds = Math.max(DEFERRED_SECONDS, this.#retries.plan(workflow, message.created_at))
+      this.#running.add(
+        reject({ detail: CONSUMER_STOPPED, unreadSeconds: seconds }).catch(unsettled),
+      )
+      return
+    }
+    const everyMs = (1000 * message.options.visibility_timeout_seconds) / EXTENSIONS_PER_TIMEOUT
     const extend = async () =>
       signal.aborted ? stopExtending() : queue.extend(id, consumer, { attempt, token })
     const stopExtending = this.#deps.env.timers.every(everyMs, () => void extend().catch(() => {}))
-    const running: Promise<void> = this.#handle(parts, { id, consumer, attempt, token }, message)
-      .catch(async (error: unknown) => {
-        const isFinal = FINAL_ERRORS.includes(thrownClassOf(error) ?? Object(error).name)
-        const requeue = !isFinal && !(await this.#hasLostWorkflow(message))
-        return queue.durably.reject(id, consumer, {
-          attempt,
-          token,
-          requeue,
-          detail: errorLine(error),
-        })
-      })
-      // The delivery times out if it cannot be settled.
-      .catch(() => {})
-      .then(() => {
-        stopExtending()
-        this.#running.delete(running)
-      })
-    this.#running.add(running)
+    const handling = this.#handle(job).then(
+      () => true,
+      async (error: unknown) => reject(await this.#rejectionOf(job, error)),
+    )
+    this.#running.add(handling.catch(unsettled).finally(stopExtending), workflow)
   }
 
-  async #hasLostWorkflow({ created_at: sentAt, payload }: ReceivedQueueMessage): Promise<boolean> {
+  async #rejectionOf({ content, message, queue }: ReceivedJob, error: unknown): Promise<Rejection> {
+    const [detail, { delivery }] = [errorLine(error), content]
+    if (FINAL_ERRORS.includes(classOf(error))) return { detail, requeue: false }
+    if (!delivery) return { detail }
+    const [{ workflow }, { created_at: sentAt, topic }] = [delivery, message]
+    const isShed =
+      topic !== TOPICS.collector && (await this.#retries.mustMakeRoom(queue, delivery, error))
+    if (isShed || (await this.#isLost(workflow, sentAt))) return { detail, requeue: false }
+    const delaySeconds = this.#retries.plan(workflow, sentAt)
+    return {
+      detail,
+      ...(delaySeconds > queue.config.retry_backoff_max_seconds && { delaySeconds }),
+    }
+  }
+
+  async #isLost(workflow: string, sentAt: number): Promise<boolean> {
     const { access, env } = this.#deps
     if (1000 * (env.clock.wall() - sentAt) < MISSING_MS_MAX) return false
-    const { delivery } = payload.parse() as EventPayload
-    return (
-      delivery !== undefined && access.isMissing(workflowQueue(delivery.workflow), APPEARING_MS)
-    )
+    return access.isMissing(workflowQueue(workflow), APPEARING_MS)
   }
 
-  async #handle(
-    parts: DeliveryParts,
-    claim: StepClaim,
-    message: ReceivedQueueMessage,
-  ): Promise<unknown> {
-    const { collectors, queue } = parts
+  async #handle({ claim, content, message, queue, runs }: ReceivedJob): Promise<unknown> {
     const { attempt, consumer, id, token } = claim
-    const event = eventOriginIn(message.options.headers)
-    if (event === undefined)
+    const origin = eventOriginIn(message.options.headers)
+    if (origin === undefined)
       throw new UndeliverableEventError('this message is no event: use events.send')
     if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
     const complete = (outcome: EventOutcome) =>
       queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
-    if (message.topic !== TOPICS.collector)
-      return complete(await this.#deliver(parts, claim, message, event))
-    const effects = await collectors.handle(claim)
-    return effects && complete({ event, effects })
-  }
-
-  async #deliver(
-    parts: DeliveryParts,
-    claim: StepClaim,
-    { created_at: sentAt, options, payload }: ReceivedQueueMessage,
-    origin: EventOrigin,
-  ): Promise<EventOutcome> {
-    const content = payload.parse() as EventPayload
-    const { delivery, others, skipped = [] } = content
-    if (others !== undefined && claim.attempt === 1)
+    const shared = { queue, runs, order: this.#order, retries: this.#retries, watch: this.watch }
+    const parts = { ...shared, collectors: new Collectors(shared, claim) }
+    if (message.topic === TOPICS.collector) {
+      const started = await parts.collectors.handle()
+      return started && complete({ event: origin, effects: started })
+    }
+    if (content.others !== undefined && attempt === 1)
       this.watch.note(origin, content).catch(() => {})
-    const { [EVENT_NAME_TAG]: _, ...tags } = tagsIn(options.headers) ?? {}
-    const headers = Object.fromEntries(
-      Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
-    )
-    // Like a tick, the run holds data that the application has given earlier.
-    headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
-    const event = delivery && { ...delivery, origin, tags, headers }
+    const event = deliveredEvent(message, origin, content)
+    const sentAt = message.created_at
     const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
-    return { event: origin, effects: [...effects, ...skipped], others }
+    return complete(outcomeOf(origin, content, effects))
   }
 }

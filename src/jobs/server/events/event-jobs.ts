@@ -28,6 +28,8 @@ export interface WorkflowTrigger extends StoredTrigger {
 export interface Delivery extends Pick<WorkflowTrigger, 'cancels' | 'signals' | 'workflow'> {
   /** The value of the key, in the form of an id. */
   readonly key?: string | undefined
+  /** Set if the trigger has no key, so that `key` only names a lane. See {@link withOwnLane}. */
+  readonly isKeyless?: boolean | undefined
   /** Its `fairKey` is the value of that field. */
   readonly starts?: Omit<TriggeredStart, 'where'> | undefined
   readonly data: unknown
@@ -68,7 +70,9 @@ export function jobsOfEvent(
   const { chain, data = null, id, name, tags } = event
   const matches = triggers.map((trigger) => match(trigger, data))
   const skipped = matches.filter((one) => 'effect' in one)
-  const [first, ...rest] = matches.filter((one) => 'data' in one)
+  const [first, ...rest] = matches
+    .filter((one) => 'data' in one)
+    .map((one) => withOwnLane(one, tags))
   const headers = { ...event.headers, [EVENT_HEADER]: JSON.stringify({ name, id, chain }) }
   const job = (jobId: string, payload: EventPayload, more?: Tags): EventJob => ({
     id: jobId,
@@ -109,6 +113,22 @@ export function groupOf(event: AddressedEvent): string {
   const { origin, starts, tags } = event
   const digest = shortDigest([laneOf(event), origin.name, starts, termsOf(tags).sort()])
   return `${starts?.batch ? 'batch' : 'debounce'}-${digest.slice(0, 16)}-`
+}
+
+export function isDebounce(collectorId: string): boolean {
+  return collectorId.startsWith('debounce-')
+}
+
+/**
+ * Without a key, each tenant's debounces and batches get a lane of their own, so that a flood or a
+ * missing encryption key holds up no other tenant. Release 0.7.0 derives the order key of a
+ * collector from `key`, so the lane must be named there.
+ */
+function withOwnLane(delivery: Delivery, tags: Tags | undefined): Delivery {
+  const [terms, fairKey] = [termsOf(tags).sort(), delivery.starts?.fairKey]
+  const hasTenant = terms.length > 0 || fairKey !== undefined
+  if (delivery.key !== undefined || !isOrdered(delivery) || !hasTenant) return delivery
+  return { ...delivery, key: shortDigest([terms, fairKey ?? null]), isKeyless: true }
 }
 
 function runHeaderOf(

@@ -49,6 +49,17 @@ export class UndeliverableEventError extends MpregError {
   readonly code = 'event_undeliverable'
 }
 
+/** The workflow has no room for the run. event-retries.ts decides whether the job waits. */
+export class WorkflowFullError extends MpregError {
+  override readonly name = 'WorkflowFullError'
+  readonly code: 'key_full' | 'queue_full'
+
+  constructor(message: string, code: WorkflowFullError['code']) {
+    super(message)
+    this.code = code
+  }
+}
+
 interface CancelAnswer {
   readonly cancelled: boolean
   readonly state: JobState
@@ -206,5 +217,6 @@ function refusalIn(
   if (text?.includes(ERASED_REFUSAL)) return noEffect(workflow, 'its run was erased')
   if (text === null || code === 'id_taken') return undefined
   const message = `workflow '${workflow}' has refused the run: ${text}`
+  if (code === 'queue_full' || code === 'key_full') throw new WorkflowFullError(message, code)
   throw FINAL_REFUSALS.has(code) ? new UndeliverableEventError(message) : new Error(message)
 }

@@ -19,6 +19,7 @@ import type {
 import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
 import type { ErasureStore } from './erasure-store.ts'
+import type { FollowerStore } from './follower-store.ts'
 import type { Admitted, Intake, MaybePromise } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -34,6 +35,7 @@ export interface QueueEngine {
   readonly blocking?: BlockingEngine | undefined
   readonly operations: MessageOperations
   readonly erasure: ErasureStore
+  readonly followers: FollowerStore
   readonly jobs: JobStore
   /** Set only by the engine whose messages other nodes see too. */
   readonly shared?: SharedView | undefined

@@ -23,6 +23,7 @@ import type { OpenGroup } from './counts/open-groups.ts'
 import { isEncrypted } from './encryption/encrypted-content.ts'
 import { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { ErasureStore } from './erasure-store.ts'
+import type { FollowerStore } from './follower-store.ts'
 import type { MaybePromise, OutgoingMessage } from './intake.ts'
 import type { MessageOperations } from './message-operations.ts'
 import type { BlockingCalls, DurableCalls, Queue, UnfinishedMessages } from './queue.ts'
@@ -91,6 +92,10 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   get operations(): MessageOperations {
     return this.encryption.engine.operations
+  }
+
+  get followers(): FollowerStore {
+    return this.encryption.engine.followers
   }
 
   enqueue(message: OutgoingMessage): MaybePromise<QueueSendResult> {

@@ -15,6 +15,7 @@ import type { CountedError } from './counts/error-counts.ts'
 import type { OpenGroup } from './counts/open-groups.ts'
 import type { QueueEncryption } from './encryption/queue-encryption.ts'
 import type { ErasureStore } from './erasure-store.ts'
+import type { FollowerStore } from './follower-store.ts'
 import type { OutgoingMessage } from './intake.ts'
 import type { JobStore } from './jobs/job-store.ts'
 import type { MessageOperations } from './message-operations.ts'
@@ -170,6 +171,8 @@ export interface Queue {
   readonly operations: MessageOperations
   /** @internal */
   readonly erasure: ErasureStore
+  /** @internal */
+  readonly followers: FollowerStore
   /** The records of the messages that are jobs. */
   readonly jobs: JobStore
   /** @internal */

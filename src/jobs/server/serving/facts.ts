@@ -1,5 +1,6 @@
 /** Collects the facts about a node's queues for the doctor. */
 
+import { NO_TRIGGERS } from '../../wire/index.ts'
 import type { AbsentQueue } from '../diagnosis/absence-doctor.ts'
 import type { ConsumerWatch } from '../diagnosis/consumer-watch.ts'
 import type { ReturnedQueue } from '../diagnosis/division-doctor.ts'
@@ -59,6 +60,7 @@ export function factsOfQueue(
     delivered: queue.hasPast ? undefined : counts.messages_received,
     paused: queue.isPaused,
     ...(queue.jobs.summary().outcomes_kept > 0 && { has_jobs: true }),
+    ...((queue.config.triggers ?? NO_TRIGGERS) !== NO_TRIGGERS && { has_triggers: true }),
     ...watch?.of(queue),
     shared_id: queue.shared?.id,
   }

@@ -251,6 +251,21 @@ export const readParts = statement<
     WHERE ${HAS_PREFIX} AND name > @afterName ORDER BY name LIMIT @max) parts
   WHERE before < @bytesMax::integer ORDER BY name`)
 
+export type PartRange = OneJob & { readonly prefix: string; readonly afterName: string }
+
+/** Reads the first part of each {@link PartRange} that has one. */
+export const readFirstParts = statement<
+  { queues: number[]; ids: string[]; prefixes: string[]; afterNames: string[] },
+  JobPart & { readonly place: number }
+>(`
+  SELECT place, first.*
+  FROM unnest(@queues::integer[], @ids::text[], @prefixes::text[], @afterNames::text[])
+    WITH ORDINALITY AS wanted (queue, id, prefix, after_name, place),
+  LATERAL (
+    SELECT name, value FROM ${partsOf('wanted.queue', 'wanted.id')}
+    WHERE name >= prefix AND name < prefix || chr(127) AND name > after_name
+    ORDER BY name LIMIT 1) first`)
+
 export const readPartSizes = statement<OneJob & { prefix: string }, JobPartSize>(`
   SELECT name, octet_length(value) AS size FROM ${partsOf('@queue', '@id')}
   WHERE ${HAS_PREFIX} ORDER BY name`)

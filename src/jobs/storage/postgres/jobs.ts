@@ -15,6 +15,7 @@ import {
   PART_CHARACTERS_MAX,
 } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
+import { PostgresJobFollowers } from './job-followers.ts'
 import { PostgresJobSignals } from './job-signals.ts'
 import { PostgresJobSlots } from './job-slots.ts'
 import * as sql from './job-statements.ts'
@@ -42,11 +43,26 @@ export class PostgresJobTables {
   readonly steps: PostgresJobSteps
   readonly signals: PostgresJobSignals
   readonly slots: PostgresJobSlots
+  readonly followers: PostgresJobFollowers
   /** Callers that ask at the same time share one statement. */
   readonly #read = gathered<Reading, PostgresJobReading[]>({
     weightMax: READ_AT_ONCE,
     weightOf: ({ ids }) => ids.length,
     run: (readings) => this.#readAll(readings),
+  })
+  readonly #readFirstPart = gathered<sql.PartRange, JobPart[]>({
+    weightMax: READ_AT_ONCE,
+    weightOf: () => 1,
+    run: async (ranges) => {
+      const rows = await sql.readFirstParts(this.#query, {
+        queues: ranges.map(({ queue }) => queue),
+        ids: ranges.map(({ id }) => id),
+        prefixes: ranges.map(({ prefix }) => prefix),
+        afterNames: ranges.map(({ afterName }) => afterName),
+      })
+      const byPlace = new Map(rows.map(({ place, ...part }) => [place, [part]]))
+      return ranges.map((_, at) => byPlace.get(at + 1) ?? [])
+    },
   })
   readonly #addParts = gathered<readonly NewPart[], undefined>({
     weightMax: PART_CHARACTERS_MAX,
@@ -69,6 +85,7 @@ export class PostgresJobTables {
   constructor(query: Query, cluster: string, cursors: Cursors) {
     this.#query = query
     this.#cluster = cluster
+    this.followers = new PostgresJobFollowers(query)
     this.slots = new PostgresJobSlots(query)
     this.signals = new PostgresJobSignals(query)
     this.steps = new PostgresJobSteps(query, cursors, this.signals)
@@ -115,6 +132,7 @@ export class PostgresJobTables {
     afterName: string,
     bytesMax = PART_CHARACTERS_MAX,
   ): Promise<JobPart[]> {
+    if (bytesMax === 1) return this.#readFirstPart({ queue, id, prefix, afterName })
     const max = Math.ceil(bytesMax / PART_BYTES)
     return sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax, max })
   }

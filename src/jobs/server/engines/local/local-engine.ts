@@ -15,6 +15,7 @@ import type {
 } from '../../../wire/index.ts'
 import type { CountedError } from '../../front/counts/error-counts.ts'
 import type { OpenGroup } from '../../front/counts/open-groups.ts'
+import type { FollowerStore } from '../../front/follower-store.ts'
 import type { MaybePromise } from '../../front/intake.ts'
 import { hasKeyLimits } from '../../front/key-options.ts'
 import type { MessageOperations } from '../../front/message-operations.ts'
@@ -55,6 +56,7 @@ export class LocalEngine implements QueueEngine {
   readonly operations: MessageOperations
   readonly jobs: LocalJobs
   readonly erasure: LocalErasure
+  readonly followers: FollowerStore
   readonly shared = undefined
   readonly isDurable: boolean
   readonly hasPast: boolean
@@ -93,6 +95,7 @@ export class LocalEngine implements QueueEngine {
     this.operations = new LocalOperations(state, pending, contents, this.intake, this.moves)
     this.jobs = new LocalJobs(state, pending, lifecycle, this.settlements, contents, store?.backlog)
     const { jobs, operations } = this
+    this.followers = jobs.followers
     this.erasure = new LocalErasure(state, {
       jobs,
       operations,

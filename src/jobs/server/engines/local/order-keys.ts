@@ -46,6 +46,12 @@ export class OrderKeys {
     this.blocked++
   }
 
+  /** Returns the first messages that are kept because this one holds their key. */
+  behind(holder: StoredMessage, count: number): StoredMessage[] {
+    const key = this.#keyOf(holder)
+    return key?.current === holder ? key.blocked.peek(count) : []
+  }
+
   isHeldBefore(key: string, position: Ordered): boolean {
     const current = this.#keys.get(key)?.current
     return current !== undefined && holdsBefore(current, position)

@@ -38,6 +38,8 @@ export interface Parking {
   readonly hasParked: boolean
   park(key: string, stored: StoredMessage): void
   release(key: string): void
+  /** Whether the store may have a message of this key that comes before the position. */
+  hasEarlier(key: string, position: Ordered): boolean
 }
 
 /** A durable queue parks the blocked messages beyond this number. */
@@ -152,6 +154,19 @@ export class PendingMessages {
   /** Whether a message with this key and position would be blocked. */
   isKeyHeldBefore(key: string, position: Ordered): boolean {
     return this.#keys.isHeldBefore(key, position)
+  }
+
+  /**
+   * Returns the next messages with the key of one that is in flight. The list ends where a message
+   * that is still in line, or only in the store, could come between them.
+   */
+  behind(holder: StoredMessage, count: number): StoredMessage[] {
+    const key = orderKeyIn(holder.message.options)
+    if (key === undefined || this.#fairShare !== undefined) return []
+    const first = this.first()
+    return this.#keys
+      .behind(holder, count)
+      .filter((one) => !(first && comesBefore(first, one)) && !this.parking?.hasEarlier(key, one))
   }
 
   isBehindKey(stored: StoredMessage): boolean {

@@ -35,6 +35,7 @@ import { ConsumerStays } from './consumer-stays.ts'
 import { type DeliveryListener, PostgresDeliveries } from './postgres-deliveries.ts'
 import { PostgresErasure } from './postgres-erasure.ts'
 import { PostgresFairShare } from './postgres-fair-share.ts'
+import { PostgresFollowers } from './postgres-followers.ts'
 import { PostgresIntake } from './postgres-intake.ts'
 import type { PostgresJobs } from './postgres-jobs.ts'
 import { PostgresLetters } from './postgres-letters.ts'
@@ -72,6 +73,7 @@ export class PostgresEngine implements QueueEngine {
   readonly intake: PostgresIntake
   readonly settlements: PostgresSettlements
   readonly erasure: PostgresErasure
+  readonly followers: PostgresFollowers
   readonly operations: PostgresOperations
   readonly jobs: PostgresJobs
   readonly shared: SharedView
@@ -124,6 +126,7 @@ export class PostgresEngine implements QueueEngine {
       letterRow: (sent) => this.intake.letterRow(sent),
     })
     this.erasure = new PostgresErasure(rows, this.jobs, this.operations)
+    this.followers = new PostgresFollowers(rows)
     this.shared = {
       id,
       services: () => this.#services,

@@ -116,6 +116,8 @@ export const queueFactsCheck = record({
   delivered: optional(number),
   /** The queue keeps ended jobs, so its dead letters may be failed jobs. */
   has_jobs: optional(flag),
+  /** The queue belongs to a workflow that takes events. */
+  has_triggers: optional(flag),
   /** Whether the queue is paused, so that it delivers nothing until it is resumed. */
   paused: optional(flag),
   /** The id of a queue that several nodes serve. It is the same on each of them. */

@@ -16,6 +16,7 @@ import {
   encryptContent,
   isEncrypted,
 } from './encrypted-content.ts'
+import { encryptedFollowers } from './encrypted-followers.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
@@ -32,6 +33,7 @@ export function encryptedEngine(
   const { cipher } = state
   return overriding<QueueEngine, Unwrapped['engine']>(engine, {
     jobs: encryptedJobs(engine.jobs, state, keys),
+    followers: encryptedFollowers(engine, cipher, keys),
     settlements: encryptedSettlements(engine.settlements, keys),
     operations: encryptedOperations(engine.operations, cipher),
     blocking: engine.blocking && encryptedBlocking(engine.blocking, cipher),

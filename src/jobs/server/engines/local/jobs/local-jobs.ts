@@ -55,6 +55,7 @@ import { ArrivingJobs } from './arriving-jobs.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
+import { LocalFollowers } from './local-followers.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
@@ -63,6 +64,7 @@ export class LocalJobs implements JobStore, JobMessages {
   readonly steps: LocalSteps
   readonly signals: LocalSignals
   readonly slots: LocalSlots
+  readonly followers: LocalFollowers
   readonly #state: LocalQueueState
   readonly #records: JobRecords
   readonly #turns: JobTurns
@@ -94,6 +96,12 @@ export class LocalJobs implements JobStore, JobMessages {
     this.steps = new LocalSteps(state, this.#turns, acknowledgements)
     this.signals = new LocalSignals(state, this.#turns)
     this.slots = new LocalSlots(state, this.#turns, this.steps, pending)
+    this.followers = new LocalFollowers(state, {
+      jobs: this,
+      lifecycle,
+      pending,
+      turns: this.#turns,
+    })
     this.#records.slots = this.slots
     this.#deadlines = new LocalDeadlines(state)
     this.#records.deadlines = this.#deadlines

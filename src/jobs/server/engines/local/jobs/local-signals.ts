@@ -73,7 +73,7 @@ export class LocalSignals implements SignalStore {
       if (signal.start !== undefined && records.slots?.isCancelling(id))
         return { outcome: 'ending', state }
       if (count >= SIGNALS_MAX[origin]) return { outcome: 'full', state }
-      records.archive.writeParts(id, this.#partsOf(signal, count))
+      records.archive.writeParts(id, this.partsOf(signal, count))
       records.wake(job)
       records.signalled(id, count + 1)
       await journal?.written()
@@ -142,7 +142,7 @@ export class LocalSignals implements SignalStore {
           ...tagParts(options),
           ...(known ? [{ name: JOB_PARTS.replaced, value: String(fresh.submittedMs) }] : []),
           ...inherited,
-          ...this.#partsOf(signal, inherited.length),
+          ...this.partsOf(signal, inherited.length),
         ],
       })
       await journal?.written()
@@ -164,7 +164,7 @@ export class LocalSignals implements SignalStore {
     this.#records.onEnded(listener)
   }
 
-  #partsOf(signal: NewJobSignal, place: number): JobPart[] {
+  partsOf(signal: NewJobSignal, place: number): JobPart[] {
     const { key, name, start, value } = signal
     const isLasting = start !== undefined || key.startsWith(GENERATED_SIGNAL_ID)
     const more = start === undefined ? '' : `,"start":${start}`
@@ -204,6 +204,6 @@ function changesTags(before: Tags | undefined, { options }: BlockedJob): boolean
 }
 
 /** The space keeps one key from being the prefix of another. */
-function keyPart({ key }: NewJobSignal): string {
+export function keyPart({ key }: NewJobSignal): string {
   return `${JOB_PARTS.signalKey}${key} `
 }

@@ -201,6 +201,10 @@ export class Backlog implements Parking {
     this.#parked.release(key)
   }
 
+  hasEarlier(key: string, position: Ordered): boolean {
+    return this.#nextGoesBefore(position) || this.#parked.hasEarlier(key, position)
+  }
+
   unparked(messages: readonly TakenMessage[]): void {
     this.#load(messages, true)
   }

@@ -84,6 +84,11 @@ export class ParkedMessages {
     this.#state.rounds.schedule()
   }
 
+  hasEarlier(key: string, position: Ordered): boolean {
+    const head = this.#heads.get(key)
+    return head !== undefined && comesBefore(head, position)
+  }
+
   /** Returns the keys with a parked message before this one, even if that is still blocked. */
   keysBefore(first: Ordered | undefined, among: Iterable<string> = this.#heads.keys()): string[] {
     return Iterator.from(among)
