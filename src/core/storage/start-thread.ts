@@ -7,5 +7,6 @@ import { type Transferable, Worker } from 'node:worker_threads'
 export function startThread(script: URL, workerData: unknown, port: Transferable): Worker {
   const source = encodeURIComponent(`import ${JSON.stringify(script.href)}`)
   const entry = script.protocol === 'file:' ? new URL(`data:text/javascript,${source}`) : script
-  return new Worker(entry, { workerData, transferList: [port] })
+  // The end of the thread must not close the descriptor that a `Scrubber` has left open.
+  return new Worker(entry, { workerData, transferList: [port], trackUnmanagedFds: false })
 }

@@ -63,7 +63,7 @@ export interface StateStorage {
   readonly isEncrypted?: boolean | undefined
   /** Sets that mark, so that releases up to 0.6.0 refuse the file. */
   readonly markEncrypted?: (() => Promise<void>) | undefined
-  /** Rids the files of deleted rows, while all other calls wait. Only SQLite has it. */
+  /** Rids the files of deleted rows, while other calls go on. Only SQLite has it. */
   readonly rewriteFiles?: (() => Promise<void>) | undefined
   /**
    * Resolves once the storage is open, or rejects with the reason why it could not be opened. Calls

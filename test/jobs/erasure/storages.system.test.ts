@@ -8,6 +8,7 @@ import { RawJson } from '../../../src/core/wire/index.ts'
 import { connect, createNode, type SettingsInput } from '../../../src/index.ts'
 import { PLAIN_JOB } from '../../../src/jobs/server/front/jobs/job-store.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
+import { GroupCommit } from '../../../src/node/storage/sqlite/group-commit.ts'
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import {
   createPostgresServer,
@@ -105,14 +106,11 @@ describe('an erasure in SQLite, by a client of another node', () => {
   it('shares the rewrites of the file among erasures at the same time', async () => {
     const { node } = site
     await node.declareQueue('shared')
-    const files = readdirSync(dataDir, { recursive: true, encoding: 'utf8' })
-    const wal = join(dataDir, files.find((name) => name.endsWith('-wal')) as string)
-    using reader = new DatabaseSync(wal.slice(0, -'-wal'.length), { readOnly: true })
-    // Each VACUUM raises this number.
-    const version = () => Number(reader.prepare('PRAGMA schema_version').get()?.schema_version)
-    const before = version()
+    using ask = vi.spyOn(GroupCommit.prototype, 'ask')
     await Promise.all([...'abcdefghij'].map((customer) => node.erase({ tags: { customer } })))
-    expect(version() - before).toBeOneOf([1, 2, 3])
+    // The last step of each pass over the file has this answer.
+    const passes = ask.mock.settledResults.filter(({ value }) => value === 'done')
+    expect(passes.length).toBeOneOf([1, 2, 3])
   })
 
   it('deletes more than a page of jobs, and the rows that were freed earlier', async () => {
@@ -310,19 +308,23 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   })
 
   it('is continued by a later replica, which also has the records of processes that have ended', async () => {
-    const earlier = await start({ databaseUrl: server.url })
+    // In the shared cluster, each attempt would search the queues of all earlier tests, and the
+    // node of those tests could continue the erasure instead.
+    const options = { databaseUrl: server.url, clusterId: 'continued' }
+    const earlier = await start(options)
+    await using eraser = await connectToDatabase(options)
     const worker = earlier.workflow('left', (run) => run.waitFor('go'), { cancellation: 'unwind' })
     const run = await earlier.workflows.start('left', null, { tags: { left: 'a' } })
     await expect.poll(() => stateOf(run), WAIT).toBe('suspended')
     await worker.stop()
-    await site.eraser.erase({ tags: { left: 'b' } }, { by: 'Grace' })
+    await eraser.erase({ tags: { left: 'b' } }, { by: 'Grace' })
     await earlier.erase({ tags: { left: 'c' } })
     earlier.erase({ tags: { left: 'a' } }, { cleanupMs: 60_000 }).catch(() => {})
     await expect.poll(() => stateOf(run), WAIT).toBe('waiting')
     await earlier.stop()
-    await ageOrders(openPool(), 'shop')
+    await ageOrders(openPool(), options.clusterId)
 
-    const later = await startManaged('', { databaseUrl: server.url, name: undefined })
+    const later = await startManaged('', { ...options, name: undefined })
     onTestFinished(() => later.stop())
     later.node.workflow('left', (one) => one.waitFor('go'), { cancellation: 'unwind' })
     const records = async () => {
@@ -333,8 +335,9 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
         ({ outcome, text }) => outcome === 'done' && text?.includes('left='),
       )
     }
+    // If the attempt at the start fails, the next one begins 30 seconds later.
     await expect
-      .poll(records, { ...WAIT, interval: 200 })
+      .poll(records, { timeout: 2 * WAIT.timeout + 30_000, interval: 200 })
       .toMatchObject([
         { actor: 'this node', text: 'the data with the tags left=a was erased: 1 run' },
         { node_id: earlier.url },

@@ -22,6 +22,11 @@ export function isEmptyFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.size === 0
 }
 
+/** Returns the first value of a pragma's answer. */
+export function pragma(db: DatabaseSync, name: string): number {
+  return Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0])
+}
+
 export function prepared<Name extends string>(
   db: DatabaseSync,
   statements: Readonly<Record<Name, string>>,

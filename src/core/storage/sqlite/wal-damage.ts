@@ -7,8 +7,8 @@
 import { closeSync, copyFileSync, existsSync, openSync, readSync, rmSync } from 'node:fs'
 import { datedPath } from '../dated-path.ts'
 
-const HEADER_BYTES = 32
-const FRAME_HEADER_BYTES = 24
+export const HEADER_BYTES = 32
+export const FRAME_HEADER_BYTES = 24
 /** SQLite's default page size, which is assumed if the log's header is damaged. */
 const USUAL_PAGE_BYTES = 4096
 

@@ -6,6 +6,7 @@ import {
   type ErasureRequest,
   erasedText,
   targetText,
+  unmatchedAdvice,
 } from '../erasure/erasure-order.ts'
 import { parseTagFilter } from '../front/tag-options.ts'
 import type { QueueApi } from '../serving/queue-api.ts'
@@ -63,13 +64,13 @@ function erasing<Input>(targetOf: (order: ActionOrder<Input>) => ErasureRequest[
     endsWithProcess: true,
     async preview(queues: QueueApi, order: Order) {
       const found = await erase(queues, order, { isDryRun: true })
-      return `Erasing ${targetText(targetOf(order))} deletes ${erasedText(found)}`
+      return `Erasing ${targetText(targetOf(order))} deletes ${erasedText(found)}${unmatchedAdvice(targetOf(order), found)}`
     },
     async run(queues: QueueApi, order: Order) {
       const erased = await erase(queues, order, { isDryRun: false })
       const outcome = Object.values(erased).some((count) => count > 0)
         ? `was erased: ${erasedText(erased)}`
-        : 'was not found, so nothing was erased'
+        : `was not found, so nothing was erased${unmatchedAdvice(targetOf(order), erased)}`
       return { summary: `${targetText(targetOf(order))} ${outcome}`, details: erased }
     },
   } as const

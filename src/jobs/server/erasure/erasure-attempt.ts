@@ -14,6 +14,7 @@ import { batchesOf, type FamilyMember, JobFamily } from './job-family.ts'
 /** Cleanups and steps that were running may add work with the tags, which a further pass finds. */
 const PASSES_MAX = 10
 const POLL_MS = { first: 10, last: 500 }
+const REWRITE_WAIT_MS = 10_000
 
 export interface AttemptDeps {
   readonly env: Env
@@ -49,8 +50,14 @@ export class ErasureAttempt {
     const attempt = this.#deps.env.clock.monotonic()
     // Even if nothing was found, the files may still have the rows of pruned jobs.
     for (const queue of this.#queues.all)
-      if ('tags' in target || order.touches(queue.name))
-        await this.#queues.ask(queue, 'rewrite', { attempt, key: `${order.id} ${order.total}` })
+      if ('tags' in target || order.touches(queue.name)) await this.#rewrite(queue, attempt)
+  }
+
+  /** A large file takes longer than a call to another node may, so the question is repeated. */
+  async #rewrite(queue: QueueLocation, attempt: number): Promise<void> {
+    const { id, total } = this.#order
+    const input = { attempt, key: `${id} ${total}`, waitMs: REWRITE_WAIT_MS }
+    for (;;) if ((await this.#queues.ask(queue, 'rewrite', input)) !== false) return
   }
 
   /**

@@ -184,6 +184,13 @@ export function targetText(target: ErasureRequest['target']): string {
   return `${workflow ? 'run' : 'job'} ${target.job_id} of ${workflow ?? target.queue_name}`
 }
 
+/** Returns a sentence to append if tags have matched nothing, which may be due to a wrong name. */
+export function unmatchedAdvice(target: ErasureRequest['target'], erased: Erased): string {
+  if (!('tags' in target) || Object.values(erased).some((count) => count > 0)) return ''
+  const names = Object.keys(target.tags).map((name) => `'${name}'`)
+  return `. If you expected a match, check that the work is started with ${names.join(' and ')} in its option tags, in exactly this spelling. Work without tags can be erased only by its id`
+}
+
 export function erasedText({
   deadLetters,
   jobs,

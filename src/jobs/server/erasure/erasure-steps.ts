@@ -1,5 +1,6 @@
 /** The steps of an erasure in one queue. They run on the queue's node, and each can be repeated. */
 
+import type { Env } from '../../../core/base/index.ts'
 import type { JobScan } from '../../storage/index.ts'
 import {
   hasTags,
@@ -35,18 +36,33 @@ interface Rewrite {
   failedIn?: number
 }
 
+interface RewriteRequest {
+  readonly attempt: number
+  readonly key: string
+  /** Nodes of release 0.7.0 do not send it, and take any answer for a success. */
+  readonly waitMs?: number
+}
+
 interface Instances {
   readonly instances: readonly JobInstance[]
 }
 
 export class ErasureSteps {
+  readonly #env: Env
   readonly #access: QueueAccess
   readonly #queues: QueueRegistry
   readonly #outputs: NodeOutputs
   readonly #host: ErasureHost
   readonly #rewrites = new Map<string, Rewrite>()
 
-  constructor(access: QueueAccess, queues: QueueRegistry, outputs: NodeOutputs, host: ErasureHost) {
+  constructor(
+    env: Env,
+    access: QueueAccess,
+    queues: QueueRegistry,
+    outputs: NodeOutputs,
+    host: ErasureHost,
+  ) {
+    this.#env = env
     this.#access = access
     this.#queues = queues
     this.#outputs = outputs
@@ -182,18 +198,24 @@ export class ErasureSteps {
    * Rids the node's files of deleted rows. It does so once for each key, however many queues the
    * node has, and however often an erasure is continued without deleting anything. After a failure,
    * only the next attempt tries again.
+   * @returns False if it is still at work after `waitMs`.
    */
-  async rewrite(queue: Queue, { attempt, key }: { attempt: number; key: string }) {
+  async rewrite(queue: Queue, { attempt, key, waitMs }: RewriteRequest) {
     const known = this.#rewrites.get(key)
     const rewrite: Rewrite =
       known && (known.failedIn ?? attempt) === attempt ? known : { done: this.#host.rewriteFiles() }
     if (this.#rewrites.size >= REWRITES_KEPT) this.#rewrites.clear()
     this.#rewrites.set(key, rewrite)
+    const late = Promise.withResolvers<'late'>()
+    const cancel =
+      waitMs === undefined ? undefined : this.#env.timers.after(waitMs, () => late.resolve('late'))
     try {
-      await rewrite.done
+      if ((await Promise.race([rewrite.done, late.promise])) === 'late') return false
     } catch (error) {
       rewrite.failedIn = attempt
       throw error
+    } finally {
+      cancel?.()
     }
     const problem = await this.#access.whyIncomplete(queue)
     if (problem !== undefined) throw new Error(problem)

@@ -16,6 +16,7 @@ import {
   ORDERS,
   type StoredOrder,
   targetText,
+  unmatchedAdvice,
 } from './erasure-order.ts'
 import { ErasureSteps } from './erasure-steps.ts'
 
@@ -26,6 +27,7 @@ const SWEEP_MS = 30_000
 const CLOCK_SLACK_SECONDS = 60
 const ORDERS_AT_ONCE = 1_000
 const PROBLEMS_NAMED = 3
+const TAG_NAMES_KEPT = 1_000
 
 export interface ErasuresDeps {
   readonly env: Env
@@ -41,13 +43,15 @@ export class Erasures {
   readonly #deps: ErasuresDeps
   readonly #running = new Map<ErasureOrder, AbortController>()
   readonly #resumed = new Set<string>()
+  /** The sets of tag names that have matched some work, or have caused a warning. */
+  readonly #tagNames = new Set<string>()
   #stage: 'new' | 'started' | 'closed' = 'new'
   #cancelSweep: Cancel | undefined
 
   constructor(deps: ErasuresDeps) {
     this.#deps = deps
     this.host = deps.host
-    this.steps = new ErasureSteps(deps.access, deps.queues, deps.jobs.outputs, deps.host)
+    this.steps = new ErasureSteps(deps.env, deps.access, deps.queues, deps.jobs.outputs, deps.host)
   }
 
   /** Begins to continue unfinished erasures. A client leaves that to nodes and workers. */
@@ -82,6 +86,7 @@ export class Erasures {
       )
     if (request.isDryRun) return order.erased
     if (problem === undefined) {
+      this.#warnIfUnmatched(order)
       this.#sweepLater()
       await (isRecorded ? order.enter({ is: 'erased', recordId: id }) : this.#conclude(order, id))
       return order.erased
@@ -90,6 +95,18 @@ export class Erasures {
     this.#sweepLater()
     if (!isRecorded) await this.#record(order, { id, outcome: 'refused', text }).catch(() => {})
     throw new ErasureIncompleteError(text)
+  }
+
+  /** A customer without work is normal, so only the first use of some tag names can warn. */
+  #warnIfUnmatched({ erased, request: { target } }: ErasureOrder): void {
+    if (!('tags' in target)) return
+    const names = JSON.stringify(Object.keys(target.tags).sort())
+    if (this.#tagNames.has(names)) return
+    if (this.#tagNames.size >= TAG_NAMES_KEPT) this.#tagNames.clear()
+    this.#tagNames.add(names)
+    const advice = unmatchedAdvice(target, erased)
+    if (advice !== '')
+      this.#deps.env.log.scope('queue').warn(`an erasure by tags has found nothing${advice}`)
   }
 
   /** Otherwise each repetition of a failing call would leave one more order to be continued. */

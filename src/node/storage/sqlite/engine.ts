@@ -17,7 +17,7 @@ import {
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
-import { rewriteFile } from '../../../core/storage/sqlite/rewrite-file.ts'
+import { Scrubber } from '../../../core/storage/sqlite/scrub/scrubber.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
 import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
@@ -247,7 +247,7 @@ export function openEngine(options: SqliteOptions) {
       const isDamaged = hasNotedDamage(path)
       return { ...limit.read(), synchronous: LEVELS[row.synchronous], isDamaged }
     },
-    ...wholeFile(tables, path),
+    ...wholeFile(tables, path, () => transact(() => queues.tidy())),
     /** Does one batch of background cleanup. Returns true if there is more to do. */
     tidy(): boolean {
       try {
@@ -261,15 +261,20 @@ export function openEngine(options: SqliteOptions) {
   }
 }
 
-function wholeFile({ db, queues }: ReturnType<typeof openTables>, path: string) {
+function wholeFile(
+  { db, queues, scrubber }: ReturnType<typeof openTables>,
+  path: string,
+  tidy: () => void,
+) {
   return {
     isEncrypted: isMarkedEncrypted(db),
     mark: () => answerFrom(path, () => markEncrypted(db)),
-    rewrite: () =>
+    scrub: () =>
       answerFrom(path, () => {
-        // The rows of deleted queues go first, because the new file would otherwise keep them.
-        while (queues.hasEnded) queues.tidy()
-        rewriteFile(db, path)
+        if (scrubber.isRunning || !queues.hasEnded) return scrubber.step()
+        // The rows of deleted queues go first, because the file would otherwise keep them.
+        tidy()
+        return 'more'
       }),
   }
 }
@@ -328,7 +333,7 @@ function openFile(options: SqliteOptions) {
     // next time the process is killed.
     if (loss !== undefined) tables.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
     const close = (): void => {
-      tables.db.close()
+      tables.scrubber.closeWithDatabase()
       unlock()
     }
     return { path, remarks, tables, undo, close }
@@ -382,6 +387,7 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
       db,
       limit: createSizeLimit(db, path, bytesMax, writesBack),
       queues,
+      scrubber: new Scrubber(db, path),
       stores,
       writeBack: writesBack ? new WriteBack(() => syncLog(path)) : undefined,
       begin: db.prepare('BEGIN IMMEDIATE'),

@@ -16,6 +16,7 @@ import { askedStores, calledStores } from '../../../jobs/storage/calls.ts'
 import type { LocalQueueStorage } from '../../../jobs/storage/queue-storage.ts'
 import type { OpenedFile, SqliteOptions } from './engine.ts'
 import { GroupCommit } from './group-commit.ts'
+import { sharedScrubs } from './shared-scrubs.ts'
 import type { WorkerInit } from './worker.ts'
 
 export type { SqliteOptions } from './engine.ts'
@@ -82,7 +83,7 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
     now: calledStores(group.call.bind(group)),
     opened,
     status: () => group.ask('status') as Promise<StorageStatus>,
-    rewriteFiles: sharedRewrites(group),
+    rewriteFiles: sharedScrubs(group),
     async close() {
       // Close the journals first, because closing the database releases the directory lock.
       for (const journal of journals.values()) {
@@ -94,23 +95,5 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
       await group.close()
       await ended
     },
-  }
-}
-
-/**
- * A rewrite holds up all other calls, so the requests that arrive during one share the next. The
- * running one is of no use to them, because it may precede their deletions.
- */
-function sharedRewrites(group: GroupCommit): () => Promise<void> {
-  let latest = Promise.resolve()
-  let hasBegun = true
-  const begin = async () => {
-    hasBegun = true
-    await group.ask('rewrite')
-  }
-  return () => {
-    if (hasBegun) latest = latest.then(begin, begin)
-    hasBegun = false
-    return latest
   }
 }

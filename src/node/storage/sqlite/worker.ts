@@ -27,7 +27,7 @@ export interface WorkerInit {
 }
 
 /** A request to the worker: a packed group of calls, or a control command. */
-export type Posted = Packed | 'open' | 'status' | 'mark' | 'rewrite' | 'close'
+export type Posted = Packed | 'open' | 'status' | 'mark' | 'scrub' | 'close'
 
 const { announces, options, port, signal } = workerData as WorkerInit
 let engine: Engine | undefined
@@ -53,7 +53,7 @@ function tidy(): void {
 port.on('message', (asked: Posted) => {
   if (engine === undefined) return
   if (asked === 'status') return reply([{ value: engine.status() }])
-  if (asked === 'mark' || asked === 'rewrite') return reply([posted(engine[asked]())])
+  if (asked === 'mark' || asked === 'scrub') return reply([posted(engine[asked]())])
   if (asked === 'close') {
     engine.close()
     engine = undefined

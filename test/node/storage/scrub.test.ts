@@ -1,0 +1,147 @@
+/** Ridding a SQLite file of deleted rows, beside writers, readers and damage. */
+import fs, {
+  copyFileSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
+import { pragma } from '../../../src/core/storage/sqlite/database.ts'
+import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
+import { checkScrub, ErasedDatabase, hasMarker, MARKER } from './scrub-model.ts'
+
+let path: string
+beforeEach(() => {
+  const folder = mkdtempSync(join(tmpdir(), 'mpreg-scrub-'))
+  path = join(folder, 'data.sqlite')
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+})
+
+function open(pragmas?: string): ErasedDatabase {
+  const erased = new ErasedDatabase(path, 0, pragmas)
+  onTestFinished(() => erased.close())
+  return erased
+}
+
+function finish(erased: ErasedDatabase): void {
+  while (erased.scrubber.step() !== 'done');
+  expect(hasMarker(path)).toBe(false)
+  erased.checkRows()
+}
+
+function leaveOnlyTheReserve(): Disposable {
+  const disk = { ...fs.statfsSync(path), bavail: 64, bsize: 2 ** 20 }
+  const spy = vi.spyOn(fs, 'statfsSync').mockReturnValue(disk)
+  syncBuiltinESMExports()
+  return {
+    [Symbol.dispose]() {
+      spy.mockRestore()
+      syncBuiltinESMExports()
+    },
+  }
+}
+
+const withCode = (code: string) => expect.objectContaining({ code })
+
+it.each([0, 1, 2, 4, 5, 15, 54])('removes only deleted rows while others change, seed %i', (seed) =>
+  checkScrub(path, seed),
+)
+
+it('returns to the pages that SQLite has freed without writing them', () => {
+  const erased = open()
+  const { db, scrubber } = erased
+  db.prepare('INSERT INTO keyed VALUES (1000, ?)').run(MARKER.repeat(5_000))
+  for (let left = pragma(db, 'page_count'); left > 1; left--) expect(scrubber.step(0)).toBe('more')
+  db.exec('DELETE FROM keyed WHERE id = 1000')
+  finish(erased)
+})
+
+it('needs no free space', () => {
+  const erased = open()
+  erased.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+  const { size } = statSync(path)
+  using _ = leaveOnlyTheReserve()
+  while (erased.scrubber.step(0) !== 'done')
+    expect(statSync(path).size + statSync(`${path}-wal`).size).toBe(size)
+  expect(hasMarker(path)).toBe(false)
+})
+
+it('leaves the same rows if a crash lets only some of its bytes reach the disk', () => {
+  const erased = open()
+  erased.db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+  const before = readFileSync(path)
+  finish(erased)
+  const torn = readFileSync(path).map((byte, at) => (erased.below(2) ? byte : before.readUInt8(at)))
+  writeFileSync(`${path}.torn`, torn)
+  using db = new DatabaseSync(`${path}.torn`)
+  erased.checkRows(db)
+})
+
+it('keeps the snapshot of a reader that arrives in the middle, and then continues', () => {
+  const erased = open()
+  for (let step = 0; step < 20; step++) erased.scrubber.step(0)
+  using reader = new DatabaseSync(path, { readOnly: true })
+  const rows = () => reader.prepare('SELECT * FROM plain').all()
+  reader.exec('BEGIN')
+  const snapshot = rows()
+  erased.change()
+  expect(erased.scrubber.step()).toBe('blocked')
+  erased.change()
+  reader.exec('PRAGMA shrink_memory')
+  expect(rows()).toEqual(snapshot)
+  reader.exec('COMMIT')
+  finish(erased)
+})
+
+it('says what to do about a reader that never leaves', () => {
+  const erased = open()
+  using reader = new DatabaseSync(path, { readOnly: true })
+  reader.exec('BEGIN; SELECT count(*) FROM plain')
+  erased.change()
+  expect(erased.scrubber.step()).toBe('blocked')
+  const laterMs = performance.now() + 5_001
+  using _ = vi.spyOn(performance, 'now').mockReturnValue(laterMs)
+  expect(() => erased.scrubber.step()).toThrow(/Litestream.*stop it, repeat the erasure/)
+  reader.exec('COMMIT')
+  finish(erased)
+})
+
+it.each([
+  ['the number of cells', 104],
+  ['the length of the freelist', 39],
+])('writes nothing if %s is damaged', (_, offset) => {
+  const { db, scrubber } = open()
+  db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+  const damaged = readFileSync(path)
+  damaged[offset] = damaged.readUInt8(offset) - 1
+  writeFileSync(path, damaged)
+  expect(() => scrubber.step()).toThrow(withCode('storage_damaged'))
+  expect(readFileSync(path).equals(damaged)).toBe(true)
+})
+
+it('leaves another file at its path alone', () => {
+  const { scrubber } = open()
+  renameSync(path, `${path}.moved`)
+  copyFileSync(`${path}.moved`, path)
+  expect(() => scrubber.step()).toThrow(withCode('storage_unavailable'))
+})
+
+it.each(['PRAGMA journal_mode = DELETE', 'PRAGMA auto_vacuum = 2; PRAGMA journal_mode = WAL'])(
+  'rewrites the file after %s, but only if that keeps the reserve',
+  (pragmas) => {
+    const erased = open(pragmas)
+    {
+      using _ = leaveOnlyTheReserve()
+      expect(() => erased.scrubber.step()).toThrow(withCode('storage_full'))
+    }
+    erased.change()
+    finish(erased)
+    expect(pragma(erased.db, 'freelist_count')).toBe(0)
+  },
+)
