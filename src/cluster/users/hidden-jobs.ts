@@ -3,6 +3,7 @@
 import { ownerOfJob, RPC_CODES, RpcError } from '../../core/wire/index.ts'
 import { userRefusal } from '../authorization/index.ts'
 import type { FollowedJobs } from './followed-jobs.ts'
+import type { TagReader } from './job-tags.ts'
 import type { AdmittedLogin } from './logins.ts'
 
 /** The hook is not asked about a text that cannot be the id of a job. */
@@ -11,6 +12,7 @@ const JOB_ID = /^[!-~]{1,128}$/
 /** What all requests of a user share on one node. */
 export interface JobFollowingUser {
   readonly login: AdmittedLogin
+  readonly tagsOf: TagReader
   followed(): FollowedJobs
   /** Counts one request, and returns the reason if that exceeds the user's rate. */
   rateRefusal(): string | undefined
@@ -44,7 +46,7 @@ export function isOwnJob(id: unknown, { user }: AdmittedLogin): boolean {
 async function deniedAmong(
   ids: readonly string[],
   queue: string,
-  { login, rateRefusal }: JobFollowingUser,
+  { login, rateRefusal, tagsOf }: JobFollowingUser,
   followed: FollowedJobs,
 ): Promise<readonly string[]> {
   let limited: string | undefined
@@ -54,8 +56,7 @@ async function deniedAmong(
   })
   const { allowed, unanswered } = await login.source.askAboutJobs(
     login.user,
-    queue,
-    asked,
+    { queue, ids: asked, tagsOf },
     followed,
   )
   const denied = [...new Set(asked).difference(new Set([...allowed, ...unanswered]))]

@@ -8,7 +8,13 @@ import {
   withTimeLimit,
 } from '../../core/base/index.ts'
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
-import { encodeJson, ownerOfJob, workflowOfQueue } from '../../core/wire/index.ts'
+import {
+  applicationTags,
+  encodeJson,
+  eventKeyOf,
+  ownerOfJob,
+  workflowOfQueue,
+} from '../../core/wire/index.ts'
 import { UserRights } from '../authorization/index.ts'
 import { grantProblem } from './check-users.ts'
 import type { FollowedJobs } from './followed-jobs.ts'
@@ -20,10 +26,17 @@ import {
   MissingTokenError,
   NoAnswerError,
 } from './hook-failures.ts'
+import type { TagReader } from './job-tags.ts'
 import { JwtLogins } from './jwt-logins.ts'
 import type { Login, UserGrant, UserLimits, UserOptions } from './users-api.ts'
 
 export type Limits = { readonly [Name in keyof UserLimits]-?: number }
+
+interface AskedJobs {
+  readonly queue: string
+  readonly ids: readonly string[]
+  readonly tagsOf: TagReader
+}
 
 /** The hooks, with what each of them checks. */
 const SUBJECTS = {
@@ -76,6 +89,8 @@ const UNAVAILABLE: LoginRefusal = {
 }
 
 export class Logins {
+  /** Whether `canFollow` gets the tags of a job, and users get the keys of their runs. */
+  readonly describesRuns: boolean
   readonly #env: Env
   readonly #authenticate: NonNullable<UserOptions['authenticate']>
   readonly #canSubscribe: UserOptions['canSubscribe']
@@ -94,6 +109,7 @@ export class Logins {
     this.#authenticate = authenticate ?? ((login) => tokens?.authenticate(login))
     this.#canSubscribe = canSubscribe
     this.#canFollow = canFollow
+    this.describesRuns = defaultFlagsOf(defaults).describesRunsToUsers
     this.#refusesByThrowing = !defaultFlagsOf(defaults).treatsLoginErrorsAsOutages
     this.#limits = withLimits(DEFAULT_LIMITS, userLimits)
     this.#once = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
@@ -141,15 +157,16 @@ export class Logins {
   /** Asks `canFollow` like {@link ask}, and notes what it has allowed. */
   async askAboutJobs(
     user: User,
-    queue: string,
-    ids: readonly string[],
+    { ids, queue, tagsOf }: AskedJobs,
     followed: FollowedJobs,
   ): Promise<HookAnswers> {
     const askedMs = this.#env.clock.monotonic()
     const workflow = workflowOfQueue(queue)
-    const answers = await this.#askAll('canFollow', ids, (id) =>
-      this.#canFollow?.(user, { queue, workflow, id, owner: ownerOfJob(id)?.id }),
-    )
+    const answers = await this.#askAll('canFollow', ids, async (id) => {
+      const tags = this.describesRuns ? await tagsOf(id) : undefined
+      const stored = tags && { tags: applicationTags(tags), eventKey: eventKeyOf(tags) }
+      return this.#canFollow?.(user, { queue, workflow, id, owner: ownerOfJob(id)?.id, ...stored })
+    })
     for (const id of answers.allowed) followed.add(queue, id, askedMs)
     return answers
   }

@@ -33,6 +33,7 @@ import { userIdRule } from './check-users.ts'
 import { FollowedJobs } from './followed-jobs.ts'
 import { hiddenJobs } from './hidden-jobs.ts'
 import type { LoginRefusal } from './hook-failures.ts'
+import { tagReader } from './job-tags.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { RunVerdicts } from './run-verdicts.ts'
@@ -99,6 +100,7 @@ const skewRule: OptionRule = {
 export class NodeUsers implements Users {
   readonly errors: UserErrors
   readonly #env: Env
+  readonly #host: Pick<SystemHost, 'call'>
   readonly #clusterId: string
   readonly #isReplica: boolean
   readonly #rights: Rights
@@ -120,7 +122,9 @@ export class NodeUsers implements Users {
   #loginsRefused = 0
   #limited = 0
 
-  constructor({ admissions, env, settings, storage, visibility }: SystemHost) {
+  constructor(host: SystemHost) {
+    const { admissions, env, settings, storage, visibility } = host
+    this.#host = host
     this.#admissions = admissions
     this.#storage = storage
     this.errors = new UserErrors(env)
@@ -232,8 +236,9 @@ export class NodeUsers implements Users {
     ids: readonly string[],
   ): readonly string[] | Promise<readonly string[]> {
     const followed = () => this.#followedBy(login).jobs
+    const tagsOf = tagReader(this.#host, queue)
     return hiddenJobs(
-      { login, followed, rateRefusal: () => this.rateRefusal(login, 1) },
+      { login, followed, tagsOf, rateRefusal: () => this.rateRefusal(login, 1) },
       queue,
       ids,
     )

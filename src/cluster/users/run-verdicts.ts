@@ -17,6 +17,7 @@ interface Run {
   readonly id: string
   /** Unix seconds. It tells the runs of one id apart. */
   readonly startedAt: number
+  readonly tags?: Readonly<Record<string, string>>
 }
 
 interface Entry {
@@ -70,7 +71,8 @@ export class RunVerdicts {
     const withoutAnswer = nowMs - allowedMs < UNCONFIRMED_MS ? 'unconfirmed' : 'hidden'
     if (nowMs >= askUntilMs) return withoutAnswer
     const { source, user } = this.#login
-    const asked = source.askAboutJobs(user, queue, [run.id], this.#followed)
+    const jobs = { queue, ids: [run.id], tagsOf: async () => run.tags }
+    const asked = source.askAboutJobs(user, jobs, this.#followed)
     const verdict = asked.then(({ allowed, unanswered }): Verdict => {
       if (unanswered.length > 0) {
         entry.keptUntilMs = this.#clock.monotonic() + UNANSWERED_MS

@@ -43,6 +43,10 @@ export interface FollowedJob {
   readonly id: string
   /** The `user` for whom it was started, if there is one. */
   readonly owner: string | undefined
+  /** With `defaults: '0.8'`, its tags. They are undefined if the job does not exist. */
+  readonly tags?: Readonly<Record<string, string>> | undefined
+  /** With `defaults: '0.8'`, the key of the event that has started the run. */
+  readonly eventKey?: string | undefined
 }
 
 /** What a client has presented. When it renews its token, `cookies` and `headers` are empty. */

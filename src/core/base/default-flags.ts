@@ -186,6 +186,24 @@ export const DEFAULT_FLAGS = {
     on: 'Its job fails at once, and can be retried. The other workflows go on getting events.',
     off: 'Its job waits, and a warning is logged. When `mpreg.events` is full, all events are refused.',
   },
+  refusesMixedKeys: {
+    since: '0.8',
+    subject: 'Triggers with [different names in `key`](events.md#two-names-for-one-key)',
+    on: '`workflow` throws `InvalidOptionError`, unless `sameAs` says that they name the same thing.',
+    off: 'Their values are compared. The worker warns if a starting event has both fields with different values.',
+  },
+  triggersOnParsedEvents: {
+    since: '0.8',
+    subject: 'An event whose [schema changes a field](events.md#fields-and-schemas)',
+    on: 'Triggers see the value that the schema returns. The flag of the sender decides.',
+    off: 'Triggers see the value as it was sent. A sender warns if that affects one of its own workflows.',
+  },
+  describesRunsToUsers: {
+    since: '0.8',
+    subject: 'The tags and the event key of a run that a [user follows](users.md#lists-of-runs)',
+    on: "`canFollow` gets `tags` and `eventKey`, and the rows of a user's list have `eventKey`.",
+    off: 'They have neither.',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

@@ -111,6 +111,7 @@ export {
   NoMajorityError,
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
+export { applicationTags, EVENT_KEY_TAG, MATCH_TAG_PREFIX } from './systems/event-tags.ts'
 export {
   creationRefusalOf,
   DUPLICATE_TEXT,

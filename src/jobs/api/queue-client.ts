@@ -107,7 +107,7 @@ export abstract class QueueClient extends SendingClient {
     given: WorkflowOptions<never, boolean, StepLimits> = {},
   ): WorkflowWorker {
     const options = given as WorkflowOptions
-    checkWorkflow(name, define, given)
+    checkWorkflow(this.flags, name, define, given)
     const { flags, options: resolved } = resolveWorkflow(options, this.flags)
     const worker = new Worker(
       { env: this.#env, client: this, flags, workflow: name, poisonRuns: this.#poisonRuns },

@@ -1,4 +1,5 @@
 import { shadowAccessor, type User } from '../../core/base/index.ts'
+import { applicationTags } from '../../core/wire/browser.ts'
 import { EVENT_KEY_TAG, type Tags, tagsIn } from '../wire/browser.ts'
 import type { JobDependency } from './job-api.ts'
 import { JobOutputError, type OutputWriter } from './output/output-api.ts'
@@ -85,7 +86,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     const all = tagsIn(this.headers)
     if (all?.[EVENT_KEY_TAG] === undefined) return all
     // Applications pass these tags on, and other work must not get the events of this run.
-    const { [EVENT_KEY_TAG]: _, ...others } = all
+    const others = applicationTags(all)
     return Object.keys(others).length === 0 ? undefined : others
   }
 

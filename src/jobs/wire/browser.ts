@@ -1,6 +1,7 @@
 /** The part of this module that also runs in browsers, because it needs no validators. */
 
 export { type Erased, ErasureIncompleteError } from './erasure.ts'
+export * from './event-fields.ts'
 export * from './events.ts'
 export {
   OUTPUT_BATCH_CHARACTERS,

@@ -1,6 +1,8 @@
 /** Events, their effects, and the names under which queues store them. */
 import type { Tags } from './tags.ts'
 
+export { EVENT_KEY_TAG } from '../../core/wire/browser.ts'
+
 /** This queue is the outbox. It has one job for each workflow that an event concerns. */
 export const EVENTS_QUEUE = 'mpreg.events'
 /** Holds an {@link EventOrigin} as JSON, on the jobs of an event and on the runs that it starts. */
@@ -18,14 +20,13 @@ export const EVENT_RUN_HEADER = 'x-mpreg-event-run'
 export const COLLECTOR_ID = /^(?:batch|debounce)-[0-9a-f]{16}-[0-9a-f]{32}$/
 /** The first job of each event has the event's name in this tag. */
 export const EVENT_NAME_TAG = 'mpreg.event'
-/** Runs and batches have their workflow and key in this tag, by which later events find them. */
-export const EVENT_KEY_TAG = 'mpreg.key'
 
 const EVENTS_PER_CALL_MAX = 1_000
 /** It counts the copy that each workflow gets of an event. */
 export const EVENT_CHARACTERS_PER_CALL_MAX = 8_000_000
 export const WORKFLOWS_PER_EVENT_MAX = 100
 export const CHAIN_NAMES_MAX = 12
+export const NO_MATCHING_RUN = 'no open run matches it'
 
 export function eventCountProblem(count: number): string | undefined {
   if (count <= EVENTS_PER_CALL_MAX) return undefined
@@ -53,6 +54,8 @@ export interface EventOrigin {
 /** An event as `queue_event_send` takes it. */
 export interface OutgoingEvent extends EventOrigin {
   readonly data: unknown
+  /** The fields that its schema has changed, by their paths. Only triggers read them. */
+  readonly parsed?: Readonly<Record<string, unknown>> | undefined
   readonly tags?: Tags | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
   /** Set if the sender has made up the id, so that no stored event needs to be looked up. */
@@ -82,8 +85,15 @@ export interface EventEffect {
 export interface EventOutcome {
   readonly event: EventOrigin
   readonly effects: readonly EventEffect[]
-  /** The first job of an event lists the ids of its other jobs. */
+  /** The first job of an event lists the ids of its other jobs, and a match lists its copies. */
   readonly others?: readonly string[] | undefined
+}
+
+/** Each copy of a match reports for one key. `none` stays only if it holds for all of them. */
+export function mergedEffects<T extends EventEffect>(all: readonly T[]): T[] {
+  const told = new Set(all.flatMap(({ effect, workflow }) => (effect === 'none' ? [] : workflow)))
+  const isIdle = ({ reason }: T): boolean => reason === NO_MATCHING_RUN
+  return all.filter((one) => !isIdle(one) || (!told.has(one.workflow) && told.add(one.workflow)))
 }
 
 /** A sender can set the header of a run, so it may contain anything. */

@@ -5,6 +5,7 @@
 
 export * from './ciphertext.ts'
 export * from './erasure.ts'
+export * from './event-fields.ts'
 export * from './events.ts'
 export * from './job-output.ts'
 export * from './job-steps.ts'

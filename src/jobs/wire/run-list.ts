@@ -14,6 +14,8 @@ export interface ListedRun<Workflow = string> {
   readonly id: string
   readonly state: JobState
   readonly tags: Tags
+  /** The key of the event that has started the run, if its trigger has a `key`. */
+  readonly eventKey?: string | undefined
   /** Unix seconds. */
   readonly startedAt: number
   readonly endedAt: number | null

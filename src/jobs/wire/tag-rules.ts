@@ -1,5 +1,7 @@
 /** The limits of tags, and the parser of the form in which operators write them. */
+import { MATCH_TAG_PREFIX } from '../../core/wire/browser.ts'
 import { type Tags, tagsOfTerms } from './tags.ts'
+import { MATCHED_FIELDS_MAX } from './triggers.ts'
 
 export const TAGS_MAX = 8
 const VALUE_CHARACTERS_MAX = 128
@@ -11,8 +13,11 @@ const UNSTORABLE = /[\p{Cc}\p{Cs}]/u
 export function tagsProblem(given: unknown): string | undefined {
   if (!isObject(given)) return "tags must be an object of strings, such as { customer: 'c-17' }"
   const all = Object.entries(given)
-  if (all.length > TAGS_MAX)
-    return `there are ${all.length} tags, and the limit is ${TAGS_MAX}, including inherited ones; put the other values into the payload`
+  // A run has one further tag for each field that an event can match, and one for its key.
+  const ofMatches = all.filter(([name]) => name.startsWith(MATCH_TAG_PREFIX)).length
+  const count = all.length - Math.min(ofMatches, MATCHED_FIELDS_MAX + 1)
+  if (count > TAGS_MAX)
+    return `there are ${count} tags, and the limit is ${TAGS_MAX}, including inherited ones; put the other values into the payload`
   for (const [name, value] of all) {
     if (!NAME.test(name))
       return `the name of tag ${JSON.stringify(name.slice(0, 50))} must begin with a letter, and have at most 40 letters, digits and characters of _.:-`

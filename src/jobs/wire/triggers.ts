@@ -12,6 +12,10 @@ export interface StoredTrigger {
   /** The field of the event's data that has its key. */
   readonly key?: string | undefined
   readonly starts?: TriggeredStart | undefined
+  /**
+   * These two are absent if the event has no such effect. True means that it goes to the runs of
+   * its key, and false that it goes to the runs that match it: see {@link matchedFieldOf}.
+   */
   readonly signals?: boolean | undefined
   readonly cancels?: boolean | undefined
 }
@@ -33,6 +37,7 @@ export const NO_TRIGGERS = '[]'
 /** A worker renews the lease on its triggers this often. */
 export const TRIGGER_RENEWAL_MS = 10_000
 export const TRIGGERS_CHARACTERS_MAX = 4_000
+export const MATCHED_FIELDS_MAX = 4
 const BATCH_MAX = 1_000
 const WAIT_MS_MAX = 365 * 86_400_000
 
@@ -77,6 +82,15 @@ const RULES: OptionRules<StoredTrigger> = {
   cancels: is.flag,
 }
 
+/**
+ * Returns the option `match` of a trigger. It has no member of its own, because release 0.7.0 drops
+ * all triggers of a workflow if one has an unknown member. That release keeps this form, and gives
+ * it no effect.
+ */
+export function matchedFieldOf({ cancels, key, signals }: StoredTrigger): string | undefined {
+  return (signals ?? cancels) === false ? key : undefined
+}
+
 /** Returns what is wrong with a trigger, in the words of the options of `workflow`. */
 export function triggerProblem(given: StoredTrigger): string | undefined {
   const { cancels, event = null, key, signals, starts = {} } = given
@@ -87,7 +101,8 @@ export function triggerProblem(given: StoredTrigger): string | undefined {
   const { batch, debounce } = starts
   if ((signals || cancels) && key === undefined)
     return `event '${event}' needs a key to find its runs: give all entries of on the same key, or write { event, key }`
-  if (signals && cancels) return `event '${event}' cannot be in both receives and cancelOn`
+  if (signals !== undefined && cancels !== undefined)
+    return `event '${event}' cannot be in both receives and cancelOn`
   if (batch && debounce) return `event '${event}' takes either debounce or batch`
   if (signals && (batch ?? debounce))
     return `event '${event}' is collected for the next run, so it cannot be in receives too`

@@ -7,6 +7,8 @@ export interface AdviceFacts {
   /** The name of a stored step to which the code has not come. */
   readonly stored?: string
   readonly change?: string
+  readonly event?: string
+  readonly field?: string
   readonly reason?: string
   readonly seconds?: number
 }
@@ -26,6 +28,8 @@ const TEXTS = {
     `this worker hands run ${run} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code has that step. After a rollback, that is the code that calls run.patched('${change}')`,
   'code may not fit': ({ change, reason, run }) =>
     `run ${run} depends on the change '${change}', and goes on here although ${reason}. If this code is on the other side of that change, it may repeat an effect, or run the steps and the cleanup of the wrong path`,
+  'event is not received': ({ event }) =>
+    `a run waits for '${event}', but the event of that name does not reach the wait. Add receives: '${event}' to the options of the workflow. If the wait is for a signal, give that signal another name`,
   'inner step is assumed': ({ step, stored }) =>
     `step '${step}' has begun again while step '${stored}' was tried again, and gets its earlier outcome. That is right for a step inside '${stored}', but a browser cannot check this. If they are two steps, give them different names`,
   'inner step is too late': ({ run, step }) =>
@@ -37,6 +41,8 @@ const TEXTS = {
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
+  'mixed keys': ({ reason }) =>
+    `a starting event has different values in two fields that are used as its key, so events can reach the wrong runs: ${reason}`,
   'node without events': () =>
     'its queue is on a node of an earlier release, so no event reaches it. Its triggers begin within ten seconds of the upgrade of that node',
   'node without strict turns': () =>
@@ -57,6 +63,8 @@ const TEXTS = {
     'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
   'sleeps for a timestamp': ({ step }) =>
     `step '${step}' sleeps for decades, because its number of milliseconds looks like a timestamp. To sleep until that time, write run.sleep('${step}', { until: time })`,
+  'unparsed field': ({ event, field }) =>
+    `the schema of event '${event}' has changed the field '${field}', but its trigger sees the value as it was sent. To use the parsed value, give the sender defaults: '0.8', and upgrade all nodes`,
   'waits for a timestamp': ({ step }) =>
     `the wait '${step}' times out only after decades, because its timeoutMs looks like a timestamp. Subtract the time that run.now returns`,
 } satisfies Record<string, (facts: AdviceFacts) => string>

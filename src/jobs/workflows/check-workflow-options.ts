@@ -1,6 +1,6 @@
 /** Validates the options of workflows and of their steps. */
 
-import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
+import { type DefaultFlags, optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import {
   checkByRules,
   checkCallback,
@@ -18,7 +18,7 @@ import type {
   StartOrSignalOptions,
   WorkflowScheduleOptions,
 } from './start-api.ts'
-import { triggersOf } from './triggers.ts'
+import { checkTriggers } from './triggers.ts'
 import type {
   ChildOptions,
   StepLimits,
@@ -134,6 +134,7 @@ export function checkStepOptions(given: StepOptions<StepLimits>): void {
 
 /** Checks the arguments of `workflow`. */
 export function checkWorkflow(
+  flags: DefaultFlags,
   name: string,
   define: unknown,
   options: WorkflowOptions<never, boolean, StepLimits> & TriggerOptions = {},
@@ -142,5 +143,5 @@ export function checkWorkflow(
   checkCallback('the second argument of workflow', define)
   checkWorkflowOptions('workflow', options)
   checkStepOptions(options.steps ?? {})
-  triggersOf(name, options)
+  checkTriggers(name, options, flags)
 }

@@ -51,6 +51,16 @@ interface KeyedEvent<E, Data> {
   readonly event: E
   /** The field that says which runs an event concerns. Its value is never encrypted. */
   readonly key?: Field<Data> | undefined
+  /** The name that this key has in the other triggers of the workflow, if that differs. */
+  readonly sameAs?: string | undefined
+}
+
+interface LaterEvent<E, Data> extends KeyedEvent<E, Data> {
+  /**
+   * Use this instead of `key` to reach the runs whose starting event had the same value in this
+   * field, whatever their keys are.
+   */
+  readonly match?: Field<Data> | undefined
 }
 
 interface Start<E, Data> extends KeyedEvent<E, Data> {
@@ -93,7 +103,7 @@ export type Trigger<A = unknown, Input = unknown> = {
 }[EventName<A>]
 
 /** Without a key of its own, it has that of `on`. */
-type ReceivedEvent<A> = { [E in EventName<A>]: E | KeyedEvent<E, EventData<A, E>> }[EventName<A>]
+type ReceivedEvent<A> = { [E in EventName<A>]: E | LaterEvent<E, EventData<A, E>> }[EventName<A>]
 
 type OneOrMore<T> = T | readonly T[] | undefined
 

@@ -16,14 +16,18 @@ import {
   type EventEffect,
   type EventOutcome,
   type EventsAnswer,
+  mergedEffects,
   type OutgoingEvent,
 } from '../wire/browser.ts'
 import type { EventOptions, Events, NamedEvent, SentEvent } from './event-api.ts'
 import { currentChain } from './event-chain.ts'
 import { checkListSize } from './event-list-size.ts'
+import type { EventObserver } from './open-step.ts'
+import { parsedFields, watching } from './parsed-fields.ts'
 import type { WorkflowsClient } from './workflows.ts'
 
-export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'job'> {
+export interface EventsClient
+  extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'flags' | 'job'> {
   readonly workflows: { declared(): Promise<unknown> }
   /** Calls `send` inside a new span, with the headers that carry its trace. */
   traced<T>(queue: string, send: (headers: OutgoingEvent['headers']) => Promise<T>): Promise<T>
@@ -38,6 +42,7 @@ const EVENT_RULES = { id: is.text, tags }
 const NAMED: OptionRules<NamedEvent> = { name: is.text, data: is.anything, ...EVENT_RULES }
 
 export class ClientEvents implements Events {
+  readonly observers = new Set<EventObserver>()
   readonly #env: Env
   readonly #client: EventsClient
   #leasing: Promise<void> | undefined
@@ -79,17 +84,7 @@ export class ClientEvents implements Events {
     await this.#leasing
     return client.traced(EVENTS_QUEUE, async (headers) => {
       const events = outgoing.map((one) => ({ ...one, chain, headers }))
-      const request = {
-        kwargs: {
-          queue_name: EVENTS_QUEUE,
-          events,
-          prepare_only: pinned !== undefined,
-          token: options.token ?? null,
-        },
-        idempotent: true,
-        [PREPARED_FOR]: pinned,
-      }
-      const answer = (await client.callWith(request, 'queue_event_send')) as EventsAnswer
+      const answer = await this.#call(events, { token: options.token, transaction: pinned })
       if (answer.refusal) throw refusedSend(answer.refusal.text, answer.refusal.code)
       const inserted =
         pinned && 'row' in answer
@@ -103,6 +98,32 @@ export class ClientEvents implements Events {
     })
   }
 
+  async #call(
+    given: readonly OutgoingEvent[],
+    options: Sending,
+    isParsed: boolean = this.#client.flags.triggersOnParsedEvents,
+  ): Promise<EventsAnswer> {
+    const { token = null, transaction: pinned } = options
+    const events = given.map(({ parsed, ...one }) =>
+      isParsed && parsed ? { ...one, parsed } : one,
+    )
+    const request = {
+      kwargs: { queue_name: EVENTS_QUEUE, events, prepare_only: pinned !== undefined, token },
+      idempotent: true,
+      [PREPARED_FOR]: pinned,
+    }
+    try {
+      const answer = (await this.#client.callWith(request, 'queue_event_send')) as EventsAnswer
+      for (const observer of this.observers)
+        for (const { name, parsed } of given) observer.sent(name, isParsed ? undefined : parsed)
+      return answer
+    } catch (error) {
+      // A node of release 0.7.0 refuses the member, and has stored nothing.
+      if (!isParsed || !/has no option 'parsed'/.test(Object(error).message)) throw error
+      return this.#call(given, options, false)
+    }
+  }
+
   /** It copies the event before its first `await`. */
   async #outgoing(event: NamedEvent): Promise<OutgoingEvent> {
     const { data = null, id, name, tags: own } = copyValue(event)
@@ -113,14 +134,22 @@ export class ClientEvents implements Events {
       throw new InvalidOptionError(
         `the contract has no event '${name}': use one of [${Object.keys(declared).join(', ')}], or add it`,
       )
+    let output: unknown
+    const schema = declared?.[name]
+    const watched =
+      schema &&
+      watching(schema, (value) => {
+        output ??= value
+      })
     return {
       name,
       id: id ?? this.#env.random.ulid(),
       is_unique: id === undefined,
       tags: own,
       data: checks
-        ? await checks.checkOutgoing(declared?.[name], data, `event ${name}`, (kept) => kept)
+        ? await checks.checkOutgoing(watched, data, `event ${name}`, (kept) => kept)
         : data,
+      parsed: parsedFields(data, output),
     }
   }
 
@@ -132,6 +161,6 @@ export class ClientEvents implements Events {
       .job(EVENTS_QUEUE, jobId)
       .result(options)) as EventOutcome
     const more = await Promise.all(others.map((id) => this.#effects(id, options)))
-    return [...effects, ...more.flat()]
+    return mergedEffects([...effects, ...more.flat()])
   }
 }

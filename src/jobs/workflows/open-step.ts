@@ -15,6 +15,12 @@ import type { RunningAttempt, RunningStepAttempts } from './running-attempts.ts'
 import type { StepLimits, StepOptions } from './workflow-api.ts'
 import { StepFailedError } from './workflow-errors.ts'
 
+/** Hears of the events that its own client has sent. */
+export interface EventObserver {
+  /** @param ignoredFields What the event's schema has changed, if triggers do not see that. */
+  sent(event: string, ignoredFields?: object): void
+}
+
 /** What steps need of their client. */
 export interface RunClient {
   readonly release?: string | undefined
@@ -22,6 +28,7 @@ export interface RunClient {
   readonly valueWarnings: ValueWarnings | undefined
   /** A replay has none, because no step acts in it. */
   readonly eventSender?: {
+    readonly observers: Set<EventObserver>
     store(
       events: readonly NamedEvent[],
       options: { readonly chain: EventChain; readonly token: string | undefined },
@@ -40,6 +47,8 @@ export interface RunDeps {
   readonly flags: DefaultFlags
   readonly defaults: StepOptions<StepLimits> | undefined
   readonly unwinds: boolean
+  /** A replay of exported histories has none. */
+  readonly triggerWatch?: { awaits(signal: string): void } | undefined
   readonly hasExactTypes: boolean
   /** The worker applies this option of its queue too, because an older node does not. */
   readonly hasStrictTurns?: boolean | undefined

@@ -26,7 +26,10 @@ import type { WorkflowOptions } from './workflow-api.ts'
 import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.ts'
 
 export interface DriverDeps
-  extends Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'flags' | 'report' | 'workflow'> {
+  extends Pick<
+    RunDeps,
+    'adviseOnce' | 'client' | 'env' | 'flags' | 'report' | 'triggerWatch' | 'workflow'
+  > {
   readonly poisonRuns: PoisonRunDetector
   /** A replay has its own kind of execution. */
   createExecution(deps: RunDeps, store: RunStore, reading: Reading): Execution

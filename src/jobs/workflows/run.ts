@@ -154,7 +154,8 @@ export class BranchRun {
     for (const name of names) checkSignalName(name)
     checkWorkflowOptions('waitFor', options)
     const { step = names.join(' or '), timeoutMs = NEVER } = options
-    const { waits } = this.#execution
+    const { deps, waits } = this.#execution
+    for (const name of names) deps.triggerWatch?.awaits(name)
     if (!this.#branch.isClosed && haltsForSignals(this.#execution, step, names))
       return new Promise(() => {})
     return this.#begin(step, 'wait', (init) => new WaitStep(init, { signals, timeoutMs, waits }))

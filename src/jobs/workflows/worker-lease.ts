@@ -15,6 +15,7 @@ const LEAVING_MS = 2_000
 export class WorkerLease implements Consumer {
   readonly queue: string
   readonly running = 0
+  onRenewed: (() => void) | undefined
   readonly #env: Env
   readonly #client: RunClient
   readonly #kwargs: {
@@ -48,6 +49,7 @@ export class WorkerLease implements Consumer {
       this.#failures = 0
       this.#wasGranted = true
       if (!answer.is_needed) this.#end()
+      if (!this.#isStopping) this.onRenewed?.()
     } catch (error) {
       this.#failures++
       const isUseless = this.#kwargs.triggers === NO_TRIGGERS && lacksJobs(error)

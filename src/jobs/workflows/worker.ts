@@ -16,6 +16,7 @@ import type { TriggerOptions } from './event-api.ts'
 import { Execution } from './execution.ts'
 import type { RunClient } from './open-step.ts'
 import { type Definition, type DriverDeps, RunDriver } from './run-driver.ts'
+import { TriggerWatch } from './trigger-watch.ts'
 import { triggersOf } from './triggers.ts'
 import { WorkerLease } from './worker-lease.ts'
 import type { WorkflowOptions, WorkflowWorker } from './workflow-api.ts'
@@ -48,6 +49,7 @@ export class Worker implements WorkflowWorker {
   readonly #stopping = new AbortController()
   readonly #driver: RunDriver
   readonly #triggers: readonly StoredTrigger[]
+  readonly #triggerWatch: TriggerWatch
   #lease: WorkerLease | undefined
   #consumer: Consumer | undefined
   /** It takes cancelled runs while the consumer is full. */
@@ -65,7 +67,10 @@ export class Worker implements WorkflowWorker {
       report: (error, runId) => this.#report(error, runId),
       adviseOnce: (topic, facts) => this.#adviseOnce(topic, facts),
     }
-    this.#driver = new RunDriver(driverDeps, define, options)
+    const triggerWatch = new TriggerWatch(driverDeps, options, this.#triggers)
+    this.#triggerWatch = triggerWatch
+    deps.client.eventSender?.observers.add(triggerWatch)
+    this.#driver = new RunDriver({ ...driverDeps, triggerWatch }, define, options)
     if (options.queue?.maxInFlightPerKey && options.queue.maxOpenPerKey === undefined)
       this.#adviseOnce('open runs are not limited')
     this.ready = this.#declare().finally(() => this.#consume())
@@ -77,6 +82,7 @@ export class Worker implements WorkflowWorker {
 
   async stop(): Promise<void> {
     this.#stopping.abort()
+    this.#deps.client.eventSender?.observers.delete(this.#triggerWatch)
     await Promise.all([this.#consumer?.stop(), this.#spare?.stop(), this.#lease?.stop()])
     this.#driver.close()
   }
@@ -150,6 +156,7 @@ export class Worker implements WorkflowWorker {
         workflowQueue(workflow),
         JSON.stringify(this.#triggers),
       )
+      this.#lease.onRenewed = () => this.#triggerWatch.look()
       await client.takeLease(this.#lease)
     }
     // The answer to a deferred declaration does not say whether the workflow has triggers.
@@ -176,6 +183,7 @@ export class Worker implements WorkflowWorker {
     const spare = new SpareReceives(this.#deps.env.timers, isFull)
     const handle = (message: QueuedMessage) => {
       spare.check()
+      this.#triggerWatch.delivered(message)
       return driver.handle(message)
     }
     const consume = (more: object) =>
@@ -187,7 +195,7 @@ export class Worker implements WorkflowWorker {
 
   #adviseOnce(topic: AdviceTopic, facts: AdviceFacts = {}): void {
     const { env, workflow } = this.#deps
-    const subject = topic + (facts.change ?? '')
+    const subject = topic + (facts.change ?? facts.event ?? '')
     if (this.#advised.has(subject)) return
     this.#advised.add(subject)
     env.log.scope('client.api').warn(problemText('workflow', workflow, adviceText(topic, facts)))

@@ -88,7 +88,7 @@ export class PostgresWorker extends PostgresClient {
   }
 
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
-    checkWorkflow(...given)
+    checkWorkflow(this.flags, ...given)
     const definition = this.#define((client) => client.workflow(...given))
     this.#workflows.set(workflowQueue(given[0]), definition)
     const ready = () => this.beforeCall().then(() => definition.declared)

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { commands } from '../../core/telemetry/index.ts'
 import type { EventsReport } from '../../core/wire/index.ts'
-import { EVENTS_QUEUE } from '../../jobs/wire/index.ts'
+import { EVENTS_QUEUE, termsOf } from '../../jobs/wire/index.ts'
 import { type ActFlags, findOffered, perform } from './act.ts'
 import { bodyOf, queryOf } from './monitoring/answers.ts'
 import {
@@ -61,7 +61,7 @@ function triggersText({ names }: EventsReport): string {
 
 function recentText({ recent }: EventsReport): string {
   if (recent.length === 0) return 'No such event is stored.'
-  const rows = recent.map(({ effects, job_id, name, sent_at, unfinished }) => {
+  const rows = recent.map(({ effects, job_id, keys = [], name, sent_at, tags, unfinished }) => {
     const lines = [
       ...effects.map(
         ({ effect, reason, run_id, workflow }) => `${workflow}: ${reason ?? `${effect} ${run_id}`}`,
@@ -70,7 +70,11 @@ function recentText({ recent }: EventsReport): string {
     ]
     return [
       localTime(sent_at),
-      job_id.startsWith(name) ? job_id : name,
+      [
+        job_id.startsWith(name) ? job_id : name,
+        ...keys.map((key) => `key ${key}`),
+        ...termsOf(tags),
+      ],
       (lines.length > 0 ? lines : ['no workflow had a trigger for it']).flatMap((line) =>
         wrappedLines(line),
       ),

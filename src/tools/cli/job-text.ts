@@ -1,6 +1,14 @@
 /** Formats jobs for a terminal. Their texts come from applications, so all of them are escaped. */
-import type { JobDetail, JobLink, JobRow, JobValue } from '../../core/wire/index.ts'
-import { termsOf } from '../../jobs/wire/index.ts'
+import {
+  applicationTags,
+  eventKeyOf,
+  type JobDetail,
+  type JobLink,
+  type JobRow,
+  type JobValue,
+  withoutMatchTags,
+} from '../../core/wire/index.ts'
+import { tagsText, termsOf } from '../../jobs/wire/index.ts'
 import { printable } from './output/lines.ts'
 import { spanText } from './output/span-text.ts'
 import { type Cell, colors, localTime, tableText, wrappedLines } from './output/table.ts'
@@ -10,15 +18,19 @@ const LINKS_SHOWN = 20
 
 export function jobListText(jobs: readonly (JobRow & { readonly queue_name?: string })[]): string {
   const queue = jobs[0]?.queue_name === undefined ? [] : ['Queue']
+  // The id of a run that an event has started does not say what the run is about.
+  const hasEvents = jobs.some(({ tags }) => eventKeyOf(tags) !== undefined)
+  const about = hasEvents ? ['Event key', 'Tags'] : []
   return tableText({
-    head: [...queue, 'Id', 'State', 'Submitted', 'Attempts', 'Key', 'Error'],
-    rows: jobs.map(({ attempts, error, job_id, key, queue_name, state, submitted_at }) => [
+    head: [...queue, 'Id', 'State', 'Submitted', 'Attempts', 'Key', ...about, 'Error'],
+    rows: jobs.map(({ attempts, error, job_id, key, queue_name, state, submitted_at, tags }) => [
       ...given(queue_name ?? null),
       job_id,
       stateCell(state),
       localTime(submitted_at),
       `${attempts}`,
       key ?? '-',
+      ...(hasEvents ? [eventKeyOf(tags) ?? '-', tagsText(applicationTags(tags)) || '-'] : []),
       wrappedLines(error ?? '-'),
     ]),
   })
@@ -42,7 +54,7 @@ export function jobText(
       job.cancel_asked_at === undefined ? [] : [`asked for at ${localTime(job.cancel_asked_at)}`],
     ],
     ['Key', given(key)],
-    ['Tags', termsOf(job.tags)],
+    ['Tags', termsOf(withoutMatchTags(job.tags))],
     ['Release', job.releases ?? []],
     ['Progress', job.progress],
     ['Waits for', [...linkLines(awaited), ...obstacleLines(job)]],

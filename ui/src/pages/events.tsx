@@ -8,6 +8,7 @@ import { Actions } from '../parts/actions.tsx'
 import { Asked } from '../parts/asked.tsx'
 import { JobName, WORKFLOW_PREFIX, WorkflowName } from '../parts/job-parts.tsx'
 import { Listing } from '../parts/listing.tsx'
+import { TagLinks } from '../parts/tag-search.tsx'
 import { clock, named, visible } from '../words.ts'
 
 const EVERY_MS = 5_000
@@ -71,7 +72,8 @@ function Name({ cluster, name, similar, triggers }: Props<'names'>) {
   )
 }
 
-function Sent({ cluster, effects, job_id, name, sent_at, unfinished }: Props<'recent'>) {
+function Sent(event: Props<'recent'>) {
+  const { cluster, effects, job_id, keys = [], name, sent_at, tags = {}, unfinished } = event
   const job = (queue_name: string, id: string) => (
     <JobName cluster={cluster} job={{ queue_name, job_id: id }} />
   )
@@ -80,6 +82,12 @@ function Sent({ cluster, effects, job_id, name, sent_at, unfinished }: Props<'re
       <td>
         {!job_id.startsWith(name) && `${named(name)} `}
         {job(EVENTS_QUEUE, job_id)}
+        {keys.map((key) => (
+          <div key={key}>
+            Key <bdi>{visible(key)}</bdi>
+          </div>
+        ))}
+        <TagLinks cluster={cluster} tags={tags} />
       </td>
       <td class="words">
         {effects.length + unfinished.length === 0 && 'No workflow had a trigger for it.'}

@@ -1,5 +1,6 @@
 /** The table of jobs or runs. */
 import type { JobRow } from '../../../src/core/wire/monitoring/management-jobs.ts'
+import { eventKeyOf } from '../../../src/core/wire/systems/event-tags.ts'
 import { now } from '../data/fabric.ts'
 import { clock, named, visible, whole } from '../words.ts'
 import { hasRuns, JobName, type QueueProps, StateGlyph } from './job-parts.tsx'
@@ -37,7 +38,8 @@ export function JobRows({
 }
 
 function Job({ job, queue }: { readonly job: JobRow; readonly queue: QueueProps }) {
-  const { attempts, job_id, key, state } = job
+  const { attempts, job_id, state } = job
+  const key = [...new Set([eventKeyOf(job.tags) ?? [], job.key ?? []].flat())].join(', ')
   const submitted = clock(job.submitted_at, now.peek(), true)
   const text = visible(job.error ?? '')
   const error = text.length > ERROR_SHOWN_MAX ? `${text.slice(0, ERROR_SHOWN_MAX)}…` : text
@@ -51,7 +53,7 @@ function Job({ job, queue }: { readonly job: JobRow; readonly queue: QueueProps 
       <td class={state === 'failed' ? 'crit' : ''}>{named(state)}</td>
       <td class="p2">{submitted}</td>
       {!hasRuns(queue) && <td class="num p2">{whole(attempts)}</td>}
-      <td class="why p3">{key !== null && <bdi>{named(key)}</bdi>}</td>
+      <td class="why p3">{key !== '' && <bdi>{named(key)}</bdi>}</td>
       <td class="p2">{error}</td>
     </tr>
   )

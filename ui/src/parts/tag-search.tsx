@@ -1,4 +1,5 @@
 /** Finds the runs and jobs of all queues by their tags, and offers the actions on all of them. */
+import { withoutMatchTags } from '../../../src/core/wire/systems/event-tags.ts'
 import { type Tags, tagsText } from '../../../src/jobs/wire/tags.ts'
 import { go, link, parameter } from '../address.ts'
 import { useAnswer } from '../data/answer.ts'
@@ -38,7 +39,7 @@ export function TagsFilter() {
 export function TagLinks({ cluster, tags }: { readonly cluster: string; readonly tags: Tags }) {
   return (
     <>
-      {Object.entries(tags).map(([name, value]) => (
+      {Object.entries(withoutMatchTags(tags)).map(([name, value]) => (
         <div key={name}>
           <a href={hasTagsPage(cluster) ? tagsPage(tagsText({ [name]: value })) : undefined}>
             <bdi>{visible(`${name}=${value}`)}</bdi>

@@ -1,5 +1,15 @@
 /** The events of workflows, as the management API shows them. Nothing here has an event's data. */
-import { count, list, nullable, type ReadOnly, record, text, time } from './monitoring-fields.ts'
+import {
+  count,
+  list,
+  mapOf,
+  nullable,
+  optional,
+  type ReadOnly,
+  record,
+  text,
+  time,
+} from './monitoring-fields.ts'
 
 export const eventsReport = record({
   /** The names that have a trigger, or that are among the latest events. */
@@ -19,6 +29,9 @@ export const eventsReport = record({
       /** Its first job in the queue `mpreg.events`. The id is `NAME~ID`, or a hash of that. */
       job_id: text,
       sent_at: time,
+      /** The keys that its triggers have read, and its tags. Each is absent if there are none. */
+      keys: optional(list(text)),
+      tags: optional(mapOf(text)),
       effects: list(
         record({ workflow: text, effect: text, run_id: nullable(text), reason: nullable(text) }),
       ),

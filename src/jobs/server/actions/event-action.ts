@@ -20,7 +20,7 @@ export const eventAction = actionsOn<QueueApi>('event')({
   async preview(queues, order) {
     const { data, name } = eventOf(queues, order)
     const matches = ((await queues.service.triggers.read()).get(name) ?? []).map((one) =>
-      match(one, data),
+      match(one, { data }),
     )
     const texts = matches.map((one) =>
       'effect' in one ? `skips ${one.workflow}, because ${one.reason}` : `goes to ${one.workflow}`,

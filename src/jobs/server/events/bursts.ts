@@ -19,9 +19,10 @@ import type { DeliveredEvent } from './triggered-runs.ts'
 export interface BurstParts extends CollectorParts {
   readonly collectors: Collectors
   readonly watch: EventWatch
+  readonly matches: { countClear(waiting: readonly WaitingEvent[]): Promise<number> }
 }
 
-interface WaitingEvent extends Follower {
+export interface WaitingEvent extends Follower {
   readonly content: EventPayload
   readonly event: DeliveredEvent
   readonly group: string
@@ -61,6 +62,7 @@ export class Burst {
       placed = await this.#place(await this.#withoutCancelling(waiting), place)
       if (placed.length < size) break
     }
+    placed = placed.slice(0, await this.#parts.matches.countClear(placed))
     if (placed.length === 0) return undefined
     if (!(await queue.followers.absorb(this.#claim, absorptionOf(placed)))) return undefined
     for (const { content, event } of placed)

@@ -27,32 +27,39 @@ interface Plan {
   readonly place?: Tally | undefined
 }
 
-const LOST = 'the delivery of the event has timed out, or its job was cancelled'
+export const LOST = 'the delivery of the event has timed out, or its job was cancelled'
 
 export async function deliverEvent(
   parts: DeliveryParts,
   attempt: DeliveryAttempt,
 ): Promise<EventEffect[]> {
-  const { collectors, runs } = parts
+  const { runs } = parts
   const { event } = attempt
-  const { cancels, signals, starts, workflow } = event
+  const { signals, starts, workflow } = event
   const plan = await planOf(parts, attempt)
-  const effects = signals ? await signalAll(parts, attempt, plan) : []
-  if (cancels)
-    effects.push(
-      ...(await all([
-        ...plan.runs.map((id) => runs.cancel(event, id, attempt.claim)),
-        ...plan.collectors.map((id) => collectors.discard(event, id)),
-      ])),
-    )
+  const effects = await reachAll(parts, attempt, plan)
   if (plan.place !== undefined) effects.push(await collect(parts, attempt, plan.place))
   else if (starts && !signals) effects.push(await runs.start(event, idOfEvent(event.origin)))
   return effects.length > 0 ? effects : [noEffect(workflow, 'no run of its key is open')]
 }
 
+/** Signals or cancels the runs and collectors of a plan. */
+export async function reachAll(
+  parts: Pick<DeliveryParts, 'collectors' | 'runs'>,
+  attempt: Omit<DeliveryAttempt, 'sentAt'>,
+  plan: Plan,
+): Promise<EventEffect[]> {
+  const { claim, event } = attempt
+  if (!event.cancels) return event.signals ? signalAll(parts, attempt, plan) : []
+  return all([
+    ...plan.runs.map((id) => parts.runs.cancel(event, id, claim)),
+    ...plan.collectors.map((id) => parts.collectors.discard(event, id)),
+  ])
+}
+
 async function signalAll(
-  { collectors, runs }: DeliveryParts,
-  { claim, event }: DeliveryAttempt,
+  { collectors, runs }: Pick<DeliveryParts, 'collectors' | 'runs'>,
+  { claim, event }: Omit<DeliveryAttempt, 'sentAt'>,
   plan: Plan,
 ): Promise<EventEffect[]> {
   const { starts, workflow } = event

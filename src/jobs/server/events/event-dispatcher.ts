@@ -10,6 +10,7 @@ import {
   QUEUE_WAIT_SECONDS_MAX,
   type QueueConfig,
   type ReceivedQueueMessage,
+  tagsIn,
 } from '../../wire/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
@@ -25,6 +26,7 @@ import { type EventPayload, TOPICS } from './event-jobs.ts'
 import { contentOf, deliveredEvent, outcomeOf } from './event-messages.ts'
 import { classOf, EventRetries } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
+import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
 
@@ -204,16 +206,23 @@ export class EventDispatcher {
     const complete = (outcome: EventOutcome) =>
       queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
     const shared = { queue, runs, order: this.#order, retries: this.#retries, watch: this.watch }
-    const parts = { ...shared, collectors: new Collectors(shared, claim) }
+    const { env, service } = this.#deps
+    const collectors = new Collectors(shared, claim)
+    const matches = new Matches({ env, service, queue, runs, collectors })
+    const parts = { ...shared, collectors, matches }
+    const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {
-      const started = await parts.collectors.handle()
+      await matches.catchUpCollector(content, tagsIn(message.options.headers), turn)
+      const started = await collectors.handle()
       return started && complete({ event: origin, effects: started })
     }
     if (content.others !== undefined && attempt === 1)
       this.watch.note(origin, content).catch(() => {})
     const event = deliveredEvent(message, origin, content)
-    const sentAt = message.created_at
-    const effects = event ? await deliverEvent(parts, { event, claim, sentAt }) : []
+    if (event?.seeks)
+      return complete(await matches.deliver({ event, ...turn }, tagsIn(message.options.headers)))
+    if (event?.stamp) await matches.catchUp(event, turn)
+    const effects = event ? await deliverEvent(parts, { event, ...turn }) : []
     return complete(outcomeOf(origin, content, effects))
   }
 }

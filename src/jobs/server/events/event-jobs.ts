@@ -1,12 +1,23 @@
 /** Turns an event into the jobs that carry it to its workflows. It stores nothing. */
-import { encodeJson, ownerOfJob, RawJson, workflowQueue } from '../../../core/wire/index.ts'
+import type { Random } from '../../../core/base/index.ts'
+import {
+  encodeJson,
+  ownerOfJob,
+  RawJson,
+  withoutMatchTags,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
   EVENT_RUN_HEADER,
   EVENTS_QUEUE,
+  type EventContent,
   type EventEffect,
   type EventOrigin,
+  fieldOf,
+  keyFieldOf,
+  matchedFieldOf,
   type OutgoingEvent,
   type QueueSendOptions,
   type StoredTrigger,
@@ -18,10 +29,13 @@ import { isMessageId } from '../front/config.ts'
 import { jobOptions } from '../front/jobs/job-store.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { digestOf } from '../registry/publication-key.ts'
+import { MATCH_TAGS, matchTagsOf } from './match-tags.ts'
 
 export interface WorkflowTrigger extends StoredTrigger {
   readonly workflow: string
   readonly requiresEncryption?: true
+  /** The fields that any trigger of the workflow has in `match`. */
+  readonly matchedFields?: readonly string[] | undefined
 }
 
 /** What an event is to do to one workflow. It is decided at the send, so no deploy changes it. */
@@ -33,6 +47,12 @@ export interface Delivery extends Pick<WorkflowTrigger, 'cancels' | 'signals' | 
   /** Its `fairKey` is the value of that field. */
   readonly starts?: Omit<TriggeredStart, 'where'> | undefined
   readonly data: unknown
+  /** In a workflow with `match`, each event has a ULID. Those of one process ascend. */
+  readonly stamp?: string | undefined
+  /** The values by which matches find the run that it starts. See match-tags.ts. */
+  readonly values?: readonly string[] | undefined
+  /** A match has the value that it looks for. Only its copies have a key. */
+  readonly seeks?: string | undefined
 }
 
 type AddressedEvent = Delivery & { readonly origin: EventOrigin; readonly tags: Tags }
@@ -40,6 +60,8 @@ type AddressedEvent = Delivery & { readonly origin: EventOrigin; readonly tags: 
 /** The payload of a job of an event. */
 export interface EventPayload {
   readonly delivery?: Delivery | undefined
+  /** It replaces `delivery` in the jobs of {@link matchJob}. */
+  readonly match?: Delivery | undefined
   /** Only the first job has these two. */
   readonly skipped?: readonly EventEffect[]
   readonly others?: readonly string[] | undefined
@@ -66,13 +88,15 @@ const FAIR_KEY_CHARACTERS_MAX = 255
 export function jobsOfEvent(
   event: OutgoingEvent,
   triggers: readonly WorkflowTrigger[],
+  random: Pick<Random, 'ulid'>,
 ): EventJob[] {
-  const { chain, data = null, id, name, tags } = event
-  const matches = triggers.map((trigger) => match(trigger, data))
+  const { chain, id, name } = event
+  // A worker of release 0.7.0 passes the tags of its run on to the events that it sends.
+  const tags = withoutMatchTags(event.tags)
+  const matches = triggers.map((trigger) => match(trigger, event, random))
   const skipped = matches.filter((one) => 'effect' in one)
-  const [first, ...rest] = matches
-    .filter((one) => 'data' in one)
-    .map((one) => withOwnLane(one, tags))
+  const deliveries = matches.filter((one) => 'data' in one).map((one) => withOwnLane(one, tags))
+  const first = deliveries.find(({ seeks }) => seeks === undefined)
   const headers = { ...event.headers, [EVENT_HEADER]: JSON.stringify({ name, id, chain }) }
   const job = (jobId: string, payload: EventPayload, more?: Tags): EventJob => ({
     id: jobId,
@@ -81,16 +105,40 @@ export function jobsOfEvent(
     options: jobOptions({
       ...withTagsHeader(EVENTS_QUEUE, {
         headers: { ...headers, ...runHeaderOf(event, payload.delivery) },
-        tags: { ...tags, ...more },
+        tags: { ...tags, ...more, ...matchTagsOf('event', payload.delivery) },
       }),
       order_key: payload.delivery && isOrdered(payload.delivery) ? laneOf(payload.delivery) : null,
     }),
   })
-  const others = rest.map((delivery) =>
-    job(shortDigest([name, id, delivery.workflow]), { delivery }),
-  )
+  const others = deliveries
+    .filter((one) => one !== first)
+    .map((delivery) => {
+      const { seeks, workflow } = delivery
+      const jobId = shortDigest([name, id, workflow])
+      if (seeks === undefined) return job(jobId, { delivery })
+      return matchJob(jobId, delivery, { headers, tags: { ...tags, [MATCH_TAGS.seeks]: seeks } })
+    })
   const own = { delivery: first, skipped, others: others.map((one) => one.id) }
   return [job(idOfEvent(event), own, { [EVENT_NAME_TAG]: name }), ...others]
+}
+
+/**
+ * Returns the job of a match, or of one of its copies. A node of release 0.7.0 must leave it to a
+ * later release. It finds nothing to do in `delivery`, and then fails on `skipped`, which it
+ * expects to be a list. So it gives the job back for a retry.
+ */
+export function matchJob(
+  id: string,
+  delivery: Delivery,
+  { headers, tags }: Pick<OutgoingEvent, 'headers' | 'tags'>,
+): EventJob {
+  const { key, seeks, stamp, workflow } = delivery
+  const payload = { delivery: { workflow, data: null }, skipped: null, match: delivery }
+  const options = jobOptions({
+    ...withTagsHeader(EVENTS_QUEUE, { headers, tags: { ...tags, [MATCH_TAGS.stamp]: stamp } }),
+    order_key: key === undefined ? seeks : laneOf(delivery),
+  })
+  return { id, topic: TOPICS.event, payload: new RawJson(encodeJson(payload)), options }
 }
 
 /** Returns the id of an event's first job, which is also the id of the runs that it starts. */
@@ -139,7 +187,7 @@ function runHeaderOf(
   if (tags === undefined || delivery?.starts === undefined) return {}
   const run = {
     queue_name: workflowQueue(delivery.workflow),
-    job_id: runIdOf({ ...delivery, origin, tags }),
+    job_id: runIdOf({ ...delivery, origin, tags: { ...tags, ...matchTagsOf('run', delivery) } }),
   }
   return { [EVENT_RUN_HEADER]: JSON.stringify(run) }
 }
@@ -164,18 +212,42 @@ function asId(text: string): string {
 }
 
 /** No reason quotes a value of the event. */
-export function match(trigger: WorkflowTrigger, data: unknown): Delivery | EventEffect {
+export function match(
+  trigger: WorkflowTrigger,
+  event: EventContent,
+  random?: Pick<Random, 'ulid'>,
+): Delivery | EventEffect {
+  const { matchedFields = [], workflow } = trigger
+  const found = byKey(trigger, event)
+  if ('effect' in found || matchedFields.length === 0) return found
+  const stamp = random?.ulid()
+  function valuesAt(field: string): string[] {
+    const value = keyFieldOf(event, field)
+    return value === undefined ? [] : [shortDigest([workflow, field, value])]
+  }
+  const matched = matchedFieldOf(trigger)
+  if (matched === undefined)
+    return { ...found, stamp, values: found.starts && matchedFields.flatMap(valuesAt) }
+  const effect =
+    trigger.signals === undefined
+      ? { cancels: true, data: null }
+      : { signals: true, data: event.data }
+  return { workflow, ...effect, stamp, seeks: valuesAt(matched)[0] }
+}
+
+function byKey(trigger: WorkflowTrigger, event: EventContent): Delivery | EventEffect {
   const { cancels, signals, workflow } = trigger
+  const { data = null } = event
   const { fairKey, where = {}, ...start } = trigger.starts ?? {}
-  const differing = Object.keys(where).find((field) => valueAt(data, field) !== where[field])
+  const differing = Object.keys(where).find((field) => fieldOf(event, field) !== where[field])
   if (differing !== undefined && !signals && !cancels)
     return noEffect(workflow, `the field '${differing}' is not ${JSON.stringify(where[differing])}`)
-  const key = keyAt(data, trigger.key)
+  const key = keyFieldOf(event, trigger.key)
   if (key === undefined && trigger.key !== undefined)
     return noEffect(workflow, `${LACKS_KEY} '${trigger.key}'`)
   const starts =
     trigger.starts && differing === undefined
-      ? { ...start, fairKey: keyAt(data, fairKey)?.slice(0, FAIR_KEY_CHARACTERS_MAX) }
+      ? { ...start, fairKey: keyFieldOf(event, fairKey)?.slice(0, FAIR_KEY_CHARACTERS_MAX) }
       : undefined
   return {
     workflow,
@@ -189,20 +261,4 @@ export function match(trigger: WorkflowTrigger, data: unknown): Delivery | Event
 
 export function noEffect(workflow: string, reason: string): EventEffect {
   return { workflow, effect: 'none', runId: null, reason }
-}
-
-function keyAt(data: unknown, field: string | undefined): string | undefined {
-  const found = field === undefined ? undefined : valueAt(data, field)
-  // A contract with `richValues` sends a bigint as `{ $mpreg: ['bigint', digits] }`.
-  const value = valueAt(found, '$mpreg.0') === 'bigint' ? valueAt(found, '$mpreg.1') : found
-  const isKey = value !== '' && ['string', 'number', 'bigint'].includes(typeof value)
-  return isKey ? String(value) : undefined
-}
-
-function valueAt(data: unknown, field: string): unknown {
-  const member = (value: unknown, name: string): unknown =>
-    typeof value === 'object' && value !== null && Object.hasOwn(value, name)
-      ? (value as Record<string, unknown>)[name]
-      : undefined
-  return member(data, field) ?? field.split('.').reduce(member, data)
 }

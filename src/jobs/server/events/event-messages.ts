@@ -1,4 +1,5 @@
 /** Reads the messages in the queue of events. */
+import { withoutMatchTags } from '../../../core/wire/index.ts'
 import {
   EVENT_HEADER,
   EVENT_NAME_TAG,
@@ -11,6 +12,7 @@ import {
   tagsIn,
 } from '../../wire/index.ts'
 import type { EventPayload } from './event-jobs.ts'
+import { matchTagsOf } from './match-tags.ts'
 import type { DeliveredEvent } from './triggered-runs.ts'
 
 const PASSED_HEADERS = [EVENT_HEADER, EVENT_RUN_HEADER, 'baggage', 'traceparent', 'tracestate']
@@ -24,15 +26,16 @@ export function contentOf({ payload }: QueueMessage): EventPayload {
 export function deliveredEvent(
   { created_at: sentAt, options }: QueueMessage,
   origin: EventOrigin,
-  { delivery }: EventPayload,
+  { delivery, match }: EventPayload,
 ): DeliveredEvent | undefined {
-  const { [EVENT_NAME_TAG]: _, ...tags } = tagsIn(options.headers) ?? {}
+  const { [EVENT_NAME_TAG]: _, ...own } = withoutMatchTags(tagsIn(options.headers))
+  const tags = { ...own, ...matchTagsOf('run', delivery) }
   const headers = Object.fromEntries(
     Object.entries(options.headers).filter(([name]) => PASSED_HEADERS.includes(name)),
   )
   // Like a tick, the run holds data that the application has given earlier.
   headers[SCHEDULED_HEADER] = String(Math.floor(1000 * sentAt))
-  return delivery && { ...delivery, origin, tags, headers }
+  return delivery && { ...delivery, origin, tags, headers, ...match }
 }
 
 export function outcomeOf(

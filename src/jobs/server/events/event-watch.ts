@@ -40,12 +40,12 @@ export class EventWatch {
   /** Call it with the first job of each event. Rejects with `StorageError`. */
   async note(
     { chain, name }: EventOrigin,
-    { delivery, skipped = [] }: EventPayload,
+    { delivery, others = [], skipped = [] }: EventPayload,
   ): Promise<void> {
     const now = this.#clock.wall()
     const nowMs = Math.floor(now * 1000)
     const keyless = skipped.find(({ reason }) => reason?.startsWith(LACKS_KEY))?.workflow
-    const isTaken = delivery !== undefined || skipped.length > 0
+    const isTaken = delivery !== undefined || others.length + skipped.length > 0
     if (chain !== undefined) this.#noteChain(name, chain)
     if (keyless !== undefined || (!isTaken && (await this.#keys().get(TAKEN, name, nowMs))))
       return keep(this.#untaken, name, {

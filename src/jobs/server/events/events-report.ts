@@ -1,6 +1,11 @@
 /** Tells an operator what each name triggers, and what the latest events have done. */
 import { nearestName } from '../../../core/telemetry/index.ts'
-import { type EventsReport, thrownClassOf } from '../../../core/wire/index.ts'
+import {
+  applicationTags,
+  type EventsReport,
+  keyOfLane,
+  thrownClassOf,
+} from '../../../core/wire/index.ts'
 import {
   EVENT_NAME_TAG,
   EVENTS_QUEUE,
@@ -9,9 +14,11 @@ import {
   type JobPage,
   type JobReport,
   type ListedJob,
+  matchedFieldOf,
+  mergedEffects,
   type StoredTrigger,
 } from '../../wire/index.ts'
-import { type EventPayload, idOfEvent } from './event-jobs.ts'
+import { type EventPayload, idOfEvent, laneOf } from './event-jobs.ts'
 import type { TriggersByEvent } from './trigger-table.ts'
 import type { RunService } from './triggered-runs.ts'
 
@@ -24,6 +31,9 @@ export interface EventsQuery {
 const CALL = { timeoutMs: 10_000 }
 const JOBS_EXAMINED = 500
 const EVENTS_SHOWN = 20
+/** The keys of an event are read from this many of its jobs. */
+const KEYED_JOBS_MAX = 10
+const COPIES_SHOWN = 100
 
 export async function reportEvents(
   service: RunService,
@@ -44,7 +54,9 @@ export async function reportEvents(
       })),
       similar: all.has(name) ? null : (nearestName(name, [...all.keys()]) ?? null),
     })),
-    recent: await Promise.all(latest.slice(0, EVENTS_SHOWN).map((job) => describe(service, job))),
+    recent: await Promise.all(
+      latest.slice(0, EVENTS_SHOWN).map((job) => describe(service, all, job)),
+    ),
   }
 }
 
@@ -66,6 +78,7 @@ function nameOf({ tags }: ListedJob): string {
 
 async function describe(
   service: RunService,
+  all: TriggersByEvent,
   job: ListedJob,
 ): Promise<EventsReport['recent'][number]> {
   // A call about a single job would reject if the key of its result is missing.
@@ -80,18 +93,25 @@ async function describe(
   const { others = [], skipped = [] }: EventPayload =
     first?.state === 'completed' ? outcomeOf(first) : await payloadOf(service, job)
   const reports = [first as JobReport, ...(others.length > 0 ? (await read(others)).slice(1) : [])]
+  const copies = reports.slice(1).flatMap((one) => outcomeOf(one).others ?? [])
+  if (copies.length > 0) reports.push(...(await read(copies.slice(0, COPIES_SHOWN))).slice(1))
+  const keys = await keysOf(service, all, job, [...others, ...copies])
+  const { [EVENT_NAME_TAG]: _, ...tags } = applicationTags(job.tags)
   return {
     name: nameOf(job),
     job_id: job.job_id,
     sent_at: job.submitted_at,
-    effects: [...skipped, ...reports.flatMap((one) => outcomeOf(one).effects ?? [])].map(
-      ({ effect, reason = null, runId, workflow }) => ({
-        workflow,
-        effect,
-        run_id: runId,
-        reason,
-      }),
-    ),
+    ...(keys.length > 0 && { keys }),
+    ...(Object.keys(tags).length > 0 && { tags }),
+    effects: mergedEffects([
+      ...skipped,
+      ...reports.flatMap((one) => outcomeOf(one).effects ?? []),
+    ]).map(({ effect, reason = null, runId, workflow }) => ({
+      workflow,
+      effect,
+      run_id: runId,
+      reason,
+    })),
     unfinished: reports
       .filter((one) => outcomeOf(one).effects === undefined)
       .map(({ attempts, job_id, state, unreadable }) => ({
@@ -100,6 +120,29 @@ async function describe(
         attempts,
       })),
   }
+}
+
+/** The order key of a job is its lane, which can be read without the key of its encryption. */
+async function keysOf(
+  service: RunService,
+  all: TriggersByEvent,
+  first: ListedJob,
+  others: readonly string[],
+): Promise<string[]> {
+  const keyed = (all.get(nameOf(first)) ?? []).filter(({ key }) => key !== undefined)
+  if (keyed.length === 0) return []
+  const jobs = [first]
+  for (const id of others.slice(0, KEYED_JOBS_MAX - 1)) {
+    const kwargs = { queue_name: EVENTS_QUEUE, query: { id } }
+    jobs.push(...((await service.call('queue_job_list', kwargs, CALL)) as JobPage).jobs)
+  }
+  const keys = jobs.flatMap(({ key: lane }) => {
+    const key = keyOfLane(lane ?? '')
+    return key && keyed.some(({ workflow }) => laneOf({ workflow, key, data: null }) === lane)
+      ? key
+      : []
+  })
+  return [...new Set(keys)]
 }
 
 /** The payload of an event's first job names its other jobs. It is empty if its key is missing. */
@@ -114,7 +157,10 @@ async function payloadOf(service: RunService, { job_id }: ListedJob): Promise<Ev
   return Object(details?.payload ?? details?.result)
 }
 
-function triggerText({ cancels, key, signals, starts }: StoredTrigger): string {
+function triggerText(trigger: StoredTrigger): string {
+  const { cancels, key, signals, starts } = trigger
+  if (matchedFieldOf(trigger) !== undefined)
+    return `${signals === undefined ? 'cancels' : 'signals'} the open runs whose starting event had its ${key}`
   const open = `${cancels ? 'cancels' : 'signals'} the open runs of its ${key}`
   if (starts === undefined) return open
   const { batch, debounce, where = {} } = starts

@@ -1,6 +1,6 @@
 /** Finds the triggers of all workflows by the name of an event. */
 import { workflowOfQueue } from '../../../core/wire/index.ts'
-import { readTriggers } from '../../wire/index.ts'
+import { matchedFieldOf, readTriggers } from '../../wire/index.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { WorkflowTrigger } from './event-jobs.ts'
 
@@ -37,10 +37,13 @@ export class TriggerTable {
     for (const { name, requiresEncryption, triggers } of stored) {
       const workflow = workflowOfQueue(name)
       if (workflow === undefined) continue
-      for (const one of readTriggers(triggers) ?? [])
+      const own = readTriggers(triggers) ?? []
+      const matchedFields = [...new Set(own.flatMap((one) => matchedFieldOf(one) ?? []))]
+      for (const one of own)
         all.set(`${one.event} ${workflow}`, {
           ...one,
           workflow,
+          matchedFields,
           ...(requiresEncryption && { requiresEncryption }),
         })
     }

@@ -27,6 +27,16 @@ export interface MessageOperations {
    * returns fewer than `max` if they are large.
    */
   taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]>
+  /**
+   * Lists the oldest messages with all these tags that are waiting or in flight. Unlike a list of
+   * jobs, it reads nothing of those that have ended.
+   */
+  unsettled(tags: Tags, max?: number): Promise<readonly UnsettledMessage[]>
+  /**
+   * Returns the `order` of a message that is waiting or in flight.
+   * @param sentAt Its `created_at`.
+   */
+  orderOf(id: string, sentAt: number): Promise<number | undefined>
   /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**
@@ -116,6 +126,13 @@ export interface LetterNote {
   readonly error: string
   /** When the message became a dead letter, in Unix seconds. */
   readonly diedAt: number
+}
+
+export interface UnsettledMessage {
+  readonly id: string
+  readonly tags: Tags
+  /** A message that is stored later has no lower number, whichever process has sent it. */
+  readonly order: number
 }
 
 export interface TaggedMessage {

@@ -1,7 +1,7 @@
 /** Signals the open run of an id, or begins a new run under that id with the signal. */
 
 import type { Env } from '../../../core/base/index.ts'
-import type { QueueRefusalCode, RawJson } from '../../../core/wire/index.ts'
+import { type QueueRefusalCode, type RawJson, withoutMatchTags } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   ERASED_REFUSAL,
@@ -138,8 +138,9 @@ function errorOf(problem: string): Pick<StartOrSignalAnswer, 'error_code' | 'err
  * undefined if the new run's own tags contradict those, or leave no room. It then inherits nothing.
  */
 function tagsOfHeir(ended: StoredJob | undefined, { headers }: QueueSendOptions): Tags | undefined {
-  const all = { ...ended?.tags, ...tagsIn(headers ?? undefined) }
-  return hasTags(all, ended?.tags ?? {}) && tagsProblem(all) === undefined ? all : undefined
+  const inherited = withoutMatchTags(ended?.tags)
+  const all = { ...inherited, ...tagsIn(headers ?? undefined) }
+  return hasTags(all, inherited) && tagsProblem(all) === undefined ? all : undefined
 }
 
 function passOnAnswers(jobs: JobStore, ended: StoredJob, { isHeir }: { readonly isHeir: boolean }) {

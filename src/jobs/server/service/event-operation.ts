@@ -11,6 +11,7 @@ import {
   encodeJson,
   InvalidOptionError,
   RpcError,
+  withoutMatchTags,
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import {
@@ -56,6 +57,7 @@ const RULES: OptionRules<OutgoingEvent> = {
     wanted: `a string of 1 to ${ID_CHARACTERS_MAX} characters`,
   },
   data: is.anything,
+  parsed: is.object,
   tags: is.object,
   headers: is.object,
   chain: { holds: isChain, wanted: 'an object with a root, a length and a list of workflows' },
@@ -76,7 +78,7 @@ export function eventOperation(
     { prepares }: { readonly prepares: boolean },
   ): Promise<EventsAnswer> {
     const triggers = await table.read()
-    const planned = plan(access, triggers, events, call)
+    const planned = plan({ access, env }, triggers, events, call)
     const { shared } = queue
     const answer = (areNew: readonly boolean[]) =>
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
@@ -137,7 +139,7 @@ function withoutQueue(events: readonly OutgoingEvent[], triggers: TriggersByEven
 }
 
 function plan(
-  access: QueueAccess,
+  { access, env }: { readonly access: QueueAccess; readonly env: Env },
   all: TriggersByEvent,
   events: readonly OutgoingEvent[],
   call: Call,
@@ -152,7 +154,7 @@ function plan(
         code: 403,
         message: `event '${event.name}' concerns a workflow that this caller may not see`,
       })
-    const jobs = seen.has(idOfEvent(event)) ? [] : jobsOfEvent(event, triggers)
+    const jobs = seen.has(idOfEvent(event)) ? [] : jobsOfEvent(event, triggers, env.random)
     seen.add(idOfEvent(event))
     copies += jobs.length
     for (const { payload } of jobs) characters += payload.text.length
@@ -190,7 +192,7 @@ function contentProblem({ data = null, name, tags = {} }: OutgoingEvent): string
     return `event '${name}' has ${length} characters as JSON, and the limit is ${JOB_RESULT_CHARACTERS_MAX}; send a reference to the data`
   if (EVENT_KEY_TAG in tags || EVENT_NAME_TAG in tags)
     return `the tags ${EVENT_KEY_TAG} and ${EVENT_NAME_TAG} are reserved`
-  if (Object.keys(tags).length >= TAGS_MAX)
+  if (Object.keys(withoutMatchTags(tags)).length >= TAGS_MAX)
     return `event '${name}' can have at most ${TAGS_MAX - 1} tags, including inherited ones, because its key takes one`
   return tagsProblem(tags)
 }

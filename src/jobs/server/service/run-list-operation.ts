@@ -1,7 +1,12 @@
 /** The operation that lists the runs of all workflows. */
 import type { Env } from '../../../core/base/index.ts'
 import { knownUser, ownCall } from '../../../core/rpc/calls.ts'
-import { workflowOfQueue, workflowQueue } from '../../../core/wire/index.ts'
+import {
+  eventKeyOf,
+  withoutMatchTags,
+  workflowOfQueue,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import type { FoundJob, ListedRun, RunQuery } from '../../wire/index.ts'
 import { searchJobs } from '../jobs/search-jobs.ts'
 import { type QueueAccess, queueNotFound } from '../registry/queue-access.ts'
@@ -30,11 +35,13 @@ export function runListOperation(access: QueueAccess, env: Env): Operation {
 }
 
 function listedRun(job: FoundJob): ListedRun {
+  const eventKey = eventKeyOf(job.tags)
   return {
     workflow: workflowOfQueue(job.queue_name) as string,
     id: job.job_id,
     state: job.state,
-    tags: job.tags ?? {},
+    tags: withoutMatchTags(job.tags),
+    ...(eventKey !== undefined && { eventKey }),
     startedAt: job.submitted_at,
     endedAt: job.ended_at,
     error: job.error,

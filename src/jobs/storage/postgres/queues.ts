@@ -56,7 +56,13 @@ import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
-import { findTaggedLetters, findTaggedMessages } from './statements/tagged.ts'
+import {
+  findTaggedLetters,
+  findTaggedMessages,
+  findUnsettled,
+  readOrder,
+  type UnsettledRow,
+} from './statements/tagged.ts'
 import type { Wakes } from './wakes.ts'
 
 /** Returns the name under which an operator's move reserves messages. */
@@ -472,6 +478,14 @@ export class PostgresQueueTables {
 
   taggedMessages(queue: number, tags: Tags, max: number): Promise<readonly PostgresWaiting[]> {
     return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max })
+  }
+
+  unsettled(queue: number, tags: Tags, max = 2 ** 31 - 1): Promise<readonly UnsettledRow[]> {
+    return findUnsettled(this.#query, { queue, tags: JSON.stringify(tags), max })
+  }
+
+  async orderOf(queue: number, id: string): Promise<number | undefined> {
+    return (await readOrder(this.#query, { queue, id }))[0]?.order
   }
 
   /** Lists the waiting messages in the order of delivery, with the delayed ones last. */

@@ -134,11 +134,14 @@ export class LocalContents implements Contents {
     }))
   }
 
-  /** Yields all messages with these tags, in pages that fit in memory. */
-  async *taggedPages(tags: Tags): AsyncGenerator<TaggedMessage[]> {
+  /**
+   * Yields all messages with these tags, in pages that fit in memory.
+   * @param needed If given, it may end after that many.
+   */
+  async *taggedPages(tags: Tags, needed?: number): AsyncGenerator<TaggedMessage[]> {
     if (this.#store === undefined)
-      yield this.#taggedInMemory(tags, Number.POSITIVE_INFINITY, () => true)
-    else yield* this.#store.taggedPages(tags)
+      yield this.#taggedInMemory(tags, needed ?? Number.POSITIVE_INFINITY, () => true)
+    else yield* this.#store.taggedPages(tags, needed)
   }
 
   async purge(sentUntil = Number.POSITIVE_INFINITY): Promise<number> {

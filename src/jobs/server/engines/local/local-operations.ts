@@ -1,6 +1,12 @@
 /** Operations on individual messages of a local queue. */
 
-import type { DeadLetter, DeathRecord, QueueMessage, Tags } from '../../../wire/index.ts'
+import {
+  type DeadLetter,
+  type DeathRecord,
+  type QueueMessage,
+  type Tags,
+  tagsIn,
+} from '../../../wire/index.ts'
 import { sendOptions } from '../../front/config.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import { withId } from '../../front/encryption/encrypted-content.ts'
@@ -12,6 +18,7 @@ import {
   type MessageOperations,
   type SentMessage,
   type TaggedMessage,
+  type UnsettledMessage,
 } from '../../front/message-operations.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
@@ -62,6 +69,23 @@ export class LocalOperations implements MessageOperations {
 
   async taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
     return this.#state.deadLetters.tagged(tags, max)
+  }
+
+  async unsettled(tags: Tags, max?: number): Promise<readonly UnsettledMessage[]> {
+    const found: UnsettledMessage[] = []
+    for await (const page of this.#contents.taggedPages(tags, max)) {
+      for (const { message } of page) {
+        const { created_at: order, message_id: id, options } = message
+        found.push({ id, order, tags: tagsIn(options.headers) ?? {} })
+      }
+      if (max !== undefined && found.length >= max) break
+    }
+    return found.slice(0, max)
+  }
+
+  /** One process stamps all messages, so their times are in order. */
+  async orderOf(_id: string, sentAt: number): Promise<number> {
+    return sentAt
   }
 
   taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {

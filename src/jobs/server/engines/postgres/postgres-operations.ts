@@ -20,6 +20,7 @@ import {
   type MessageOperations,
   type SentMessage,
   type TaggedMessage,
+  type UnsettledMessage,
 } from '../../front/message-operations.ts'
 
 export interface PostgresOperationsDeps {
@@ -66,6 +67,15 @@ export class PostgresOperations implements MessageOperations {
 
   taggedLetters(tags: Tags, max: number): Promise<readonly string[]> {
     return this.#deps.store.taggedLetters(this.#deps.number, tags, max)
+  }
+
+  async unsettled(tags: Tags, max?: number): Promise<readonly UnsettledMessage[]> {
+    const rows = await this.#deps.store.unsettled(this.#deps.number, tags, max)
+    return rows.map((row) => ({ ...row, tags: JSON.parse(row.tags) as Tags }))
+  }
+
+  orderOf(id: string): Promise<number | undefined> {
+    return this.#deps.store.orderOf(this.#deps.number, id)
   }
 
   async taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {

@@ -125,6 +125,8 @@ export const ENCRYPTED_PARTS: readonly string[] = PARTS.flatMap(({ exposure, pre
 const READABLE_PARTS: readonly string[] = [
   ...PARTS.flatMap(({ exposure, prefix }) => (exposure === 'readable' ? prefix : [])),
   'tally/',
+  // The jobs of a match keep only keys, ids of runs and the names of effects here.
+  'match/',
 ]
 
 const READABLE_HEADERS: ReadonlySet<string> = new Set([
@@ -184,12 +186,14 @@ export interface Unwrapped {
   readonly blocking: 'acknowledge' | 'add' | 'redrive'
   readonly operations:
     | 'heldBy'
+    | 'orderOf'
     | 'redrive'
     | 'removeLetters'
     | 'removeWaiting'
     | 'settle'
     | 'settleLetters'
     | 'taggedLetters'
+    | 'unsettled'
   readonly jobs:
     | 'failedParents'
     | 'followBlocked'

@@ -33,3 +33,20 @@ export const findTaggedMessages = statement<Search, PostgresWaiting>(`
   ) counted
   WHERE before < ${BYTES_MAX}
   ORDER BY id`)
+
+export interface UnsettledRow {
+  readonly id: string
+  /** JSON text. */
+  readonly tags: string
+  readonly order: number
+}
+
+export const findUnsettled = statement<Search, UnsettledRow>(`
+  SELECT found.name AS id, m.tags::text AS tags, found.id::float8 AS "order"
+  FROM (SELECT id, name FROM ${TAGGED} WHERE NOT ${DEAD} ORDER BY id LIMIT @max) found,
+    LATERAL (SELECT tags FROM mpreg.message WHERE id = found.id LIMIT 1) m
+  ORDER BY found.id`)
+
+export const readOrder = statement<{ queue: number; id: string }, Pick<UnsettledRow, 'order'>>(`
+  SELECT id::float8 AS "order" FROM mpreg.message
+  WHERE queue = @queue AND name = @id`)

@@ -1,0 +1,53 @@
+/** The option `match` with real storages, encryption, transactions and workers without a node. */
+import { expect, it, onTestFinished } from 'vitest'
+import * as mpreg from '../../../src/index.ts'
+import { connect } from '../../../src/postgres.ts'
+import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { inPostgres, STORAGES } from '../../releases/nodes.ts'
+import { checkMatches } from './match-streams.ts'
+import { connectionTo } from './worlds.ts'
+
+const QUIET = {
+  host: '127.0.0.1',
+  port: 0,
+  logLevel: 'CRITICAL',
+  monitoringEnabled: false,
+} as const
+const encryption = { current: 'k1', keys: { k1: Buffer.alloc(32, 7) } }
+
+it.each(STORAGES)('encrypted runs get their events in order in %s', async (_, create) => {
+  const storage = await create()
+  const nodes: mpreg.Node[] = []
+  while (nodes.length < (storage.databaseUrl ? 2 : 1)) {
+    const node = await mpreg.createNode({ ...QUIET, ...storage, defaults: '0.8' }, { encryption })
+    onTestFinished(() => node.stop())
+    await node.start()
+    nodes.push(node)
+  }
+  await checkMatches(nodes, 7)
+})
+
+it.runIf(isPostgresNeeded)('a match in a transaction counts from its send', async () => {
+  const databaseUrl = `${(await inPostgres()).databaseUrl}`
+  const worker = await connect({ databaseUrl, defaults: '0.8' })
+  onTestFinished(() => worker.close())
+  await worker.workflow('order', (run) => run.waitFor('end'), {
+    on: { event: 'placed', key: 'order' },
+    cancelOn: { event: 'left', match: 'user' },
+  }).ready
+  const transaction = await connectionTo(databaseUrl)
+  await transaction.query('BEGIN')
+  await worker.events.send('placed', { order: 1, user: 1 })
+  await worker.events.send('placed', { order: 2, user: 1 }, { transaction })
+  await worker.events.send('left', { user: 1 }, { transaction })
+  await worker.events.send('placed', { order: 3, user: 1 }, { transaction })
+  await transaction.query('COMMIT')
+  do await worker.work({ forMs: 60_000 })
+  while ((await worker.jobs.list('mpreg.events', { open: true })).jobs.length > 0)
+  const { runs } = await worker.workflows.list()
+  expect(runs.map(({ eventKey, state }) => `${eventKey} ${state}`).sort()).toEqual([
+    '1 cancelled',
+    '2 cancelled',
+    '3 suspended',
+  ])
+})

@@ -1,0 +1,101 @@
+/** Triggers that do not say what their author means, and the values that triggers see. */
+import { expect, it } from 'vitest'
+import { z } from 'zod'
+import { defineContract, type TriggerOptions } from '../../../src/index.ts'
+import { createTestFabric } from '../../../src/testing.ts'
+import { setUp } from '../workflows/sim-world.ts'
+
+const on = { event: 'placed', key: 'order' }
+const about = (text: string, lines: readonly string[]) => lines.filter((one) => one.includes(text))
+
+it('refuses a match or a pair of keys that cannot mean what it says', async () => {
+  const { node } = await setUp({ defaults: '0.8' })
+  const byUser = { event: 'left', match: 'user' }
+  const cases: [TriggerOptions, string][] = [
+    [{ on, cancelOn: { event: 'left', key: 'user' } }, "write match: 'user'"],
+    [{ on, cancelOn: { event: 'left', key: 'user', sameAs: 'cart' } }, "sameAs: 'order'"],
+    [{ on: [on, { event: 'b', key: 'id' }], receives: { event: 'c', key: 'id' } }, 'sameAs'],
+    [{ on, cancelOn: { ...byUser, key: 'id' } }, 'either key or match'],
+    [{ on, cancelOn: { ...byUser, event: 'placed' } }, 'is in on too'],
+    [{ on, cancelOn: byUser, receives: byUser }, 'both receives and cancelOn'],
+    [{ on: 'placed', cancelOn: byUser }, 'needs a key'],
+    [{ cancelOn: byUser }, 'needs the option on'],
+    [{ on, cancelOn: [...'abcde'].map((event) => ({ event, match: event })) }, 'at most 4'],
+  ]
+  for (const [options, text] of cases)
+    expect(() => node.workflow('w', () => {}, options)).toThrow(text)
+  node.workflow('w', () => {}, { on, cancelOn: { event: 'paid', key: 'ref', sameAs: 'order' } })
+})
+
+it('warns an older program once two of its keys turn out to differ', async () => {
+  const { fabric, node, warnings } = await setUp({ defaults: '0.7' })
+  node.workflow('mixed', () => {}, { on, cancelOn: { event: 'left', key: 'user' } })
+  node.workflow('meant', () => {}, {
+    on,
+    cancelOn: { event: 'left', key: 'user', sameAs: 'order' },
+  })
+  const counts: number[] = []
+  for (const data of [{}, { user: '1' }, { user: 2 }, { user: 3 }]) {
+    await fabric.settle(node.events.send('placed', { order: 1, ...data }))
+    await fabric.advance(1_000)
+    counts.push(about('the wrong runs', warnings()).length)
+  }
+  expect(counts).toEqual([0, 0, 1, 1])
+})
+
+it.each([0, 1])(
+  'reports a wait for an event that node %i sends, and none for a signal',
+  async (index) => {
+    const { fabric, node, warnings } = await setUp({}, 2)
+    node.workflow('cart', (run) => run.waitFor(['paid', 'approved', 'changed']), {
+      on,
+      receives: 'changed',
+    })
+    await fabric.advance(1_000)
+    for (const name of ['placed', 'paid', 'changed']) {
+      await fabric.settle(fabric.node(index).events.send(name, { order: name }))
+      await fabric.advance(20_000)
+    }
+    expect(about('Add receives', warnings())).toEqual([expect.stringContaining("receives: 'paid'")])
+  },
+)
+
+it.each(['0.7', '0.8'] as const)(
+  'with %s, runs get a value that is parsed once',
+  async (defaults) => {
+    const order = z.object({
+      cart: z.object({ id: z.string().toLowerCase() }),
+      user: z.string().trim(),
+      plan: z.string().default('free'),
+      cents: z.number().transform(async (euros) => euros * 100),
+    })
+    const contract = defineContract({
+      events: { placed: order, moved: order },
+      workflows: { w: { input: order } },
+    })
+    using fabric = await createTestFabric({ nodes: 1, seed: 1, contract, settings: { defaults } })
+    const node = fabric.node(0)
+    const got: number[] = []
+    node.workflow(
+      'w',
+      async (run, { cents }) => void got.push(cents, (await run.waitFor('moved')).cents),
+      {
+        on: { event: 'placed', key: 'cart.id', where: { plan: 'free' }, fairKey: 'plan' },
+        receives: { event: 'moved', match: 'user' },
+      },
+    )
+    const isParsed = defaults === '0.8'
+    const data = { cart: { id: 'AB' }, user: ' ada', cents: 2 }
+    await fabric.settle(node.events.send('placed', isParsed ? data : { ...data, plan: 'free' }))
+    await fabric.settle(node.events.send('moved', isParsed ? { ...data, user: 'ada ' } : data))
+    await fabric.advance(5_000)
+    expect(got).toEqual([200, 200])
+    expect((await fabric.settle(node.jobs.list('workflow.w'))).jobs).toMatchObject([
+      { key: 'free' },
+    ])
+    const { runs } = await fabric.settle(node.workflows.list())
+    expect(runs).toMatchObject([{ eventKey: isParsed ? 'ab' : 'AB' }])
+    const lines = fabric.records(0).map(({ message }) => message)
+    expect(about('as it was sent', lines)).toHaveLength(isParsed ? 0 : 2)
+  },
+)
