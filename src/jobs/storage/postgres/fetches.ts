@@ -31,8 +31,6 @@ import {
   fetchAtRate,
   fetchCancelling,
   fetchFairly,
-  fetchKeyedAtRate,
-  fetchKeyedMessages,
   fetchMessages,
   settleAndFetch,
 } from './statements/fetch.ts'
@@ -42,12 +40,15 @@ import type { Wakes } from './wakes.ts'
 
 /** The most messages that one statement fetches. */
 const FETCHED_MAX = 1_000
-/** Other nodes may begin the same keys again and again. */
-const TRIES = 5
+/** A fetch is repeated if another node has begun the same key, or if it only parked messages. */
+const TRIES = 10
+/** After that many tries, a consumer that is still waiting is served again after this pause. */
+const RETRY_SECONDS = 0.01
 
 interface Batch {
   readonly found: readonly Fetched[]
   readonly token: string
+  readonly waitSeconds: number
 }
 
 /** The requests of the consumers of one queue, and the new messages that may join them. */
@@ -154,21 +155,22 @@ export class Fetches {
     }
     for (let tries = 0; tries < TRIES; tries++) {
       try {
-        const fetch = statementFor(request, this.#keyed.has(queue))
-        return await this.lost.withToken(async (token) => {
+        const fetch = statementFor(request)
+        const batch = await this.lost.withToken(async (token) => {
           const given = { ...parameters, token }
-          const found = await (fetch === fetchMessages
+          const found = await (fetch === fetchMessages && !this.#keyed.has(queue)
             ? this.#fetchPlainly(given, offers)
             : fetch(this.#deps.query, given))
           if (found.some(({ hasKey }) => hasKey)) this.#keyed.add(queue)
           if (typeof found[0]?.place === 'number') wakes.shares.delivered(queue, found.length)
-          return { found, token }
+          return { found, token, waitSeconds: found[0]?.wait ?? 0 }
         })
+        if (!hasGivenUp(batch)) return batch
       } catch (error) {
         if ((error as { readonly constraint?: unknown }).constraint !== 'message_turn') throw error
       }
     }
-    return { found: [], token: '' }
+    return { found: [], token: '', waitSeconds: RETRY_SECONDS }
   }
 
   /**
@@ -271,20 +273,24 @@ function turnsOf(
   return offers.map((offer) => turns.get(offer) as number)
 }
 
-function statementFor(
-  { keyLimits, onlyCancelling, perSecond }: PostgresRequest,
-  hasKeys: boolean,
-): Statement<Fetch, Fetched> {
+function hasGivenUp({ found: [first] }: Batch): boolean {
+  return first?.place === null && first.hasKey === true
+}
+
+function statementFor({
+  keyLimits,
+  onlyCancelling,
+  perSecond,
+}: PostgresRequest): Statement<Fetch, Fetched> {
   if (onlyCancelling === true) return fetchCancelling
   if (keyLimits !== undefined) return fetchFairly
-  if (perSecond !== null) return hasKeys ? fetchKeyedAtRate : fetchAtRate
-  return hasKeys ? fetchKeyedMessages : fetchMessages
+  return perSecond === null ? fetchMessages : fetchAtRate
 }
 
 /** Returns the part of a batch that belongs to one request. */
-function partOf({ found, token }: Batch, start: number, end: number): PostgresTakes {
+function partOf({ found, token, waitSeconds }: Batch, start: number, end: number): PostgresTakes {
   const messages = found.slice(start, end).filter(({ place }) => place !== null)
-  return { messages, token, waitSeconds: found[0]?.wait ?? 0 }
+  return { messages, token, waitSeconds }
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The functions that send and fetch messages, and that follow the options of their queue. */
 
+import { GIVE_UP, mayLeadKey, UNPARKED_IN_LANE } from '../key-schema.ts'
 import {
   APPLIES_EVENTS,
   ENTERING_COLUMNS,
@@ -10,6 +11,7 @@ import {
 } from '../life-cycle.ts'
 import { isEncrypted, isJob, KNOWS_ENCRYPTION } from '../older-rows.ts'
 import { BY_LOOKUP, deliveriesMax } from './fragments.ts'
+import { HAS_PARKED_ENOUGH, IS_WANTED, setParked } from './order-keys.ts'
 
 export const MESSAGE_FUNCTIONS = `
 -- Whether an overdue delivery stays with a consumer in the process of a replica. A timeout under 15
@@ -150,6 +152,9 @@ CREATE OR REPLACE FUNCTION mpreg.take_from_key(
 ) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
   c record;
+  head tid;
+  head_lane text;
+  tried integer := 0;
   chosen bigint[] := '{}';
 BEGIN
   IF key_per_second IS NOT NULL THEN
@@ -168,32 +173,25 @@ BEGIN
   END IF;
 
   FOR c IN
-    SELECT id, key, attempt FROM mpreg.message
-    WHERE queue + 0 = of_queue AND fair_key = of_key
-      AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
-      AND (topics IS NULL OR topic || '.' ~ ANY (topics))
-      AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')
+    SELECT id, key, attempt, is_wanted FROM mpreg.message, LATERAL (SELECT ${IS_WANTED} AS is_wanted) filter
+    WHERE queue - 0 = of_queue AND fair_key = of_key AND ${UNPARKED_IN_LANE}
+      AND (is_wanted OR ${mayLeadKey('lifetime')})
     ORDER BY rank DESC, id
-    LIMIT 100
   LOOP
     IF c.key IS NOT NULL AND c.attempt = 0 THEN
-      -- Skip the message if another one of its order key has begun, or comes before it.
-      -- BETWEEN keeps the key in the sort order, which only the intended index provides.
-      CONTINUE WHEN (
-        SELECT id FROM mpreg.message
-        WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND attempt > 0 AND died IS NULL
-        ORDER BY key
-        LIMIT 1
-      ) IS NOT NULL;
-      CONTINUE WHEN c.id <> (
-        SELECT id FROM mpreg.message
-        WHERE queue = of_queue AND key BETWEEN c.key AND c.key AND due IS NULL AND died IS NULL
-          AND (topics IS NULL OR topic || '.' ~ ANY (topics))
-          AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')
-        ORDER BY key, rank DESC, id
-        LIMIT 1
-      );
+      head := mpreg.head_of_key(of_queue, c.key, c.id, c.is_wanted, topics, lifetime);
+      CONTINUE WHEN head IS NULL;
+      EXIT WHEN head = ${GIVE_UP};
+      SELECT id, fair_key INTO c.id, head_lane FROM mpreg.message WHERE ctid = head;
+      IF head_lane <> of_key THEN
+        -- The message must wait for the turn of its own fair key.
+        ${setParked('c.id', 'NULL')};
+        CONTINUE;
+      END IF;
     END IF;
+    -- An older node must not search a whole backlog of encrypted messages.
+    tried := tried + 1;
+    EXIT WHEN tried > 100;
     PERFORM FROM mpreg.message
     WHERE id = c.id AND coalesce(due, died) IS NULL
       AND (strpos(node, ' ${KNOWS_ENCRYPTION}') > 0 OR NOT ${isEncrypted('body')})
@@ -236,6 +234,7 @@ CREATE OR REPLACE FUNCTION mpreg.take_in_turn(
   per_second float8, key_per_second float8, key_in_flight integer
 ) RETURNS TABLE (place bigint, attempt integer, body text, "hasKey" boolean, wait float8)
 LANGUAGE plpgsql SET enable_sort = off SET enable_bitmapscan = off AS $$
+#variable_conflict use_column
 DECLARE
   began timestamptz;
   next_at timestamptz;
@@ -267,14 +266,14 @@ BEGIN
       WITH RECURSIVE keys (lane) AS (
         SELECT (
           SELECT fair_key FROM mpreg.message
-          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+          WHERE queue - 0 = of_queue AND ${UNPARKED_IN_LANE}
             AND fair_key > served_key
           ORDER BY fair_key
           LIMIT 1)
         UNION ALL
         SELECT (
           SELECT fair_key FROM mpreg.message
-          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+          WHERE queue - 0 = of_queue AND ${UNPARKED_IN_LANE}
             AND fair_key > lane AND fair_key > served_key
           ORDER BY fair_key
           LIMIT 1)
@@ -285,14 +284,14 @@ BEGIN
       WITH RECURSIVE keys (lane) AS (
         SELECT (
           SELECT fair_key FROM mpreg.message
-          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+          WHERE queue - 0 = of_queue AND ${UNPARKED_IN_LANE}
             AND fair_key <= served_key
           ORDER BY fair_key
           LIMIT 1)
         UNION ALL
         SELECT (
           SELECT fair_key FROM mpreg.message
-          WHERE queue + 0 = of_queue AND fair_key IS NOT NULL AND coalesce(due, died) IS NULL
+          WHERE queue - 0 = of_queue AND ${UNPARKED_IN_LANE}
             AND fair_key > lane AND fair_key <= served_key
           ORDER BY fair_key
           LIMIT 1)
@@ -342,7 +341,7 @@ BEGIN
   END IF;
 
   RETURN QUERY
-    SELECT t.place, m.attempt, m.body, m.key IS NOT NULL,
+    SELECT t.place, m.attempt, m.body, m.key IS NOT NULL OR t.id IS NULL AND ${HAS_PARKED_ENOUGH},
       CASE
         WHEN next_at IS NULL THEN 0
         ELSE greatest(0.001, extract(epoch FROM next_at - clock_timestamp()))

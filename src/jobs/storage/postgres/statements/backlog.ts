@@ -2,6 +2,7 @@
 
 import { lookedUp } from '../../../../core/storage/postgres/looked-up.ts'
 import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { PARKING_LOCK } from '../key-schema.ts'
 import { APPLIES_EVENTS, EVENT_COLUMNS, EVENTS, jobsIn } from '../life-cycle.ts'
 import type { PostgresChoice, PostgresWaiting } from '../queue-store-types.ts'
 import { DELAYED, READY } from './message-states.ts'
@@ -59,9 +60,12 @@ export const peekMessages = statement<Bounds & { queue: number; max: number }, P
   ORDER BY due NULLS FIRST, rank DESC, id
   LIMIT @max`)
 
+/** A statement that skips locked rows must not miss those that are only locked for parking. */
+const STOPS_PARKING = `(SELECT pg_advisory_xact_lock(${PARKING_LOCK}, @queue::integer)) IS NOT NULL`
+
 const purgedIds = (state: string): string => `
     SELECT id FROM mpreg.message
-    WHERE queue = @queue AND ${state}
+    WHERE queue = @queue AND ${state} AND ${STOPS_PARKING}
       AND (@sentUntil::float8 IS NULL OR sent <= to_timestamp(@sentUntil))
     LIMIT ${PURGED_AT_ONCE}
     FOR UPDATE SKIP LOCKED`
@@ -83,7 +87,7 @@ export const reserveMessages = statement<
 >(`
   WITH chosen AS (
     SELECT id FROM mpreg.message
-    WHERE queue = @queue AND ${READY}
+    WHERE queue = @queue AND ${READY} AND ${STOPS_PARKING}
       AND sent <= to_timestamp(@sentUntil::float8)
       AND (@ids::text[] IS NULL OR name = ANY (@ids))
       AND right(name, length(@idEnd::text)) = @idEnd

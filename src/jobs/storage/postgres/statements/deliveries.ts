@@ -297,12 +297,27 @@ export const reclaimOverdue = statement<
     WHERE q.cluster = @cluster),
   ${APPLY_FAILURES}`)
 
-/** Marks delayed messages as ready once their delay is over. */
+/**
+ * Marks delayed messages as ready once their delay is over. It also advances the order keys that
+ * their own transactions could not advance.
+ */
 export const promoteDelayed = statement<Sweep, { queue: number }>(`
-  UPDATE mpreg.message SET due = NULL
-  WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
-    SELECT m.id
-    FROM mpreg.queue q
-    CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}
-    WHERE q.cluster = @cluster))
-  RETURNING queue`)
+  WITH promoted AS (
+    UPDATE mpreg.message SET due = NULL
+    WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+      SELECT m.id
+      FROM mpreg.queue q
+      CROSS JOIN ${lockOverdue('consumers IS NULL AND NOT is_replaced', 'id')}
+      WHERE q.cluster = @cluster))
+    RETURNING queue),
+  advanced AS (
+    DELETE FROM mpreg.key_change
+    WHERE ctid = ANY (ARRAY(
+      SELECT CASE WHEN mpreg.advance_key(queue, key) THEN tid END
+      FROM (
+        SELECT ctid AS tid, queue, key FROM mpreg.key_change
+        ORDER BY writer LIMIT ${OVERDUE_AT_ONCE} FOR UPDATE SKIP LOCKED) changed))
+    RETURNING queue)
+  SELECT queue FROM promoted
+  UNION ALL
+  SELECT queue FROM advanced`)

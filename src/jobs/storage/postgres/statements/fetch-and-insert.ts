@@ -52,13 +52,13 @@ const build = (
 ): Statement<Fetch & Offered, Fetched> =>
   statement(`
   WITH ${settling === undefined ? '' : `${SETTLING[settling]},`}
-  next AS (${lockNext('@max::bigint', false)}),
+  next AS (${lockNext('@max::bigint')}),
   ${DELIVER},
   sent AS (
     SELECT *, coalesce((@turns::integer[])[place], place) AS turn
     FROM ${batchOf(hasIds ? WITH_KEYS : NEW_MESSAGES)} batch),
   room AS MATERIALIZED (
-    SELECT count(*) AS found, ${hasIds ? ARE_IDS_FREE : 'true'} AS is_free,
+    SELECT count(id) AS found, ${hasIds ? ARE_IDS_FREE : 'true'} AS is_free,
       CASE WHEN (SELECT paused FROM mpreg.queue WHERE number = @queue) THEN 0
         ELSE @max - count(*) END AS places
     FROM next),${hasIds ? REMEMBER_IDS : ''}

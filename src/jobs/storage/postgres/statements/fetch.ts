@@ -2,17 +2,12 @@
 
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages } from '../job-slots.ts'
+import { GIVE_UP, mayLeadKey } from '../key-schema.ts'
 import { EVENTS } from '../life-cycle.ts'
 import type { PostgresTaken } from '../queue-store-types.ts'
 import { type ClaimColumns, SETTLING, type Settling } from './acknowledge.ts'
 import { READY } from './message-states.ts'
-import { locked, readyIn } from './spans.ts'
-
-/**
- * If the first messages are blocked by their order key, a fetch examines this many further
- * messages.
- */
-const LOOK_AHEAD = 1_000
+import { locked, unparkedIn } from './spans.ts'
 
 export interface Fetch {
   readonly queue: number
@@ -37,7 +32,7 @@ export interface Fetch {
 
 /**
  * A fetched message. A rate-limited fetch that finds no message returns one row in which only
- * `wait` is set.
+ * `wait` is set. If a fetch has given up before it found any, that row also has `hasKey`.
  */
 export interface Fetched extends PostgresTaken {
   readonly place: number | null
@@ -50,33 +45,20 @@ const WANTED = `(@topics::text[] IS NULL OR topic || '.' ~ ANY (@topics))
       AND (@lifetimeSeconds::float8 IS NULL OR sent > now() - @lifetimeSeconds * interval '1 s')`
 
 /**
- * The condition that no other message with the order key of candidate `c` has started or comes
- * before it.
+ * Locks the next messages. Once it has parked enough blocked messages, each further one yields a
+ * null id, so that the limit ends the search.
  */
-const FIRST_OF_KEY = `(
-      c.key IS NULL
-      OR c.attempt > 0
-      OR NOT EXISTS (
-        SELECT FROM mpreg.message
-        WHERE queue = @queue AND key = c.key AND attempt > 0 AND died IS NULL)
-      AND NOT EXISTS (
-        SELECT FROM mpreg.message e
-        WHERE queue = @queue AND ${READY} AND ${WANTED}
-          AND e.key = c.key
-          AND (e.rank > c.rank OR e.rank = c.rank AND e.id < c.id)))`
-
-/**
- * Locks the next messages. An entire backlog may be blocked by one order key, so a queue with keys
- * examines only its front.
- */
-export const lockNext = (limit: string, hasKeys: boolean): string => `
+export const lockNext = (limit: string): string => `
     SELECT locked.id
     FROM (
-      SELECT ready.*
-      FROM ${readyIn('@queue', '@spans::jsonb', 'ctid AS tid, id, rank, key, attempt, topic, sent')}
-      WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue) AND ${WANTED}
-      ${hasKeys ? `LIMIT @max::bigint + ${LOOK_AHEAD}` : ''}) c,
-    ${locked('c.tid', `${READY} AND ${FIRST_OF_KEY}`)}
+      SELECT CASE WHEN key IS NULL OR attempt > 0 THEN tid
+        ELSE mpreg.head_of_key(@queue, key, id, is_wanted, @topics, @lifetimeSeconds) END AS tid
+      FROM ${unparkedIn('@queue::integer', '@spans::jsonb', 'ctid AS tid, id, key, attempt, topic, sent')},
+        LATERAL (SELECT ${WANTED} AS is_wanted) filter
+      WHERE NOT (SELECT paused FROM mpreg.queue WHERE number = @queue)
+        AND (is_wanted OR ${mayLeadKey('@lifetimeSeconds')})) c
+    LEFT JOIN ${locked('c.tid', READY)} ON true
+    WHERE locked.id IS NOT NULL OR c.tid = ${GIVE_UP}
     LIMIT ${limit}`
 
 export const consumerAt = (place: string): string =>
@@ -84,7 +66,7 @@ export const consumerAt = (place: string): string =>
 
 /** Continues a statement whose table `next` has the ids of the locked messages. */
 export const DELIVER = `
-  placed AS (SELECT id, row_number() OVER () AS place FROM next),
+  placed AS (SELECT id, row_number() OVER () AS place FROM next WHERE id IS NOT NULL),
   delivery AS (
     SELECT id, place, @owner::text AS owner, @token::text AS token, @consumers::text[] IS NULL AS is_pushed,
       CASE WHEN @consumers::text[] IS NULL THEN '{}'::text[] ELSE ${consumerAt('place')} END AS consumers
@@ -92,20 +74,21 @@ export const DELIVER = `
   taken AS (${EVENTS.deliver('delivery')}
     RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
 
-const unlimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
-  statement(`
-  WITH next AS (${lockNext('@max::bigint', hasKeys)}),
+export const fetchMessages = statement<Fetch, Fetched>(`
+  WITH next AS (${lockNext('@max::bigint')}),
   ${DELIVER}
   SELECT place, attempt, body, "hasKey", 0::float8 AS wait
   FROM taken
+  UNION ALL
+  SELECT NULL, NULL, NULL, true, 0 FROM (SELECT FROM next LIMIT 1) given_up
+  WHERE NOT EXISTS (SELECT FROM taken)
   ORDER BY place`)
 
 /**
  * Locks the queue's row, so that nodes fetch one after another. Timers fire late, so the rate may
  * catch up by 20 ms.
  */
-const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
-  statement(`
+export const fetchAtRate = statement<Fetch, Fetched>(`
   WITH pace AS MATERIALIZED (
     SELECT start,
       CASE
@@ -118,7 +101,7 @@ const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
       FROM mpreg.queue
       WHERE number = @queue
       FOR NO KEY UPDATE) q),
-  next AS (${lockNext('(SELECT least(@max::bigint, allowed) FROM pace)', hasKeys)}),
+  next AS (${lockNext('(SELECT least(@max::bigint, allowed) FROM pace)')}),
   ${DELIVER},
   moved AS (
     UPDATE mpreg.queue
@@ -126,7 +109,7 @@ const rateLimited = (hasKeys: boolean): Statement<Fetch, Fetched> =>
     FROM pace
     WHERE number = @queue AND EXISTS (SELECT FROM taken)
     RETURNING paced)
-  SELECT place, attempt, body, "hasKey",
+  SELECT place, attempt, body, coalesce("hasKey", EXISTS (SELECT FROM next)) AS "hasKey",
     greatest(0, extract(epoch FROM coalesce((SELECT paced FROM moved), start) - clock_timestamp()))
       ::float8 AS wait
   FROM pace
@@ -140,7 +123,7 @@ export const SETTLED_ROW = `
 const afterSettling = (settling: Settling): Statement<Fetch & ClaimColumns, Fetched> =>
   statement(`
   WITH ${SETTLING[settling]},
-  next AS (${lockNext('@max::bigint', false)}),
+  next AS (${lockNext('@max::bigint')}),
   ${DELIVER}
   ${SETTLED_ROW}
   UNION ALL
@@ -151,10 +134,6 @@ export const settleAndFetch = {
   acknowledge: afterSettling('acknowledge'),
   complete: afterSettling('complete'),
 } as const
-export const fetchMessages = unlimited(false)
-export const fetchKeyedMessages = unlimited(true)
-export const fetchAtRate = rateLimited(false)
-export const fetchKeyedAtRate = rateLimited(true)
 
 export const fetchCancelling = statement<Fetch, Fetched>(`
   WITH next AS (

@@ -1,6 +1,6 @@
 import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { HAS_TICKET } from '../functions/fragments.ts'
-import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
+import { type Bounds, spansOf, TIMED, unparkedIn } from './spans.ts'
 
 export interface ServedQueueNames {
   readonly consumed: readonly string[]
@@ -20,7 +20,7 @@ const NEXT_READY = `
           (SELECT CASE WHEN consumers IS NULL THEN due END FROM mpreg.message
             WHERE queue = q.number AND key = r.key AND attempt > 0 AND died IS NULL))) END)
         FROM (
-          SELECT ready.* FROM ${readyIn('q.number', spansOf('q.number'), 'id, key, fair_key')}
+          SELECT ready.* FROM ${unparkedIn('q.number', spansOf('q.number'), 'id, key, fair_key')}
           LIMIT ${EXAMINED_MAX}) r
         HAVING count(*) > 0`
 
@@ -39,6 +39,7 @@ export const findNextDue = statement<
     SELECT least(
       (${NEXT_READY}),
       (SELECT now() FROM mpreg.pending_signal WHERE queue = q.number LIMIT 1),
+      (SELECT now() FROM mpreg.key_change WHERE queue = q.number LIMIT 1),
       (SELECT now() FROM mpreg.slot_change WHERE queue = q.number LIMIT 1),
       (SELECT min(due) FROM mpreg.message WHERE queue = q.number AND ${TIMED}),
       (SELECT min(slot_due) FROM mpreg.job WHERE queue * 1 = q.number AND ${HAS_TICKET}),

@@ -1,5 +1,6 @@
 /** Statements that keep the cursors up to date, and the SQL with which others use them. */
 import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { UNPARKED } from '../key-schema.ts'
 import { READY } from './message-states.ts'
 
 /** Where the searches of a statement begin. */
@@ -19,7 +20,7 @@ export const WAKE_FLOOR = floorOf('@wakeFloor')
  * drops a condition that the index implies, and so charges the costly call only to other indexes.
  * This does not work in a query that locks rows, which must use {@link locked} instead.
  */
-const byIndexOf = (predicate: string): string =>
+export const byIndexOf = (predicate: string): string =>
   `${predicate} AND (${predicate} OR mpreg.costly(id))`
 
 /** Matches the messages that are delayed or in flight. */
@@ -42,20 +43,30 @@ export const spansOf = (queue: string): string =>
 /**
  * Returns the tables `span` and `ready` for a FROM clause. They yield the ready messages of a queue
  * in the order of delivery, and read no more than the statement consumes.
- *
+ */
+export function readyIn(queue: string, spans: string, columns: string, perSpan?: string): string {
+  return inSpans(`queue = ${queue} AND ${byIndexOf(READY)}`, spans, columns, perSpan)
+}
+
+/** Like {@link readyIn}, without the messages that are parked behind their order key. */
+export function unparkedIn(queue: string, spans: string, columns: string): string {
+  return inSpans(`queue * 1 = ${queue} AND ${byIndexOf(UNPARKED)}`, spans, columns)
+}
+
+/**
  * An index scan stops at the last id of a span only if it compares the rank for equality, so there
  * are two scans, of which each span uses one. An unknown `LIMIT` makes the planner prefer the index
  * that is already in order.
  */
-export function readyIn(
-  queue: string,
+function inSpans(
+  condition: string,
   spans: string,
   columns: string,
   perSpan = '(SELECT NULL::bigint)',
 ): string {
   const scan = (where: string): string => `(
         SELECT ${columns} FROM mpreg.message
-        WHERE queue = ${queue} AND ${byIndexOf(READY)} AND ${where}
+        WHERE ${condition} AND ${where}
         ORDER BY rank DESC, id LIMIT ${perSpan})`
   return `jsonb_to_recordset(${spans})
       AS span (rank bigint, "fromId" bigint, "toId" bigint, above bigint, below bigint),

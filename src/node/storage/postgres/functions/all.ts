@@ -16,6 +16,7 @@ import {
   OLDER_DESCENDANT_FUNCTIONS,
   OLDER_WRITER_FUNCTIONS,
 } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
+import { ORDER_KEY_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/order-keys.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
 import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'
@@ -26,6 +27,7 @@ import { EPOCH_FUNCTIONS } from './epochs.ts'
 
 export const FUNCTIONS: string = [
   MESSAGE_FUNCTIONS,
+  ORDER_KEY_FUNCTIONS,
   JOB_FUNCTIONS,
   STEP_FUNCTIONS,
   SIGNAL_FUNCTIONS,

@@ -31,6 +31,7 @@ import { slotAncestors } from './117-slot-ancestors.ts'
 import { deliveryTimes } from './119-delivery-times.ts'
 import { messageColumns } from './121-message-columns.ts'
 import { tags } from './122-tags.ts'
+import { parkedMessages } from './131-parked-messages.ts'
 import type { Migration } from './migration.ts'
 
 /**
@@ -45,6 +46,7 @@ const functions: Migration = {
     message: 'ACCESS EXCLUSIVE',
     job: 'ACCESS EXCLUSIVE',
     job_part: 'SHARE ROW EXCLUSIVE',
+    key_change: 'SHARE ROW EXCLUSIVE',
     queue: 'ACCESS EXCLUSIVE',
     schedule: 'SHARE ROW EXCLUSIVE',
   },
@@ -87,5 +89,7 @@ export const MIGRATIONS: readonly Migration[] = [
   { number: 120, name: 'functions', locks: {}, sql: '' },
   messageColumns,
   tags,
+  { number: 130, name: 'functions', locks: {}, sql: '' },
+  parkedMessages,
   functions,
 ]
