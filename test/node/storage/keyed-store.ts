@@ -45,7 +45,11 @@ export async function openKeyedStore(serverUrl: string, kind: Partial<PostgresRe
     if (pages === undefined) return database.query<Row>(sql, values)
     await counter.query(BEGIN)
     const before = await readPages()
-    const { rows } = await counter.query({ name: hash('sha1', sql), text: sql, values: [...values] })
+    const { rows } = await counter.query({
+      name: hash('sha1', sql),
+      text: sql,
+      values: [...values],
+    })
     await counter.query('SET CONSTRAINTS ALL IMMEDIATE')
     pages += (await readPages()) - before
     await counter.query('COMMIT')

@@ -140,16 +140,19 @@ describe.runIf(isPostgresNeeded)('parked messages', { timeout: 300_000 }, () => 
     expect(await rig.query('SELECT FROM mpreg.key_change')).toEqual([])
   })
 
-  it.each(KINDS)('overtake unwanted messages, and follow expired ones, in a %s queue', async (_, kind) => {
-    const rig = await openKeyedStore(server.url, kind)
-    await rig.query(rig.insert('old', 3, "'a'"))
-    for (const id of ['1', '2', '3']) await rig.add(id, 'a', { topic: 'wanted' })
-    expect(await rig.take(9, { topics: ['wanted'] })).toEqual(['1'])
-    await rig.fail('1')
-    expect(await rig.take(9, { topics: ['wanted'] })).toEqual(['1'])
-    await rig.acknowledge('1')
-    await rig.query("UPDATE mpreg.message SET sent = now() - interval '1 h' WHERE topic = 't'")
-    await rig.store.expire(rig.queue, 3_600)
-    expect(await rig.take(9, { lifetimeSeconds: 3_600 })).toEqual(['2'])
-  })
+  it.each(KINDS)(
+    'overtake unwanted messages, and follow expired ones, in a %s queue',
+    async (_, kind) => {
+      const rig = await openKeyedStore(server.url, kind)
+      await rig.query(rig.insert('old', 3, "'a'"))
+      for (const id of ['1', '2', '3']) await rig.add(id, 'a', { topic: 'wanted' })
+      expect(await rig.take(9, { topics: ['wanted'] })).toEqual(['1'])
+      await rig.fail('1')
+      expect(await rig.take(9, { topics: ['wanted'] })).toEqual(['1'])
+      await rig.acknowledge('1')
+      await rig.query("UPDATE mpreg.message SET sent = now() - interval '1 h' WHERE topic = 't'")
+      await rig.store.expire(rig.queue, 3_600)
+      expect(await rig.take(9, { lifetimeSeconds: 3_600 })).toEqual(['2'])
+    },
+  )
 })
