@@ -3,13 +3,15 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { withDatabase } from '../../../src/core/storage/sqlite/database.ts'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
+import { GroupCommit } from '../../../src/node/storage/sqlite/group-commit.ts'
 import { verifyDatabase } from '../../../src/node/storage/sqlite/maintenance.ts'
-import { hasMarker } from '../../node/storage/scrub-model.ts'
+import { hasMarker, MARKER } from '../../node/storage/scrub-model.ts'
 import { stateOf } from './promises.ts'
 
-it('keeps the runs that start during an erasure, and cleans the file after a kill', async () => {
+function setUp(): { path: string; settings: SettingsInput } {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-erasure-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
   const path = join(dataDir, 'mpreg.sqlite')
@@ -21,6 +23,44 @@ it('keeps the runs that start during an erasure, and cleans the file after a kil
     monitoringEnabled: false,
     persistenceConfig: { mode: 'sqlite', dataDir },
   }
+  return { path, settings }
+}
+
+it('finds the work whose tags are not indexed, without reading all of it in one call', async () => {
+  const { path, settings } = setUp()
+  const tags = { customer: 'c-17' }
+  const earlier = await createNode(settings)
+  await earlier.start()
+  await earlier.declareQueue('mails')
+  const add = () => [earlier.send('mails', MARKER, { tags }), earlier.submit('mails', 0, { tags })]
+  await Promise.all(Array.from({ length: 50 }, add).flat())
+  await earlier.stop()
+  withDatabase(path, (db) =>
+    db.exec("DELETE FROM message_tag; DELETE FROM job_part WHERE name LIKE 'tag/%'"),
+  )
+
+  const { ask } = GroupCommit.prototype
+  const steps: unknown[] = []
+  using _ = vi.spyOn(GroupCommit.prototype, 'ask').mockImplementation(function (
+    this: GroupCommit,
+    asked,
+  ) {
+    if (asked[1] !== 'indexTags') return ask.call(this, asked)
+    steps.push(asked[2])
+    // Without any time, a step visits one range on every machine.
+    return ask.call(this, ['queues', 'indexTags', asked[2], 0])
+  })
+  const node = await createNode(settings)
+  await node.start()
+  onTestFinished(() => node.stop())
+  expect(await node.erase({ tags })).toMatchObject({ jobs: 50, messages: 50 })
+  expect(hasMarker(path)).toBe(false)
+  for (const table of ['jobs', 'messages'])
+    expect(steps.filter((one) => one === table).length).toBeGreaterThan(5)
+})
+
+it('keeps the runs that start during an erasure, and cleans the file after a kill', async () => {
+  const { path, settings } = setUp()
   const script = join(import.meta.dirname, 'killed-eraser.ts')
   const child = spawn(process.execPath, [script, JSON.stringify(settings)], { stdio: 'inherit' })
   onTestFinished(() => void child.kill())

@@ -31,7 +31,8 @@ import {
   scanned,
   sparsest,
 } from '../job-table.ts'
-import { backfillJobTags } from './job-tag-backfill.ts'
+import { backfillJobTags, jobTagRanges } from './job-tag-backfill.ts'
+import { RowSweep } from './row-sweep.ts'
 
 /**
  * Matches a job that pruning has set aside because of a hold. It is out of the count and of the
@@ -193,9 +194,8 @@ type Columns = Record<string, unknown>
 export class SqliteJobTables implements JobTable {
   readonly #sql
   readonly #numberOf: (queue: string) => number | null
-  readonly #db: DatabaseSync
-  readonly #onRollback: (undo: () => void) => void
-  #isBackfilled = false
+  /** It is undefined if the tags were backfilled as the file was opened. */
+  readonly tagBackfill: RowSweep | undefined
 
   /** @param numberOf Returns null for a queue that does not exist, which then has no jobs. */
   constructor(
@@ -207,18 +207,14 @@ export class SqliteJobTables implements JobTable {
     db.exec(JOB_TABLES)
     this.#sql = prepared(db, STATEMENTS)
     this.#numberOf = numberOf
-    this.#db = db
-    this.#onRollback = onRollback
+    this.tagBackfill = new RowSweep(jobTagRanges(db), onRollback)
     try {
-      if (isUpgrade || this.#sql.hasTags.get()) this.#backfill()
+      if (!isUpgrade && !this.#sql.hasTags.get()) return
+      backfillJobTags(db)
+      this.tagBackfill = undefined
     } catch {
       // A node must start on a full disk. The first search tries again, and reports the error.
     }
-  }
-
-  #backfill(): void {
-    backfillJobTags(this.#db)
-    this.#isBackfilled = true
   }
 
   readJobs(queue: string, ids: readonly string[]): JobRow[] {
@@ -255,12 +251,7 @@ export class SqliteJobTables implements JobTable {
     const { byId, byKey, byPrefix, byState } = this.#sql
     const number = this.#numberOf(queue)
     const bounds = [sinceMs, before.submittedMs, before.id, max]
-    if (scan.tags !== undefined && !this.#isBackfilled) {
-      this.#backfill()
-      this.#onRollback(() => {
-        this.#isBackfilled = false
-      })
-    }
+    if (scan.tags !== undefined) this.tagBackfill?.advance()
     let rows: Columns[]
     if (ids !== undefined) rows = ids.flatMap((id) => byId.all(number, id))
     else if (idPrefix !== undefined)

@@ -6,6 +6,7 @@ import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
 import { TAGS_HEADER, tagsIn, termsOf } from '../../wire/index.ts'
 import type { TaggedRow } from '../queue-store.ts'
+import { ROWS_AT_ONCE, RowSweep } from './row-sweep.ts'
 
 const TABLE = `
   CREATE TABLE IF NOT EXISTS message_tag (
@@ -25,24 +26,31 @@ const STATEMENTS = {
   idAt: `SELECT id FROM ${WITH_TERM} LIMIT 1 OFFSET ?`,
   read: `SELECT id, body, ifnull(attempt, 0) AS attempt, due AS dueMs
     FROM message LEFT JOIN delivery USING (id) WHERE id = ?`,
-  removeStale: 'DELETE FROM message_tag WHERE id NOT IN (SELECT id FROM message)',
+  rangeEnd: `SELECT id FROM message WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${ROWS_AT_ONCE - 1}`,
+  removeStale: `DELETE FROM message_tag
+    WHERE id > ? AND id <= ? AND id NOT IN (SELECT id FROM message)`,
   unindexed: `SELECT id, queue, head ->> '$[4].headers."${TAGS_HEADER}"' AS text
     FROM (SELECT id, queue, substr(body, 1, instr(body, char(10))) AS head FROM message
-      WHERE NOT EXISTS (SELECT 1 FROM message_tag WHERE id = message.id))
+      WHERE id > ? AND id <= ? AND NOT EXISTS (SELECT 1 FROM message_tag WHERE id = message.id))
     WHERE instr(head, '"${TAGS_HEADER}"') AND json_valid(head)`,
 }
 
 export class MessageTags {
+  readonly repair: RowSweep
   readonly #sql
-  readonly #onRollback: (undo: () => void) => void
   /** Until a message has had tags, removing one needs no extra statement. */
   #isUsed: boolean
-  #isRepaired = false
 
   constructor(db: DatabaseSync, onRollback: (undo: () => void) => void) {
     db.exec(TABLE)
     this.#sql = prepared(db, STATEMENTS)
-    this.#onRollback = onRollback
+    this.repair = new RowSweep(
+      {
+        rangeEnd: (after) => this.#sql.rangeEnd.get(after)?.id as number | undefined,
+        visit: (after, last) => this.#repairRange(after, last),
+      },
+      onRollback,
+    )
     this.#isUsed = this.#sql.any.get() !== undefined
   }
 
@@ -62,7 +70,7 @@ export class MessageTags {
     { afterId, charactersMax, max }: { afterId: number; max: number; charactersMax: number },
   ): TaggedRow[] {
     const { has, idAt, ids, read } = this.#sql
-    if (!this.#isRepaired) this.#repair()
+    this.repair.advance()
     // The term whose first messages reach furthest is the rarest.
     const reach = (term: string) =>
       Number(idAt.get(queue, term, afterId, max)?.id ?? Number.MAX_VALUE)
@@ -79,13 +87,9 @@ export class MessageTags {
     return rows
   }
 
-  #repair(): void {
-    this.#sql.removeStale.run()
-    for (const { id, queue, text } of this.#sql.unindexed.all())
+  #repairRange(after: number, last: number): void {
+    this.#sql.removeStale.run(after, last)
+    for (const { id, queue, text } of this.#sql.unindexed.all(after, last))
       this.add(Number(queue), Number(id), termsOf(tagsIn({ [TAGS_HEADER]: String(text) })))
-    this.#isRepaired = true
-    this.#onRollback(() => {
-      this.#isRepaired = false
-    })
   }
 }

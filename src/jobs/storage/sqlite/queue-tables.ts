@@ -305,6 +305,11 @@ export class SqliteQueueTables implements QueueStore {
     return { messages, next }
   }
 
+  /** Does a part of the work of the first search by tags. Returns true if none is left. */
+  indexTags(table: 'jobs' | 'messages', forMs: number): boolean {
+    return (table === 'jobs' ? this.jobs.tagBackfill : this.#tags.repair)?.advance(forMs) ?? true
+  }
+
   tagged(
     queue: string,
     terms: readonly string[],

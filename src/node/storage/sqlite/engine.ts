@@ -95,6 +95,7 @@ const LIGHT: ReadonlySet<string> = new Set([
   'takeParked',
   'bodies',
   'tagged',
+  'indexTags',
   'get',
   'list',
   'page',

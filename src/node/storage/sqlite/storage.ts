@@ -16,7 +16,7 @@ import { askedStores, calledStores } from '../../../jobs/storage/calls.ts'
 import type { LocalQueueStorage } from '../../../jobs/storage/queue-storage.ts'
 import type { OpenedFile, SqliteOptions } from './engine.ts'
 import { GroupCommit } from './group-commit.ts'
-import { sharedScrubs } from './shared-scrubs.ts'
+import { askAfterIndexing, sharedScrubs } from './paced-work.ts'
 import type { WorkerInit } from './worker.ts'
 
 export type { SqliteOptions } from './engine.ts'
@@ -60,7 +60,7 @@ export function openSqliteStorage(options: SqliteOptions): LocalQueueStorage {
   }
 
   return {
-    ...askedStores(group.ask.bind(group), group.askAll.bind(group)),
+    ...askedStores(askAfterIndexing(group), group.askAll.bind(group)),
     journal(name) {
       const known = journals.get(name) ?? openJournal(name)
       journals.set(name, known)
