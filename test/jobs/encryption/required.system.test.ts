@@ -108,7 +108,9 @@ describe.runIf(isPostgresNeeded)('requireEncryption', () => {
       fails = false
       expect(await node.queues?.get('workflow.parent')?.durably.redrive()).toBe(1)
       expect(await node.workflows.get('parent', run.id).result()).toBe(MARKER)
-      expect(JSON.stringify(await Array.fromAsync(run.output()))).toContain(MARKER)
+      const chunks: unknown[] = []
+      for await (const chunk of run.output()) chunks.push(chunk)
+      expect(JSON.stringify(chunks)).toContain(MARKER)
     })
 
     it('is not needed to encrypt the later events of a batch that was open without keys', async () => {

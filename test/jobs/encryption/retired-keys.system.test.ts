@@ -67,9 +67,9 @@ describe.runIf(isPostgresNeeded)('retiring a key', () => {
       expect(await run.request('next', null)).toBe(2)
       expect(await run.result()).toBe('for the end')
       expect((await run.status()).progress).toBe('begun')
-      expect(JSON.stringify(await Array.fromAsync(run.output()))).toMatch(
-        /round 0.*round 1.*round 2/,
-      )
+      const chunks: unknown[] = []
+      for await (const chunk of run.output()) chunks.push(chunk)
+      expect(JSON.stringify(chunks)).toMatch(/round 0.*round 1.*round 2/)
     })
 
     it("keeps the key of a run without '0.8', and finds messages and schedules too", async () => {
