@@ -16,6 +16,7 @@ const METHODS = {
     'openJobs',
     'dueJobs',
     'countSuspended',
+    'missedWakeUps',
     'scanJobs',
     'flaggedJobs',
     'jobParts',

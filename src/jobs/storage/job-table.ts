@@ -16,6 +16,11 @@ export interface JobTable {
   /** Returns the suspended jobs that are due, and the time at which the next one is. */
   dueJobs(queue: string, untilMs: number, max: number): DueJobs
   countSuspended(queue: string): number
+  /**
+   * Examines `max` suspended jobs, newest first, and returns those that may have got a signal, a
+   * slot or another history since their suspension.
+   */
+  missedWakeUps(queue: string, before: JobScan['before'], max: number): MissedWakeUps
   /** Returns the part with this name of each job that is open, or is arriving in a merge. */
   openParts(queue: string, part: IndexedPart): readonly OpenPart[]
   /** Groups the `max` oldest and the `max` newest suspended jobs by what they wait for. */
@@ -118,6 +123,12 @@ export interface OpenPart extends Pick<ScannedJob, 'state'>, Pick<JobPart, 'valu
 export interface DueJobs {
   readonly ids: readonly string[]
   readonly nextWakeMs: number | null
+}
+
+export interface MissedWakeUps {
+  readonly ids: readonly string[]
+  /** Where the search goes on, or null at its end. */
+  readonly next: JobScan['before'] | null
 }
 
 /** What a suspended job waits for. It is stored as JSON. */

@@ -87,6 +87,11 @@ export class MemoryJobs implements JobTable {
     return dueAmong(next === undefined ? first : [...first, next], untilMs, max)
   }
 
+  /** Only the data of an earlier release can have any. */
+  missedWakeUps(): ReturnType<JobTable['missedWakeUps']> {
+    return { ids: [], next: null }
+  }
+
   countSuspended(queue: string): number {
     return this.#rows(queue).filter(({ state }) => state === 'suspended').length
   }

@@ -4,6 +4,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite'
 import { prepared } from '../../../core/storage/sqlite/database.ts'
+import { WAIT_FOR_SLOT } from '../../../core/wire/index.ts'
 import { JOB_ATTEMPTS_KEPT, tagsOfTerms, termsOf } from '../../wire/index.ts'
 import {
   type DueJobs,
@@ -21,6 +22,7 @@ import {
   type JobScan,
   type JobTable,
   LAST_NAME,
+  type MissedWakeUps,
   mayEndHold,
   needsNoInput,
   type OpenPart,
@@ -111,6 +113,18 @@ const SET_ASIDE_JOBS = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}
 const someSuspended = (order: string) => `SELECT * FROM (
   SELECT queue, id, since FROM job INDEXED BY job_state
   WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
+const ofPart = (name: string, column: string): string =>
+  `(SELECT ${column} FROM job_part WHERE queue = job.queue AND id = job.id AND name = '${name}')`
+const partSays = (name: string, condition: string): string =>
+  ofPart(name, `CASE WHEN json_valid(value) THEN ${condition} END`)
+/**
+ * Each write of a part gives it the highest rowid, and each suspension writes the message. Unlike
+ * times, rowids therefore tell the order of the two whatever the clock has done.
+ */
+const IS_SIGNALLED = `${ofPart(JOB_PARTS.signalCount, 'rowid')} > ${ofPart(JOB_PARTS.message, 'rowid')}`
+const HAS_GOT_SLOT = `
+  ${partSays(JOB_PARTS.ticket, "value ->> 'stage' = 'begun' AND value ->> 'turn' IS NULL")}
+  AND wake IS NULL AND ${partSays(JOB_PARTS.wait, "value ->> 'reason' = ?")}`
 
 const STATEMENTS = {
   read: `SELECT ${WHOLE} FROM job WHERE queue = ? AND id = ?`,
@@ -120,6 +134,8 @@ const STATEMENTS = {
     WHERE queue = ? AND state = 'suspended' AND wake IS NOT NULL ORDER BY wake LIMIT ?`,
   suspended: `SELECT count(*) AS jobs FROM job INDEXED BY job_wake
     WHERE queue = ? AND state = 'suspended'`,
+  missed: `SELECT id, submitted AS submittedMs, ${IS_SIGNALLED} OR ${HAS_GOT_SLOT} AS isMissed
+    FROM job INDEXED BY job_state WHERE queue = ? AND state = 'suspended' AND ${BACKWARDS}`,
   tickets: `SELECT state, value FROM job_part INDEXED BY job_ticket CROSS JOIN job USING (queue, id)
     WHERE queue = ? AND ${IS_TICKET} AND ${IS_OPEN_OR_ARRIVING}`,
   deadlines: `SELECT state, value FROM job_part INDEXED BY job_deadline CROSS JOIN job USING (queue, id)
@@ -233,6 +249,15 @@ export class SqliteJobTables implements JobTable {
 
   countSuspended(queue: string): number {
     return Number(this.#sql.suspended.get(this.#numberOf(queue))?.jobs)
+  }
+
+  missedWakeUps(queue: string, { id, submittedMs }: JobScan['before'], max: number): MissedWakeUps {
+    const rows = this.#sql.missed.all(WAIT_FOR_SLOT, this.#numberOf(queue), 0, submittedMs, id, max)
+    const last = rows[max - 1]
+    return {
+      ids: rows.filter(({ isMissed }) => isMissed === 1).map((row) => String(row.id)),
+      next: last ? { id: String(last.id), submittedMs: Number(last.submittedMs) } : null,
+    }
   }
 
   openParts(queue: string, part: IndexedPart): OpenPart[] {

@@ -494,9 +494,12 @@ export class JobRecords {
     return true
   }
 
-  /** Resumes a suspended job, unless it waits for a slot. */
+  /**
+   * Resumes a suspended job, unless it waits for a slot. A closed queue does that too, because the
+   * cause is stored in the same transaction. Its next start then releases the job.
+   */
   wake(job: JobRow | undefined): void {
-    if (job?.state !== 'suspended' || this.#isClosed || this.slots?.keepsSuspended(job)) return
+    if (job?.state !== 'suspended' || this.slots?.keepsSuspended(job)) return
     this.apply('wake', job, { row: { sinceMs: job.sinceMs } })
   }
 
@@ -611,6 +614,7 @@ export class JobRecords {
   }
 
   #startTidying(): void {
+    if (this.#isClosed) return
     this.#cancelTidying ??= this.#init.env.timers.every(TIDY_MS, () => this.tidy())
   }
 

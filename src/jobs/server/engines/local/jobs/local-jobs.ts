@@ -59,6 +59,7 @@ import { LocalFollowers } from './local-followers.ts'
 import { LocalSignals } from './local-signals.ts'
 import { LocalSlots } from './local-slots.ts'
 import { LocalSteps } from './local-steps.ts'
+import { makeUpWakeUps } from './missed-wake-ups.ts'
 
 export class LocalJobs implements JobStore, JobMessages {
   readonly steps: LocalSteps
@@ -116,6 +117,7 @@ export class LocalJobs implements JobStore, JobMessages {
       failedParent: () => this.#onFailedParent?.(),
     })
     this.#records.onMerged((entries, source) => arrivals.takeOver(entries, source))
+    if (this.#records.suspended > 0) void makeUpWakeUps(state, this.#turns)
   }
 
   noteRead(id: string): void {
