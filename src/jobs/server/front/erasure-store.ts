@@ -28,6 +28,11 @@ export interface ErasureStore {
    * while. Returns the ids of those that had a record. It leaves an id alone if a later job has it.
    */
   eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]>
+  /**
+   * Stops refusing an id that was erased before this time, in Unix milliseconds, and returns
+   * whether it has. The writes of erased events stay refused.
+   */
+  freeId(id: string, beforeMs: number): Promise<boolean>
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */
   eraseMessages(selection: TagSelection): Promise<ErasedMessages>
   /** Only a queue whose schedules other nodes change too has it. */

@@ -6,6 +6,7 @@
 import type { Clock } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
 import {
+  ERASED_ID_SECONDS,
   ERASED_REFUSAL,
   EVENT_HEADER,
   FENCE_SECONDS,
@@ -37,6 +38,14 @@ export class Tombstones {
       if (this.has(oldest) && this.#endsMs.size <= TOMBSTONES_MAX) return
       this.#endsMs.delete(oldest)
     }
+  }
+
+  /** See `ErasureStore.freeId`. */
+  free(id: string, beforeMs: number): boolean {
+    if (!this.has(id)) return false
+    const leftMs = (this.#endsMs.get(id) as number) - this.#clock.monotonic()
+    const erasedMs = 1000 * (this.#clock.wall() - ERASED_ID_SECONDS) + leftMs
+    return erasedMs < beforeMs && this.#endsMs.delete(id)
   }
 
   /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */

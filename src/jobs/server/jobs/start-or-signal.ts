@@ -24,6 +24,7 @@ import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-sto
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
+import { scheduledMsOf } from '../front/ticks.ts'
 import { dropAnswers, pruneAnswers } from './run-answers.ts'
 import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
@@ -71,6 +72,23 @@ export function startingSignal(signal: NewJobSignal, input: string): NewJobSigna
 
 /** Rejects with `JobArgumentError`, `QueueOptionError` or `StorageError`. */
 export async function startOrSignal(
+  env: Pick<Env, 'clock' | 'log' | 'random'>,
+  queue: Queue,
+  id: string,
+  call: StartingSignal,
+): Promise<StartOrSignalAnswer> {
+  const answer = await signalOrBegin(env, queue, id, call)
+  const { asOfMs } = call.signal
+  const sentMs = scheduledMsOf(call.options)
+  if (answer.error_code !== 'id_taken' || asOfMs === undefined || sentMs === undefined)
+    return answer
+  // An event that was sent and fetched after the erasure is no repetition of erased work. Both
+  // times are rounded down. A send in the erasure's millisecond counts, and a fetch does not.
+  const isFreed = await queue.erasure.freeId(id, Math.min(sentMs + 1, asOfMs - 1))
+  return isFreed ? signalOrBegin(env, queue, id, call) : answer
+}
+
+async function signalOrBegin(
   env: Pick<Env, 'clock' | 'log' | 'random'>,
   queue: Queue,
   id: string,

@@ -68,6 +68,12 @@ const fenceJobs = fence<Instances>(
 /** These tombstones stop a node that has read a blocked job, and is about to release it. */
 const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${FENCE_SECONDS})`)
 
+const deleteTombstone = statement<{ queue: number; id: string; beforeMs: number }>(`
+  DELETE FROM mpreg.fingerprint
+  WHERE queue = @queue AND text = 'erased ' || @id::text
+    AND ends < to_timestamp(@beforeMs::float8 / 1000 + ${ERASED_ID_SECONDS})
+  RETURNING text`)
+
 /** Waits for the statements that have looked for a tombstone before it was there. */
 const awaitInserts = statement<{ queue: number }>(
   `SELECT pg_advisory_xact_lock(${TOMBSTONE_LOCK}, @queue::integer)`,
@@ -156,6 +162,10 @@ export class PostgresErasureTables {
   async fence(queue: number, ids: readonly string[]): Promise<void> {
     await fenceNames(this.#query, { queue, ids })
     await awaitInserts(this.#query, { queue })
+  }
+
+  async freeId(queue: number, id: string, beforeMs: number): Promise<boolean> {
+    return (await deleteTombstone(this.#query, { queue, id, beforeMs })).length > 0
   }
 
   async eraseJobs(

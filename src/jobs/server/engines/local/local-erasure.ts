@@ -8,6 +8,7 @@ import {
   PAST_TOMBSTONE,
   type QueueMessage,
   type QueueSendOptions,
+  TOMBSTONE_PREFIX,
 } from '../../../wire/index.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
 import type {
@@ -55,6 +56,13 @@ export class LocalErasure implements ErasureStore {
   async fence(names: readonly string[]): Promise<void> {
     for (const name of names) this.#state.addTombstone(name, FENCE_SECONDS * 1000)
     await this.#state.journal?.written()
+  }
+
+  async freeId(id: string, beforeMs: number): Promise<boolean> {
+    if (!this.tombstones.free(id, beforeMs)) return false
+    this.#state.journal?.record(['dropFingerprints', [TOMBSTONE_PREFIX + id]])
+    await this.#state.journal?.written()
+    return true
   }
 
   async current(id: string) {

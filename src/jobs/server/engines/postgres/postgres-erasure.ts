@@ -29,6 +29,10 @@ export class PostgresErasure implements ErasureStore {
     return this.#rows.store.erasure.fence(this.#rows.number, names)
   }
 
+  freeId(id: string, beforeMs: number): Promise<boolean> {
+    return this.#rows.store.erasure.freeId(this.#rows.number, id, beforeMs)
+  }
+
   async current(id: string) {
     const job = await this.jobs.stored(id)
     return (

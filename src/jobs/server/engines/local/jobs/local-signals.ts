@@ -117,10 +117,12 @@ export class LocalSignals implements SignalStore {
       const parts = await records.archive.table.jobPartSizes(name, id, '')
       const known = await turns.row(id)
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
+      if (this.#state.tombstones.wasErasedSince(id, signal.asOfMs))
+        return { isNew: false, problem: ERASED_REFUSAL }
       const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
       const isRepeated = keys.some((key) => key.name === keyPart(signal))
       if (!isSame || isRepeated || this.#isInUse(id)) return { isNew: false }
-      const problem = this.#problemOf(id, job, signal)
+      const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
       const kept = changesTags(ended?.job.tags, job)
         ? KEPT_BY_NEW_RUN
@@ -148,11 +150,6 @@ export class LocalSignals implements SignalStore {
       await journal?.written()
       return { isNew: true }
     })
-  }
-
-  #problemOf(id: string, job: BlockedJob, { asOfMs }: NewJobSignal): string | undefined {
-    if (this.#state.tombstones.wasErasedSince(id, asOfMs)) return ERASED_REFUSAL
-    return this.#state.blockProblem(this.#records.blocked.size, job)
   }
 
   #isInUse(id: string): boolean {
