@@ -204,6 +204,13 @@ export const DEFAULT_FLAGS = {
     on: "`canFollow` gets `tags` and `eventKey`, and the rows of a user's list have `eventKey`.",
     off: 'They have neither.',
   },
+  keepsFailedRuns: {
+    since: '0.8',
+    subject: 'An event or a `startOrSignal` for a [run that has failed](failed-runs.md)',
+    on: 'The run keeps the events of `receives` and `cancelOn` for its retry. If a new run takes its id, it is kept under another.',
+    off: 'It misses those events, and a new run with its id deletes it. The node logs a warning.',
+    option: '`queue: { keepFailedRuns }`',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

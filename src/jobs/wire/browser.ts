@@ -60,6 +60,7 @@ export {
   type ListedJob,
   PAST_VERSION,
 } from './jobs.ts'
+export { firstIdOf } from './kept-runs.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './queue.ts'
 export type {
   ListedQueueMessage,

@@ -31,6 +31,8 @@ export interface CancelRequest {
   readonly reason: string
   /** The value of the job's retry header. The request does not apply to a later retry. */
   readonly retry?: string | undefined
+  /** Set if it applies to all retries, as that of an event does with `keep_failed_runs`. */
+  readonly is_lasting?: true | undefined
 }
 
 /** The `timeoutMs` of a run. A sender passes it as the option `run_timeout_ms`. */

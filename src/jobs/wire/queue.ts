@@ -84,6 +84,11 @@ export interface QueueConfig {
    * for `cancellation: 'unwind'`.
    */
   readonly unwind_cancelled_jobs?: boolean | undefined
+  /**
+   * If true, a failed run keeps its events for a retry, and gets another id if a new run takes its
+   * own. `workflow()` sets this with `defaults: '0.8'`.
+   */
+  readonly keep_failed_runs?: boolean | undefined
   /** If true, failure handlers also get cancelled jobs. `workflow()` sets this for its hooks. */
   readonly report_cancelled_jobs?: boolean | undefined
   /**

@@ -45,8 +45,8 @@ const TEXTS = {
     `a starting event has different values in two fields that are used as its key, so events can reach the wrong runs: ${reason}`,
   'node without events': () =>
     'its queue is on a node of an earlier release, so no event reaches it. Its triggers begin within ten seconds of the upgrade of that node',
-  'node without strict turns': () =>
-    'its queue is on a node of an earlier release, which cannot store the option strictTurns. Upgrade that node, and then restart a worker',
+  'node without option': ({ change: option }) =>
+    `its queue is on a node of an earlier release, which cannot store the option ${option}. Upgrade that node, and then restart a worker`,
   'old node': () =>
     'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
   'open runs are not limited': () =>

@@ -29,7 +29,7 @@ import {
 import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
 import { runHandler } from '../client/run-handler.ts'
-import { RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
+import { firstIdOf, RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
 import type { Cancellation } from './branches.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
 import {
@@ -149,7 +149,7 @@ export class CodeStep extends OpenStep {
     const generation = history.start?.generation
     const instance = message.headers[RUN_INSTANCE_HEADER]
     // No id of a run has a space.
-    const run = [message.messageId, instance, generation && `#${generation}`]
+    const run = [firstIdOf(message), instance, generation && `#${generation}`]
       .filter(Boolean)
       .join(' ')
     return `${this.host.deps.workflow}/${run}/${this.name}`

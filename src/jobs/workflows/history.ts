@@ -194,8 +194,9 @@ export class History {
     this.characters += text.length
     if (name === BUSY_SIGNAL) this.lingerMs = Math.max(this.lingerMs, Number(value) || 0)
     if (name === LENDERS_SIGNAL) this.#noteLenders(signal)
-    if (name === CANCEL_SIGNAL && (value as CancelRequest).retry === this.retryKey)
-      this.cancelRequest ??= { ...(value as CancelRequest), place }
+    const request = value as CancelRequest
+    if (name === CANCEL_SIGNAL && (request.is_lasting || request.retry === this.retryKey))
+      this.cancelRequest ??= { ...request, place }
     if (!this.#used.has(place))
       this.#unused.set(name, (this.#unused.get(name) ?? new Set()).add(signal))
   }

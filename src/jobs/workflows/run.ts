@@ -12,7 +12,13 @@ import {
 import { MUST_EXIST } from '../client/jobs.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { withRunTimeout } from '../client/queue-sender.ts'
-import { type EventOrigin, eventOriginIn, type StepKind, type Tags } from '../wire/browser.ts'
+import {
+  type EventOrigin,
+  eventOriginIn,
+  firstIdOf,
+  type StepKind,
+  type Tags,
+} from '../wire/browser.ts'
 import { answerRequest } from './answer-request.ts'
 import type { Branch } from './branches.ts'
 import { checkStepOptions, checkWorkflowOptions } from './check-workflow-options.ts'
@@ -70,7 +76,7 @@ export class BranchRun {
     this.#execution = execution
     this.#branch = branch
     this.#state = state
-    this.id = execution.store.message.messageId
+    this.id = firstIdOf(execution.store.message)
     this.user = ownerOfJob(this.id)
   }
 

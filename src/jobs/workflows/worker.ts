@@ -41,6 +41,11 @@ const CONCURRENCY = 10
 /** A delivery fails only if its worker or the storage does, so a run gets many of them. */
 const QUEUE: QueueOptions = { maxRetries: 20, maxSize: 100_000, deadLettersMax: 1_000 }
 const REDELIVERY_SECONDS_MAX = 30
+/** A workflow does without these options while its queue is on a node that refuses them. */
+const NEWER_OPTIONS = [
+  { option: 'strictTurns', stored: 'strict_turns' },
+  { option: 'keepFailedRuns', stored: 'keep_failed_runs' },
+] as const
 
 export class Worker implements WorkflowWorker {
   readonly ready: Promise<void>
@@ -110,6 +115,9 @@ export class Worker implements WorkflowWorker {
         }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
+        const lacked = NEWER_OPTIONS.find(
+          ({ option, stored }) => queue?.[option] !== undefined && lacksOption(error, stored),
+        )
         if (cancellation !== undefined && lacksCancellation(error)) {
           cancellation = undefined
           this.#adviseOnce('old node')
@@ -117,18 +125,18 @@ export class Worker implements WorkflowWorker {
           // The lease asks again until that node has been upgraded.
           triggers = { ...triggers, triggers: undefined }
           this.#adviseOnce('node without events')
-        } else if (queue?.strictTurns !== undefined && lacksOption(error, 'strict_turns')) {
-          queue = this.#withoutStrictTurns(queue)
+        } else if (lacked !== undefined) {
+          queue = this.#without(lacked, queue)
         } else if (!isTransientError(error, false)) throw error
         else await backOff(env, failures, this.#stopping.signal)
       }
     }
   }
 
-  /** An older node already behaves as `strictTurns: false` asks. */
-  #withoutStrictTurns(queue: QueueOptions): QueueOptions {
-    if (queue.strictTurns) this.#adviseOnce('node without strict turns')
-    return { ...queue, strictTurns: undefined }
+  /** An older node already behaves as the value `false` asks. */
+  #without({ option }: (typeof NEWER_OPTIONS)[number], queue: QueueOptions = {}): QueueOptions {
+    if (queue[option]) this.#adviseOnce('node without option', { change: option })
+    return { ...queue, [option]: undefined }
   }
 
   get #cancellationOptions(): QueueOptions | undefined {

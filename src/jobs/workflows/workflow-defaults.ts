@@ -16,9 +16,15 @@ export interface ResolvedWorkflow {
 export function resolveWorkflow(given: WorkflowOptions, ofProgram: DefaultFlags): ResolvedWorkflow {
   const own = (given as { readonly [WRITTEN_FOR]?: DefaultsRelease })[WRITTEN_FOR]
   const flags = own === undefined ? ofProgram : unionOf(ofProgram, defaultFlagsOf(own))
-  const { cancellation = 'unwind', exactTypes = true, queue } = given
+  const { cancellation = 'unwind', exactTypes = true } = given
+  // MPREG's own workflows rely on having one run for each id.
+  const queue =
+    flags.keepsFailedRuns && own === undefined
+      ? { ...given.queue, keepFailedRuns: given.queue?.keepFailedRuns ?? true }
+      : given.queue
   const options = {
     ...given,
+    ...(queue && { queue }),
     ...(flags.unwindsRuns && { cancellation }),
     ...(flags.hasExactStepTypes && { exactTypes: exactTypes as false }),
     ...(flags.sharesRunsFairly && { queue: { ...queue, fairShare: queue?.fairShare ?? true } }),

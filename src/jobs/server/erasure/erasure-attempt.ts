@@ -179,7 +179,7 @@ export class ErasureAttempt {
   }
 
   async #preview({ members }: JobFamily): Promise<void> {
-    for (const { candidate, key, queue } of members) {
+    for (const { candidate, key, queue } of members.filter(({ beganMs }) => beganMs > 0)) {
       if (candidate.job_id.startsWith(JOB_RELAY_PREFIX) || this.#counted.has(key)) continue
       this.#counted.add(key)
       await this.#order.count({ [kindOf(queue)]: 1 })

@@ -1,4 +1,5 @@
 /** Reads what an erasure must know about one job. It uses only ids, states and MPREG's headers. */
+import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
   COLLECTOR_ID,
@@ -17,9 +18,11 @@ import {
 import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
+import { wasKeptFrom } from '../front/jobs/kept-runs.ts'
 import type { Queue } from '../front/queue.ts'
 import { givenMsOf, scheduledMsOf } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'
+import { keptRunsOf } from '../jobs/job-inspection.ts'
 import { withPossibleIds } from '../jobs/planned-jobs.ts'
 
 /**
@@ -51,10 +54,27 @@ export interface InspectedJob {
 
 const LEAF = { stage: 'ended', descendants: [], tickets: [] } as const
 
-/** Returns null if there is nothing to erase. */
+/**
+ * Returns null if there is nothing to erase. The kept runs that have had the id count as
+ * descendants. If only they are meant, `beganMs` is 0, so that no step touches the id's holder.
+ */
 export async function inspectJob(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
+  const { job_id: id, original, relay, tags } = candidate
+  const holder = await inspectHolder(queue, candidate)
+  const isRun = workflowOfQueue(queue.name) !== undefined && !id.startsWith(JOB_RELAY_PREFIX)
+  // A parent or an original means only one run, and tags find the kept ones by themselves.
+  if (!isRun || (holder !== null && (original ?? relay ?? tags) !== undefined)) return holder
+  const kept: Candidate[] = []
+  for (const job_id of await keptRunsOf(queue.erasure.jobs, id))
+    if (await inspectJob(queue, { ...candidate, job_id })) kept.push({ ...candidate, job_id })
+  if (kept.length === 0) return holder
+  const job: InspectedJob = holder ?? { ...LEAF, beganMs: 0 }
+  return { ...job, descendants: [...job.descendants, ...kept] }
+}
+
+async function inspectHolder(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
   const { jobs } = queue.erasure
-  const { job_id: id, original, relay, tags = {} } = candidate
+  const { job_id: id, relay, tags = {} } = candidate
   const job = await queue.erasure.current(id)
   if (job === undefined)
     return (await inspectLetter(queue, candidate)) ?? inspectStart(queue, candidate)
@@ -68,11 +88,11 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
     if (relayIn(waiter) !== relay) return null
   }
   const history = await readSteps(queue, job)
-  if (original !== undefined && history.original !== original) return null
+  if (!isMeantFork(candidate, history.original)) return null
   const listed = [...history.children, ...(await listedDescendants(queue, id))]
   // If the run has been replaced meanwhile, these may be the children of the new one.
   if (listed.length > 0 && ((await queue.erasure.current(id))?.beganMs ?? 0) > beganMs)
-    return inspectJob(queue, candidate)
+    return inspectHolder(queue, candidate)
   const isEvent = queue.name === EVENTS_QUEUE
   const relays = listed.flatMap(({ relay: one }) =>
     one ? { queue_name: queue.name, job_id: one, relay: one } : [],
@@ -84,6 +104,12 @@ export async function inspectJob(queue: Queue, candidate: Candidate): Promise<In
     tickets: history.tickets,
     expected: isEvent ? expectedBy(job) : collectorOf(id),
   }
+}
+
+/** A fork names its original by the id that this had at the time. */
+function isMeantFork({ original }: Candidate, named: string | undefined): boolean {
+  if (original === undefined || original === named) return true
+  return named !== undefined && wasKeptFrom(original, named)
 }
 
 /** The collector of a debounce or a batch keeps a copy of its run's input. */

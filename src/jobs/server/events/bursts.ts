@@ -59,7 +59,7 @@ export class Burst {
     for (const size of READ_SIZES) {
       const max = Math.min(size, roomIn(place, head))
       const waiting = untilGap((await queue.followers.list(this.#claim, max)).map(waitingEvent))
-      placed = await this.#place(await this.#withoutCancelling(waiting), place)
+      placed = await this.#place(await this.#withoutCancelling(head, waiting), place)
       if (placed.length < size) break
     }
     placed = placed.slice(0, await this.#parts.matches.countClear(placed))
@@ -71,9 +71,14 @@ export class Burst {
   }
 
   /** An event that is also in `cancelOn` belongs to a burst only if it has no run to cancel. */
-  async #withoutCancelling(waiting: readonly WaitingEvent[]): Promise<readonly WaitingEvent[]> {
+  async #withoutCancelling(
+    head: DeliveredEvent,
+    waiting: readonly WaitingEvent[],
+  ): Promise<readonly WaitingEvent[]> {
     const first = waiting.find(({ event }) => event.cancels)
-    if (first === undefined || (await this.#parts.runs.open(first.event)).length === 0)
+    // A failed run stays failed after the head has cancelled it.
+    const options = { withFailed: !head.cancels }
+    if (first === undefined || (await this.#parts.runs.open(first.event, options)).length === 0)
       return waiting
     return waiting.slice(0, waiting.indexOf(first))
   }

@@ -26,6 +26,7 @@ import { type EventPayload, TOPICS } from './event-jobs.ts'
 import { contentOf, deliveredEvent, outcomeOf } from './event-messages.ts'
 import { classOf, EventRetries } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
+import { FailedRuns } from './failed-runs.ts'
 import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
@@ -119,13 +120,14 @@ export class EventDispatcher {
 
   async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
     const { asked, env, service } = this.#deps
+    const failed = new FailedRuns(env, this.#deps.access)
     const subscriberId = `dispatcher_${env.random.ulid()}`
     for (let failures = 0; !signal.aborted; ) {
       try {
         const max = await this.#running.room()
         if (signal.aborted) return
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
-        const runs = new TriggeredRuns(env, service)
+        const runs = new TriggeredRuns(env, service, failed)
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
         for (const message of messages) {
           const { attempt, message_id: id, token } = message

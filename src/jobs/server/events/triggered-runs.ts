@@ -13,18 +13,22 @@ import {
   GENERATED_SIGNAL_ID,
   isOpenJob,
   type JobPage,
-  type JobQuery,
   type JobState,
+  type ListedJob,
   type QueueKwargs,
   type QueueOperationName,
   type QueueOutput,
   type Tags,
 } from '../../wire/index.ts'
+import { isFailure } from '../front/jobs/kept-runs.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
+import { scheduledMsOf } from '../front/ticks.ts'
+import type { ListQuery } from '../jobs/job-inspection.ts'
 import type { SubmitAnswer } from '../jobs/node-jobs.ts'
 import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
+import type { FailedRuns } from './failed-runs.ts'
 
 /** An event on its way to one workflow. */
 export interface DeliveredEvent extends Delivery {
@@ -74,44 +78,53 @@ const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode
 ])
 const ENDING_POLLS = { initialMs: 5, maxMs: 500 }
 const ENDING_TRIES = 30
+const ROUNDING_MS = 2
 
 export class TriggeredRuns {
   readonly #env: Env
   readonly #service: RunService
+  readonly #failed: FailedRuns
   readonly #asOfMs: number
 
   /** It serves only the events that are fetched after this call. See `NewJobSignal.asOfMs`. */
-  constructor(env: Env, service: RunService) {
+  constructor(env: Env, service: RunService, failed: FailedRuns) {
     this.#asOfMs = Math.floor(1000 * env.clock.wall())
     this.#env = env
     this.#service = service
+    this.#failed = failed
   }
 
-  /** Returns the open runs that a trigger has started for the key, or whose id is the key. */
-  async open(event: DeliveredEvent): Promise<string[]> {
-    const { key, workflow } = event
-    const list = (filter: JobQuery) =>
-      this.#service.call(
-        'queue_job_list',
-        {
-          queue_name: workflowQueue(workflow),
-          query: { ...filter, open: true, limit: RUNS_PER_KEY_MAX },
-        },
-        CALL,
-      ) as Promise<JobPage>
-    const tags = { [EVENT_KEY_TAG]: laneOf(event) }
-    const [named, first] = await Promise.all([list({ id: key }), list({ tags })])
-    const runs = [...first.jobs]
-    for (let { cursor } = first; cursor !== null && runs.length <= RUNS_PER_KEY_MAX; ) {
-      const page = await list({ tags, cursor })
-      runs.push(...page.jobs)
+  /**
+   * Returns the runs that get an event. A trigger has started them for its key, or their id is or
+   * was that key. They are open, or have failed and keep the event for their retry.
+   */
+  async open(event: DeliveredEvent, { withFailed = true } = {}): Promise<string[]> {
+    const { key, signals } = event
+    const [named, tagged] = await Promise.all([
+      this.#unfinished(event, { id: key }),
+      this.#unfinished(event, { tags: { [EVENT_KEY_TAG]: laneOf(event) } }),
+    ])
+    const isTaken = signals && named.some((run) => this.#failed.takes(event, run))
+    const needsKept = !isTaken && this.#failed.areKept(event)
+    const kept = needsKept ? await this.#unfinished(event, { kept_from: key }) : []
+    const runs = [...named, ...kept, ...tagged].filter((run) => withFailed || isOpenJob(run.state))
+    return this.#failed.recipients(event, runs)
+  }
+
+  async #unfinished({ workflow }: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
+    const runs: ListedJob[] = []
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const query: ListQuery = { ...filter, cursor, limit: RUNS_PER_KEY_MAX }
+      const kwargs = { queue_name: workflowQueue(workflow), query }
+      const page = (await this.#service.call('queue_job_list', kwargs, CALL)) as JobPage
+      runs.push(...page.jobs.filter(({ state }) => isOpenJob(state) || isFailure(state)))
+      if (runs.filter(({ state }) => isOpenJob(state)).length > RUNS_PER_KEY_MAX)
+        throw new UndeliverableEventError(
+          `workflow '${workflow}' has more than ${RUNS_PER_KEY_MAX} open runs of this key; cancel some, and then retry this job, or choose a narrower key`,
+        )
       cursor = page.cursor
     }
-    if (runs.length > RUNS_PER_KEY_MAX)
-      throw new UndeliverableEventError(
-        `workflow '${workflow}' has more than ${RUNS_PER_KEY_MAX} open runs of this key; cancel some, and then retry this job, or choose a narrower key`,
-      )
-    return [...new Set([...named.jobs, ...runs].map(({ job_id }) => job_id))]
+    return runs
   }
 
   async start(event: DeliveredEvent, runId: string): Promise<EventEffect> {
@@ -143,13 +156,26 @@ export class TriggeredRuns {
         kwargs,
         CALL,
       )) as StartOrSignalAnswer
-      // The id of an erased run is refused for some minutes, and this event may be newer.
-      if (answer.error_code === 'id_taken') throw new Error(`${answer.error_message}`)
+      if (answer.error_code === 'id_taken') throw this.#erasedError(event)
       const effect = answer.is_new ? 'started' : 'signalled'
       if (!answer.is_ending) return refusalIn(workflow, answer) ?? { workflow, effect, runId }
       await pause(timers, backoffMs(ENDING_POLLS, tries, random.next()))
     }
     throw new Error(`the previous run of workflow '${workflow}' for this key is still ending`)
+  }
+
+  /**
+   * The id was erased after the event was sent, or after its fetch began. If that fetch is the
+   * earlier of the two, the next attempt decides. Otherwise the event is older than the erasure,
+   * and would hold up the newer events of its key until the id is free.
+   */
+  #erasedError(event: DeliveredEvent): Error {
+    const sentMs = scheduledMsOf({ headers: event.headers }) ?? 0
+    if (this.#asOfMs <= sentMs + ROUNDING_MS || !this.#failed.areKept(event))
+      return new Error(ERASED_REFUSAL)
+    return new UndeliverableEventError(
+      `its run of workflow '${event.workflow}' was erased after this event was sent; erase this job too, or retry it ten minutes after the erasure to start a new run`,
+    )
   }
 
   /**
@@ -163,17 +189,21 @@ export class TriggeredRuns {
       ...signalOf(event),
       as_of_ms: event.starts && runId === event.key ? this.#asOfMs : null,
       is_starting: event.starts !== undefined,
+      keep_for_retry: !event.starts && this.#failed.areKept(event),
       token: claim && !event.starts && runId === event.key ? tokenOfEvent(claim) : null,
     }
     const { state } = await this.#service.call('queue_job_signal', kwargs, CALL)
-    return isOpenJob(state as JobState)
+    return isOpenJob(state as JobState) || isFailure(state)
       ? [{ workflow: event.workflow, effect: 'signalled', runId }]
       : []
   }
 
-  /** Later runs reuse the key as their id, so a late request for that id must be refused. */
+  /**
+   * Later runs reuse the key as their id, so a late request for that id must be refused. The token
+   * also tells the queue that an event cancels the run. See lasting-cancellations.ts.
+   */
   async cancel(event: DeliveredEvent, runId: string, claim: StepClaim): Promise<EventEffect[]> {
-    const token = runId === event.key ? tokenOfEvent(claim) : null
+    const token = runId === event.key || this.#failed.areKept(event) ? tokenOfEvent(claim) : null
     const kwargs = { ...address(event, runId), reason: cancellationReason(event), token }
     const { cancelled, state } = (await this.#service.call(
       'queue_job_cancel',

@@ -151,6 +151,7 @@ const CONFIG_RULES: { readonly [K in keyof QueueConfig]-?: OptionRule } = {
   keep_jobs_seconds: orNull(positiveSeconds),
   keep_jobs_max: orNull(countFrom(1)),
   unwind_cancelled_jobs: flag,
+  keep_failed_runs: flag,
   report_cancelled_jobs: flag,
   consumer_interval_seconds: orNull(positiveSeconds),
   require_encryption: flag,
@@ -397,6 +398,7 @@ export function announcedConfig(config: QueueConfig): Readonly<Record<string, st
     keys: announcedKeys(config),
     ...(triggers && { triggers }),
     ...(config.require_encryption && { require_encryption: 'true' }),
+    ...(config.keep_failed_runs && { keep_failed_runs: 'true' }),
   }
 }
 

@@ -64,6 +64,11 @@ export interface MessageTransfer {
    */
   takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void>
   /**
+   * Gives these messages to their runs, if those have lost their ids and are being kept under
+   * others. It blocks the process, and throws `StorageError` or `JobMovingError`.
+   */
+  keepDisplaced(messages: readonly QueueMessage[], source: string): void
+  /**
    * Accepts the messages of another queue, except those that their senders have already repeated
    * here.
    * @param tried The ids of those that have been delivered there.

@@ -16,7 +16,7 @@ import {
   LongPolls,
 } from '../../../core/base/index.ts'
 import { encodeJson, errorLine, RawJson, type StoredError } from '../../../core/wire/index.ts'
-import { JOB_PARTS, type JobPart } from '../../storage/index.ts'
+import { JOB_PARTS, type JobPart, type NewJobSignal } from '../../storage/index.ts'
 import {
   type DependencyFailurePolicy,
   isOpenJob,
@@ -37,10 +37,12 @@ import {
   placeOf,
 } from '../front/jobs/job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from '../front/jobs/job-store.ts'
+import { isAccepted, type Signalled } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { QueueNotFoundError } from '../registry/queue-access.ts'
 import { type DependencySource, FailedParents } from './failed-parents.ts'
 import type { JobHolds, Waiter } from './job-holds.ts'
+import { keptRunsOf } from './job-inspection.ts'
 
 /** How long a queue that no node announces is assumed to belong to a node that is restarting. */
 export const MISSING_MS_MAX = 10 * 60_000
@@ -309,7 +311,7 @@ export class JobDependencies {
     const [part] = await jobs.parts(id, JOB_PARTS.dependency, '')
     if (part !== undefined) {
       const signal = { key: id, name: id, value: encodeJson(outcomeIn(part.value)) }
-      const { outcome, state } = await jobs.signals.add(target, signal, 'node')
+      const { outcome, state } = await signalOutcome(queue, target, signal)
       if (state === 'unknown' && this.#source.isDivided(queue))
         throw new Error(`run ${target} may still come from another queue of this name`)
       // The run would otherwise wait for this outcome for ever.
@@ -426,6 +428,21 @@ export class JobDependencies {
       }
     job.wake()
   }
+}
+
+/** The run of a relay may have been kept under another id. Any other run refuses its signal. */
+async function signalOutcome(
+  { config, jobs }: Queue,
+  run: string,
+  signal: NewJobSignal,
+): Promise<Signalled> {
+  const signalled = await jobs.signals.add(run, signal, 'node')
+  if (signalled.outcome !== 'refused' || config.keep_failed_runs === undefined) return signalled
+  for (const id of await keptRunsOf(jobs, run)) {
+    const ofKept = await jobs.signals.add(id, signal, 'node')
+    if (isAccepted(ofKept)) return ofKept
+  }
+  return signalled
 }
 
 function holdsOf({ after, repeatKey }: Waiter): Followed['holds'] {

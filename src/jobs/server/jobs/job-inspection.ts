@@ -25,6 +25,7 @@ import {
   placeOf,
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
+import { keptIdPrefix } from '../front/jobs/kept-runs.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 import { RunOrigin } from './run-origin.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'
@@ -40,19 +41,25 @@ export const STORED_STATES: readonly string[] = [...OPEN_STATES, ...ENDED_STATES
 /** The start of the year 10000, and a text that sorts after every id. */
 export const LATEST: JobScan['before'] = { submittedMs: 253_402_300_800_000, id: '\x7f' }
 
+/** The filters that the dispatcher of events can use besides those of applications. */
+export interface ListQuery extends JobQuery {
+  /** Only the kept runs that have had this id are listed. */
+  readonly kept_from?: string | undefined
+}
+
 /**
  * Lists a page of jobs. The caller must have validated the query.
  * @param forms Given for a reader, who could otherwise guess a value by searching for it.
  */
 export async function listJobs(
   store: JobStore,
-  query: JobQuery,
+  query: ListQuery,
   forms?: ErrorForms,
 ): Promise<JobPage> {
   const { cursor, id, key, limit = PAGE_SIZE, since = 0, state, tags, until, user } = query
   const running = state === 'running' && id === undefined ? await store.runningIds() : undefined
   const ids = id === undefined ? running : [id]
-  const idPrefix = user && userJobPrefix(user)
+  const idPrefix = query.kept_from ? keptIdPrefix(query.kept_from) : user && userJobPrefix(user)
   const filter = {
     idPrefix,
     ids,
@@ -76,6 +83,18 @@ export async function listJobs(
     before = jobs.at(-1) as ScannedJob
   }
   return { jobs: found.map(listed), cursor: cursorOf(before), is_partial: found.length < limit }
+}
+
+/** Returns the ids of the kept runs that have had this id. */
+export async function keptRunsOf(store: JobStore, id: string): Promise<string[]> {
+  const scan = { idPrefix: keptIdPrefix(id), states: STORED_STATES, sinceMs: 0, max: EXAMINED_MAX }
+  const ids: string[] = []
+  for (let before: JobScan['before'] | undefined = LATEST; before !== undefined; ) {
+    const page: readonly ScannedJob[] = await store.scan({ ...scan, before })
+    ids.push(...page.map((job) => job.id))
+    before = page[EXAMINED_MAX - 1]
+  }
+  return ids
 }
 
 /** Returns the newest jobs that ended without a result, as many as one search examines. */

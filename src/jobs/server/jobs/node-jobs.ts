@@ -49,6 +49,7 @@ import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.t
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
+import { cancelForEvent, renewCancellation } from './lasting-cancellations.ts'
 import {
   changePresentRun,
   checkParentDelivery,
@@ -313,7 +314,7 @@ export class NodeJobs {
       async (queue) => {
         const cancelled = await (fence
           ? changePresentRun(queue, id, check, (jobs) =>
-              cancelJob({ config: queue.config, jobs }, id, reason),
+              cancelForEvent({ config: queue.config, jobs }, id, reason),
             ).then(Boolean)
           : cancelJob(queue, id, reason, { force }))
         const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
@@ -402,6 +403,7 @@ export class NodeJobs {
         `its last handler is still running; ${RETRY_LATER} when that has ended`,
       )
     }
+    await renewCancellation(queue, id)
     const self = { queue_name: queue.name, job_id: id }
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))

@@ -13,6 +13,7 @@ import {
   JOB_RETRY_HEADER,
   type QueueSendOptions,
   RESERVED_HEADER_PREFIX,
+  RUN_FIRST_ID_HEADER,
   RUN_INSTANCE_HEADER,
   RUN_TIMEOUT_HEADER,
   type RunStart,
@@ -161,6 +162,7 @@ function optionsOf(queue: Queue, { job, started }: Original, order: ForkOrder): 
     ([name]) =>
       !name.startsWith(RESERVED_HEADER_PREFIX) ||
       name === RUN_TIMEOUT_HEADER ||
+      name === RUN_FIRST_ID_HEADER ||
       name === FORK_HEADER,
   )
   return {

@@ -5,6 +5,7 @@ import {
   JOB_PLACE_MAX,
   JOB_RETRY_HEADER,
   type JobHistoryPage,
+  RUN_FIRST_ID_HEADER,
   RUN_INSTANCE_HEADER,
   type RunHead,
   TAGS_HEADER,
@@ -13,7 +14,13 @@ import type { Queue } from '../front/queue.ts'
 import { messageOfRun } from './run-origin.ts'
 
 /** The other headers are the application's, and may hold secrets that no replay needs. */
-const HEADERS: readonly string[] = [JOB_RETRY_HEADER, RUN_INSTANCE_HEADER, 'schedule', 'due_at']
+const HEADERS: readonly string[] = [
+  JOB_RETRY_HEADER,
+  RUN_FIRST_ID_HEADER,
+  RUN_INSTANCE_HEADER,
+  'schedule',
+  'due_at',
+]
 
 /**
  * Returns the head of a run and the first page of its history, or undefined for an unknown run. The

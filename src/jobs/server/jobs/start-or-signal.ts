@@ -21,10 +21,12 @@ import { refuseEncryptedHeader } from '../front/encryption/encrypted-content.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
-import { isAccepted } from '../front/jobs/signal-store.ts'
+import { isFailure, keptIdOf } from '../front/jobs/kept-runs.ts'
+import { isAccepted, type Predecessor } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
+import { lastingCancellationOf } from './lasting-cancellations.ts'
 import { dropAnswers, pruneAnswers } from './run-answers.ts'
 import { type UnusedSignal, unusedSignalsOf, withoutUsing } from './unused-signals.ts'
 
@@ -52,6 +54,8 @@ export interface StartOrSignalAnswer {
 
 interface Inheritance {
   readonly signals: string[]
+  /** The places of those signals in the ended run. */
+  readonly places: readonly number[]
   readonly dropped: readonly UnusedSignal[]
   /** Whether the run has failed or expired without having been cancelled. */
   readonly hasFailed: boolean
@@ -130,21 +134,30 @@ async function signalOrBegin(
   }
   const isHeir = tags !== undefined
   const inheritance = await inheritanceFrom(jobs, ended, { isHeir })
+  const predecessor = predecessorOf(queue, ended, inheritance, repeatKey)
   if (ended !== undefined) await passOnAnswers(jobs, ended, { isHeir })
   const job = { topic: name, payload: payload.text, options: all, repeatKey, after: [] }
-  const { isNew, problem } = await jobs.signals.start(
-    id,
-    job,
-    signal,
-    ended && { job: ended, signals: inheritance.signals },
-  )
+  const { isNew, problem } = await jobs.signals.start(id, job, signal, predecessor)
   if (problem !== undefined) return { ...answer, ...errorOf(problem) }
-  if (isNew && ended !== undefined) logReplaced(env, name, ended, inheritance)
+  if (isNew && predecessor) logReplaced(env, name, predecessor, inheritance)
   if (isNew) return { ...answer, is_new: true }
   // Most often, another sender has just begun the run.
   return isAccepted(await jobs.signals.add(id, signal, 'sender', caller))
     ? answer
     : { ...answer, is_ending: true }
+}
+
+/** @throws {EncryptionError} If the ended run must be kept, and this process lacks its key. */
+function predecessorOf(
+  { config, encryption }: Queue,
+  job: StoredJob | undefined,
+  { places, signals }: Inheritance,
+  repeatKey: string,
+): Predecessor | undefined {
+  if (job === undefined) return undefined
+  if (!config.keep_failed_runs || !isFailure(job.state)) return { job, signals }
+  encryption.checkReadable(job.id, { message: job.message })
+  return { job, signals, keeping: { id: keptIdOf(job.id, repeatKey), passedOn: places } }
 }
 
 function errorOf(problem: string): Pick<StartOrSignalAnswer, 'error_code' | 'error_message'> {
@@ -168,10 +181,16 @@ function passOnAnswers(jobs: JobStore, ended: StoredJob, { isHeir }: { readonly 
 function logReplaced(
   env: Pick<Env, 'log'>,
   queue: string,
-  { id, state }: StoredJob,
+  { job: { id, state }, keeping }: Predecessor,
   { dropped, hasFailed }: Inheritance,
 ): void {
   const log = env.log.scope('queue')
+  if (keeping !== undefined) {
+    log.warn(
+      `a new run has taken the id of the ${state} run ${id} of queue ${queue}, which is kept as ${keeping.id}. Retry that run to finish its work`,
+    )
+    return
+  }
   if (dropped.length > 0)
     log.warn(
       `run ${id} of queue ${queue} had ended as ${state} ${withoutUsing(dropped)}. startOrSignal has replaced it, so these signals are dropped`,
@@ -179,7 +198,7 @@ function logReplaced(
   if (state !== 'failed') return
   log.warn(
     hasFailed
-      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost`
+      ? `startOrSignal has replaced the failed run ${id} of queue ${queue}, which can no longer be retried. The signals that its waits had received are not sent again, so give its steps more retries if their work must not be lost. With defaults: '0.8', such a run is kept`
       : `startOrSignal has replaced the cancelled run ${id} of queue ${queue}, whose cleanup had failed and can no longer be retried`,
   )
 }
@@ -195,10 +214,9 @@ async function inheritanceFrom(
   { isHeir }: { readonly isHeir: boolean },
 ): Promise<Inheritance> {
   if (ended === undefined || ended.state === 'completed')
-    return { signals: [], dropped: [], hasFailed: false }
+    return { signals: [], places: [], dropped: [], hasFailed: false }
   const unused = await unusedSignalsOf(jobs, ended.id)
-  const hasFailed =
-    (ended.state === 'failed' || ended.state === 'expired') && !(await wasCancelled(jobs, ended.id))
+  const hasFailed = isFailure(ended.state) && !(await wasCancelled(jobs, ended.id))
   const kept = new Set<number>()
   let characters = 0
   for (const one of unused
@@ -213,14 +231,19 @@ async function inheritanceFrom(
   if (kept.size > 0)
     for await (const text of numberedParts(jobs, ended.id, JOB_PARTS.signal, 0))
       if (kept.has(place++)) signals.push(text)
-  return { signals, hasFailed, dropped: unused.filter((one) => !kept.has(one.place)) }
+  return {
+    signals,
+    places: [...kept],
+    hasFailed,
+    dropped: unused.filter((one) => !kept.has(one.place)),
+  }
 }
 
-/** A cancelled run ends as failed if its cleanup throws. */
+/** A cancelled run ends as failed if its cleanup throws, and an event can cancel a failed run. */
 async function wasCancelled(jobs: JobStore, id: string): Promise<boolean> {
   for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
     if ((JSON.parse(list) as StepRecord[]).some(({ note }) => note === 'cancellation')) return true
-  return false
+  return (await lastingCancellationOf(jobs, id)) !== undefined
 }
 
 /**

@@ -180,6 +180,11 @@ export class QueueAccess {
     return [...(await this.#queues.triggers())]
   }
 
+  /** Returns the option `keep_failed_runs` of a queue, wherever in the cluster that is. */
+  keepsFailedRuns(name: string): boolean {
+    return this.#queues.get(name)?.config.keep_failed_runs === true
+  }
+
   /** Like {@link isListed}, but the queues of other clusters do not count. */
   isInCluster(name: string): boolean {
     return this.#queues.get(name) !== undefined

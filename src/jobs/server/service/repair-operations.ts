@@ -9,7 +9,13 @@ import { errorOfJob, type JobHold } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { checkTagFilter } from '../front/tag-options.ts'
 import { HOLDS_AT_ONCE } from '../jobs/job-holds.ts'
-import { dependenciesOf, describeJob, errorDetailsOf, isJobCursor } from '../jobs/job-inspection.ts'
+import {
+  dependenciesOf,
+  describeJob,
+  errorDetailsOf,
+  isJobCursor,
+  type ListQuery,
+} from '../jobs/job-inspection.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import { checkParentDelivery } from '../jobs/parent-delivery.ts'
 import { listQueue } from '../jobs/search-jobs.ts'
@@ -24,7 +30,7 @@ const LIMIT_MAX = 500
 const LINKED_MAX = 1_000
 const text: Rule = [(value) => typeof value === 'string', 'a string']
 const time: Rule = [(value) => typeof value === 'number' && value >= 0, 'a time in Unix seconds']
-const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
+const FILTERS: Readonly<Record<keyof ListQuery, Rule>> = {
   state: [(value) => JOB_STATES.some((one) => one === value), `one of ${JOB_STATES.join(', ')}`],
   open: [(value) => typeof value === 'boolean', 'true or false'],
   id: [isMessageId, 'the id of a job'],
@@ -45,6 +51,7 @@ const FILTERS: Readonly<Record<keyof JobQuery, Rule>> = {
     `a whole number from 1 to ${LIMIT_MAX}`,
   ],
   cursor: [isJobCursor, 'the cursor of an earlier page'],
+  kept_from: [isMessageId, 'the id of a run'],
 }
 
 export function repairOperations(access: QueueAccess, jobs: NodeJobs, env: Env): Operation[] {

@@ -130,6 +130,13 @@ export class FabricAccess extends QueueAccess {
     return [...others, ...(await super.triggers())]
   }
 
+  override keepsFailedRuns(name: string): boolean {
+    if (super.isInCluster(name)) return super.keepsFailedRuns(name)
+    return this.announced(name).some(
+      ({ cluster_id, metadata }) => cluster_id === this.clusterId && metadata.keep_failed_runs,
+    )
+  }
+
   override isInCluster(name: string): boolean {
     const isReachable = ({ cluster_id, node_id }: QueueEntry) =>
       cluster_id === this.clusterId && this.problemOf(node_id) === undefined

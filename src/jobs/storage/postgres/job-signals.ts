@@ -57,6 +57,17 @@ interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
   readonly inherited: readonly string[]
 }
 
+/** The replaced run, as it is to be stored under its new id. */
+export interface PostgresKeptRun {
+  readonly keptId: string
+  readonly keptMessage: string
+  readonly keptError: string | null
+  /** The log of its attempts, as JSON text. */
+  readonly keptLog: string
+  readonly partNames: readonly string[]
+  readonly partValues: readonly string[]
+}
+
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
@@ -79,12 +90,11 @@ const OUTBOX_ROW =
  * A run from the outbox counts as submitted when its transaction sent it. An erasure that follows
  * the commit therefore either deletes the row or finds the run.
  */
-const BEGIN_JOB = `
+const beginBy = (call: string): string => `
   SELECT CASE
     WHEN ${IS_TOO_LATE} THEN mpreg.refuse_erased()
     WHEN @outboxPlace::bigint IS NOT NULL AND NOT EXISTS (SELECT FROM ${OUTBOX_ROW} FOR KEY SHARE) THEN false
-    WHEN NOT mpreg.begin_job(@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
-      @key, @name, @value, @start, @inherited::text[]) THEN false
+    WHEN NOT ${call} THEN false
     WHEN @outboxPlace::bigint IS NOT NULL AND NOT mpreg.backdate_job(@queue, @id, greatest(
       (SELECT to_timestamp((prepared->>'at')::float8) FROM ${OUTBOX_ROW}),
       (SELECT submitted + interval '1 ms' FROM mpreg.job WHERE queue = @queue AND name = @id))) THEN false
@@ -92,6 +102,15 @@ const BEGIN_JOB = `
     ELSE mpreg.tag_job(@queue, @id, @tags)
   END AS "isBegun"
   WHERE ${APPLIES_EVENTS}`
+
+const NEW_RUN = `@queue, @id, ${timeAt('@endedMs')}, @message, @jobKey, @traceId,
+      @key, @name, @value, @start, @inherited::text[]`
+const BEGIN_JOB = beginBy(`mpreg.begin_job(${NEW_RUN})`)
+
+const beginAndKeep = statement<Signalling & NewRun & PostgresKeptRun, { isBegun: boolean }>(
+  beginBy(`mpreg.begin_job_and_keep(${NEW_RUN},
+      @keptId, @keptMessage, @keptError, @keptLog::jsonb, @partNames::text[], @partValues::text[])`),
+)
 
 const beginJob = statement<Signalling & NewRun, { isBegun: boolean }>(BEGIN_JOB)
 
@@ -126,10 +145,13 @@ export class PostgresJobSignals {
   }
 
   /** Returns false unless the id is free, or still belongs to the job that the run replaces. */
-  async begin(signal: Signalling, run: NewRun): Promise<boolean> {
+  async begin(signal: Signalling, run: NewRun, kept?: PostgresKeptRun): Promise<boolean> {
     const jobKey = storableText(run.jobKey)
     const begin = run.tags && run.endedMs !== undefined ? replaceWithTags : beginJob
-    const [row] = await begin(this.#query, { ...stored(signal), ...run, jobKey })
+    const input = { ...stored(signal), ...run, jobKey }
+    const [row] = await (kept
+      ? beginAndKeep(this.#query, { ...input, ...kept })
+      : begin(this.#query, input))
     return row?.isBegun === true
   }
 

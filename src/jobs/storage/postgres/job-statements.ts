@@ -418,7 +418,7 @@ export const blockedIds = statement<{ queue: number }, Name>(`
   SELECT name FROM mpreg.job WHERE queue = @queue AND state = 'blocked' ORDER BY submitted`)
 
 export const failBlocked = statement<OneJob & JobEnding>(`
-  ${EVENTS.failDependency(`(SELECT ${ONE_JOB}, @error::text AS error, @cause::text AS cause)`)}
+  ${EVENTS.failDependency(`(SELECT ${ONE_JOB}, @error::text AS error, @cause::text AS cause, NULL::jsonb AS attempt_log)`)}
   RETURNING job.name`)
 
 const NO_MESSAGE = `NULL::integer AS attempt, NULL::text[] AS consumers, NULL::text AS body,

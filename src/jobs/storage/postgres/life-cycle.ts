@@ -129,10 +129,11 @@ export const EVENTS = {
         ${endAttempt('coalesce(e.detail, e.reason)')}
     ${jobsOf(rows, QUEUED)}`,
 
+  /** A run that is kept under another id also fails in this way, and brings its `attempt_log`. */
   failDependency: (rows: string) => `
     UPDATE mpreg.job
     SET state = 'failed', ended = now(), error = e.error, cause = e.cause, failure_due = now(),
-        ${END_DEPENDENCIES}
+        attempt_log = coalesce(e.attempt_log, job.attempt_log), ${END_DEPENDENCIES}
     ${jobsOf(rows, "'blocked'")}`,
 
   wake: (rows: string) => `

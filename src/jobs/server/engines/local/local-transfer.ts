@@ -13,6 +13,7 @@ import type { FollowQueue } from '../../front/subscriptions.ts'
 import { tombstoneIn } from '../../front/tombstones.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
+import { DisplacedRuns } from './jobs/displaced-runs.ts'
 import { LeavingJobs } from './jobs/job-transfer.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { MessageLifecycle } from './message-lifecycle.ts'
@@ -175,6 +176,13 @@ export class LocalTransfer implements MessageTransfer {
 
   takeOverJobs(entries: readonly JobEntry[], source: string): Promise<void> {
     return this.#state.jobs.takeOver(entries, source)
+  }
+
+  keepDisplaced(messages: readonly QueueMessage[], source: string): void {
+    if (!this.#state.config.keep_failed_runs) return
+    const displaced = new DisplacedRuns(this.#state)
+    for (const message of messages) displaced.gatherMessage(source, message)
+    this.#state.journal?.writeNow()
   }
 
   takeOver(messages: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {

@@ -1,14 +1,20 @@
 /** The signals of jobs in a queue that nodes share. The database applies the rules. */
 import type { Cancel } from '../../../../core/base/index.ts'
-import type { NewJobSignal, PostgresQueueStore } from '../../../storage/index.ts'
+import type {
+  JobPart,
+  NewJobSignal,
+  PostgresKeptRun,
+  PostgresQueueStore,
+} from '../../../storage/index.ts'
 import { type Closing, type JobState, tagsIn } from '../../../wire/index.ts'
 import {
   SIGNALS_MAX,
   type SignalOrigin,
   type SignalOutcome,
 } from '../../front/jobs/job-life-cycle.ts'
-import { keyOf, traceIdOf } from '../../front/jobs/job-parts.ts'
-import type { BlockAnswer, BlockedJob } from '../../front/jobs/job-store.ts'
+import { jobMessageIn, keyOf, traceIdOf } from '../../front/jobs/job-parts.ts'
+import { type BlockAnswer, type BlockedJob, errorOfJob } from '../../front/jobs/job-store.ts'
+import { type Keeping, KeptRun } from '../../front/jobs/kept-runs.ts'
 import type { Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
@@ -98,6 +104,7 @@ export class PostgresSignals implements SignalStore {
         endedMs: ended?.job.sinceMs,
         inherited: ended?.signals ?? [],
       },
+      ended?.keeping && (await this.#copyToKeep(id, ended.keeping)),
     )
     const answer = await unlessErased(beginning)
     if (answer.isNew) this.#jobs.blockedAgain(id)
@@ -105,6 +112,33 @@ export class PostgresSignals implements SignalStore {
     if (answer.isNew && signal.outboxPlace !== undefined)
       this.#state.observer?.meters?.runs.started(this.#state.name, id, undefined)
     return answer
+  }
+
+  /** If the run changes during these reads, the write that keeps it is refused. */
+  async #copyToKeep(id: string, keeping: Keeping): Promise<PostgresKeptRun | undefined> {
+    const { cipher, defaults } = this.#state
+    const { number } = this.#queue
+    const job = await this.#store.stored(number, id)
+    if (!job?.message) return undefined
+    const message = jobMessageIn(job.message, defaults)
+    const error = errorOfJob(job.state as JobState, job.error)
+    const stored: JobPart[] = []
+    for (let known = -1; known < stored.length; ) {
+      known = stored.length
+      stored.push(...(await this.#store.parts(number, id, '', stored.at(-1)?.name ?? '')))
+    }
+    const run = new KeptRun(cipher, id, keeping)
+    return cipher.withKeys(() => {
+      const parts = run.parts(stored)
+      return {
+        keptId: run.id,
+        keptMessage: run.message(message),
+        keptError: error && run.errors(error),
+        keptLog: run.errors(job.attemptLog),
+        partNames: parts.map(({ name }) => name),
+        partValues: parts.map(({ value }) => value),
+      }
+    })
   }
 
   followEnded(listener: (id: string) => void): void {

@@ -140,6 +140,7 @@ const READABLE_HEADERS: ReadonlySet<string> = new Set([
   'x-mpreg-job-retry',
   'x-mpreg-job-waiter',
   'x-mpreg-run-ancestors',
+  'x-mpreg-run-first-id',
   'x-mpreg-run-fork',
   'x-mpreg-run-instance',
   'x-mpreg-run-lane',

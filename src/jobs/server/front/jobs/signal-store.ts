@@ -5,6 +5,7 @@
 import type { NewJobSignal, PendingStart } from '../../../storage/index.ts'
 import type { Closing, JobState, Tags } from '../../../wire/index.ts'
 import type { SignalOrigin, SignalOutcome } from './job-life-cycle.ts'
+import type { Keeping } from './kept-runs.ts'
 import type { StepClaim } from './step-store.ts'
 import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
 
@@ -19,6 +20,8 @@ export interface Predecessor {
   readonly job: StoredJob
   /** The stored records of the signals that the new run gets ahead of its own. */
   readonly signals: readonly string[]
+  /** If set, the same write keeps the job with its descendants, unless it is being erased. */
+  readonly keeping?: Keeping | undefined
 }
 
 /** The calls of `startOrSignal` that transactions have committed. See committed-starts.ts. */

@@ -124,6 +124,10 @@ export class MergeReceiver {
     })
     const alive = arriving.filter(({ letter }) => letter === undefined)
     const numbers = alive.map(({ number }) => number)
+    moves.keepDisplaced(
+      alive.map(({ message }) => message),
+      source,
+    )
     // Start both writes in the same tick, so that they share a transaction.
     const storing = moves.takeOver(
       alive.map(({ message }) => message),

@@ -10,6 +10,7 @@
 
 import { ERASURE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/erasure.ts'
 import { JOB_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/jobs.ts'
+import { KEPT_RUN_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/kept-runs.ts'
 import { MESSAGE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/messages.ts'
 import {
   ENCRYPTED_WORK_FUNCTIONS,
@@ -31,6 +32,7 @@ export const FUNCTIONS: string = [
   JOB_FUNCTIONS,
   STEP_FUNCTIONS,
   SIGNAL_FUNCTIONS,
+  KEPT_RUN_FUNCTIONS,
   SLOT_FUNCTIONS,
   TAG_FUNCTIONS,
   ERASURE_FUNCTIONS,

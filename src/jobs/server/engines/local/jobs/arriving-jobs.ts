@@ -4,6 +4,7 @@ import { ARRIVING, SentCopies, waitsWithoutMessage } from '../../../front/jobs/j
 import { type JobEntry, readEntry } from '../../../front/jobs/job-entries.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
+import { DisplacedRuns } from './displaced-runs.ts'
 import type { JobMessages } from './job-records.ts'
 import { isHistory } from './job-transfer.ts'
 import type { JobTurns } from './job-turns.ts'
@@ -20,6 +21,7 @@ export class ArrivingJobs {
   readonly #turns: JobTurns
   readonly #messages: JobMessages
   readonly #listener: ArrivalListener
+  readonly #displaced: DisplacedRuns
 
   constructor(
     state: LocalQueueState,
@@ -31,6 +33,7 @@ export class ArrivingJobs {
     this.#turns = turns
     this.#messages = messages
     this.#listener = listener
+    this.#displaced = new DisplacedRuns(state)
   }
 
   /**
@@ -57,7 +60,7 @@ export class ArrivingJobs {
   }
 
   #add(entry: JobEntry, source: string): void {
-    const { jobs: records, log, messages, name } = this.#state
+    const { jobs: records, messages, name } = this.#state
     const { parts, row } = readEntry(entry)
     const { isLeased, isStaged, signalCount } = entry[1]
     const other = { ...row, signalCount }
@@ -70,17 +73,14 @@ export class ArrivingJobs {
       // The attempts of an outcome that comes again may belong to an earlier run of this id.
       const isKept = (part: JobPart): boolean =>
         isHistory(part) && !(sent.has(other) && part.name.startsWith(JOB_PARTS.attempt))
+      if (!sent.has(other)) this.#noteLoser(entry, source)
       records.archive.writeParts(row.id, parts.filter(isKept))
-      if (!hasEnded(row) && !sent.has(other) && this.#lacksSignals(row.id, parts))
-        log.warn(
-          `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send again any signals that the job still needs`,
-        )
       return
     }
     // A cancelled job keeps its message, and so its id, while a handler with its key still runs.
     if (own?.state === 'cancelled' && messages.get(row.id) !== undefined && !hasEnded(row))
       throw new JobMovingError(name, row.id)
-    if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row)
+    if (own !== undefined && own.state !== ARRIVING) this.#giveUp(own, row, parts)
     records.set(isStaged ? { ...row, state: ARRIVING, sinceMs: records.nowMs() } : row, parts)
     if (isStaged) return
     if (hasEnded(row)) records.archive.countEnded()
@@ -90,6 +90,17 @@ export class ArrivingJobs {
       this.#listener.wakeBy(row.wakeMs)
     }
     if (row.cause !== null) this.#listener.failedParent()
+  }
+
+  #noteLoser(entry: JobEntry, source: string): void {
+    const { log, name } = this.#state
+    const { parts, row } = readEntry(entry)
+    if (this.#displaced.mayKeep(row))
+      this.#displaced.gather(source, { parts, row }, { isLast: !entry[1].isStaged })
+    else if (!hasEnded(row) && this.#lacksSignals(row.id, parts))
+      log.warn(
+        `job ${row.id} of queue ${name} was in both of two merged queues, and the copy of the newer queue is discarded with its signals. Send again any signals that the job still needs`,
+      )
   }
 
   /** Returns whether the parts of another copy may have a signal that this queue's copy lacks. */
@@ -105,7 +116,8 @@ export class ArrivingJobs {
   }
 
   /** Removes the message and the run of a job whose copy from another queue replaces it. */
-  #giveUp(own: JobRow, other: JobRow): void {
+  #giveUp(own: JobRow, other: JobRow, arrived: readonly JobPart[]): void {
+    if (this.#displaced.mayKeep(own)) this.#displaced.keepOwn(own, arrived)
     const { deadLetters, jobs: records, name } = this.#state
     const { archive, attempts } = records
     const { id } = own

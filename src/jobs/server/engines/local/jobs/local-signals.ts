@@ -35,6 +35,7 @@ import type { LocalQueueState } from '../local-queue-state.ts'
 import type { JobArchive } from './job-archive.ts'
 import type { JobRecords } from './job-records.ts'
 import type { JobTurns } from './job-turns.ts'
+import { copyToKeep, storeKept } from './local-kept-runs.ts'
 
 /** The parts that a new run takes over from the ended run with the same id. */
 const KEPT_BY_NEW_RUN = [JOB_PARTS.signalKey, JOB_PARTS.answer, JOB_PARTS.merged]
@@ -113,6 +114,7 @@ export class LocalSignals implements SignalStore {
     const { journal, name } = this.#state
     const [records, turns] = [this.#records, this.#turns]
     return turns.inTurn(id, async () => {
+      const copy = ended?.keeping && (await copyToKeep(this.#state, turns, id, ended.keeping))
       const keys = await turns.allParts(id, JOB_PARTS.signalKey)
       const parts = await records.archive.table.jobPartSizes(name, id, '')
       const known = await turns.row(id)
@@ -124,12 +126,8 @@ export class LocalSignals implements SignalStore {
       if (!isSame || isRepeated || this.#isInUse(id)) return { isNew: false }
       const problem = this.#state.blockProblem(records.blocked.size, job)
       if (problem !== undefined) return { isNew: false, problem }
-      const kept = changesTags(ended?.job.tags, job)
-        ? KEPT_BY_NEW_RUN
-        : [...KEPT_BY_NEW_RUN, JOB_PARTS.descendant]
-      for (const part of parts)
-        if (!kept.some((prefix) => part.name.startsWith(prefix)))
-          records.archive.write(['jobPart', id, part.name, null])
+      const isKept = copy !== undefined && storeKept(this.#state, id, copy)
+      this.#clear(id, parts, { withDescendants: isKept || changesTags(ended?.job.tags, job) })
       ageSignalKeys(records.archive, id, keys)
       const { options } = job
       const inherited = (ended?.signals ?? []).map((value, place) => ({
@@ -150,6 +148,18 @@ export class LocalSignals implements SignalStore {
       await journal?.written()
       return { isNew: true }
     })
+  }
+
+  /** Deletes the parts of an ended run that its successor does not take over. */
+  #clear(
+    id: string,
+    parts: readonly Pick<JobPart, 'name'>[],
+    { withDescendants }: { readonly withDescendants: boolean },
+  ): void {
+    const kept = withDescendants ? KEPT_BY_NEW_RUN : [...KEPT_BY_NEW_RUN, JOB_PARTS.descendant]
+    for (const { name } of parts)
+      if (!kept.some((prefix) => name.startsWith(prefix)))
+        this.#records.archive.write(['jobPart', id, name, null])
   }
 
   #isInUse(id: string): boolean {

@@ -1,0 +1,101 @@
+/** Failed runs and their events in virtual time. */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { encrypted } from '../encryption/keys.ts'
+import { freeze } from '../erasure/events.ts'
+import { fail } from '../workflows/flows.ts'
+import { type OpenWorld, pause, simulated, type World } from '../workflows/generated/worlds.ts'
+import { setUp } from '../workflows/sim-world.ts'
+import { Outage, SCENARIOS } from './failed-runs.ts'
+
+const volatile: OpenWorld = (seed, isApart) => simulated(seed, isApart, { isVolatile: true })
+/** This is less than the time for which an erased id is refused. */
+const LIMIT_MS = 200_000
+
+async function play(opening: Promise<World>, work: (o: Outage, world: World) => Promise<void>) {
+  const world = await opening
+  onTestFinished(() => world.close())
+  if (!world.isApart) await world.settle(world.meet())
+  const late = pause(world.env, LIMIT_MS).then(() => fail('the scenario has not ended'))
+  await world.settle(Promise.race([work(new Outage(world), world), late]))
+}
+
+describe.each([
+  ['in memory', volatile],
+  ['with storage and encryption', encrypted(simulated)],
+])('%s', (_, open) => {
+  it.each(Object.entries(SCENARIOS))('%s', (_title, work) => play(open(1, false), work))
+
+  it.each([
+    ['both are suspended', ['left', 'right']],
+    ['the newer one has completed', ['left', 'bye']],
+    ['the older one has completed', ['bye', 'right']],
+    ['both are queued', ['queued', 'queued too']],
+    ['the older one is queued', ['queued', 'bye']],
+  ])('a merge keeps both runs of one id if %s', (_title, texts) =>
+    play(open(1, true), async (o, world) => {
+      o.isDown = false
+      for (const [index, text] of texts.entries()) {
+        const worker = await o.defineChat(index)
+        if (text.startsWith('queued')) await worker.stop()
+        await o.send('say', text, index)
+        await pause(world.env, 1_000)
+      }
+      await world.meet()
+      await o.until(() => [0, 1].some((at) => !o.node(at).queues?.get(`workflow.${o.name}`)))
+      await pause(world.env, 5_000)
+      await o.defineChat()
+      await o.run(await o.untilIn('failed')).retry()
+      await pause(world.env, 5_000)
+      await o.untilIn('suspended', texts.includes('bye') ? 1 : 2)
+      expect(o.done.toSorted()).toEqual(texts.map((text) => `c ${text}`).sort())
+    }),
+  )
+})
+
+it('erases a kept run by its first id after its successor has been pruned', () =>
+  play(volatile(1, false), async (o) => {
+    await o.run(await o.replace('bye')).retry()
+    await o.node().declareQueue(`workflow.${o.name}`, { keepJobsSeconds: 1 })
+    await o.until(async () => (await o.runs()).length === 1)
+    for (const dryRun of [true, false])
+      expect(await o.node().erase({ workflow: o.name, id: 'c' }, { dryRun })).toMatchObject({
+        runs: 1,
+      })
+    expect(await o.runs()).toEqual([])
+  }))
+
+it('fails an event from before the erasure of its run, and lets the next one pass', () =>
+  play(volatile(1, false), async (o, world) => {
+    await o.replace('second')
+    const freezing = freeze(o.node(0), 'queue_job_signal')
+    const old = o.send('say', 'old').catch(String)
+    const thaw = await freezing
+    await pause(world.env, 10)
+    await o.node().erase({ workflow: o.name, id: 'c' })
+    await thaw()
+    await o.send('say', 'bye')
+    await o.untilIn('completed')
+    expect(await old).toContain('was erased after this event was sent')
+    expect(o.done).toEqual(['c second', 'c bye'])
+  }))
+
+it.each([
+  ['0.7', 'none', 1, ["misses event 'paid'", 'can no longer be retried']],
+  ['0.8', 'signalled', 2, ['is kept as']],
+] as const)('follows the defaults %s, and warns', async (defaults, effect, count, texts) => {
+  const { fabric, node, warnings } = await setUp({ defaults })
+  const triggers = { on: { event: 'say', key: 'id' }, receives: ['say', 'paid'] }
+  node.workflow('w', () => fail('broken'), { ...triggers, onError() {} })
+  const id = 'c'.repeat(128)
+  async function send(name: string) {
+    const sent = await fabric.settle(node.events.send(name, { id }))
+    await fabric.advance(5_000)
+    return fabric.settle(sent.effects())
+  }
+  await send('say')
+  expect(await send('paid')).toMatchObject([{ effect }])
+  expect(await fabric.settle(node.workflows.get('w', id).signal('paid', null))).toBe(false)
+  await send('say')
+  for (const text of texts) expect(warnings().join()).toContain(text)
+  expect(await fabric.settle(node.erase({ workflow: 'w', id }))).toMatchObject({ runs: count })
+})
