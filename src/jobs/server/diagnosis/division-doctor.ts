@@ -45,7 +45,14 @@ const returnedQueue = record({ name: text, waiting: number, deleted_at: time })
  */
 const heldQueue = record({ name: text, owner: text, waiting: number, seconds: number })
 /** A queue that has lost its name to the queue of the node `owner`, and waits for an operator. */
-const setAsideQueue = record({ name: text, owner: text, waiting: number, has_open_jobs: flag })
+const setAsideQueue = record({
+  name: text,
+  owner: text,
+  waiting: number,
+  has_open_jobs: flag,
+  /** Set if the node's disk is a stale clone of the owner's. */
+  is_clone: optional(flag),
+})
 
 export const divisionFacts = {
   set_aside_queues: optional(listOf(setAsideQueue)),
@@ -82,6 +89,10 @@ const about = {
   place: ({ cluster }: At<object>) => cluster,
   severity: 'warning',
 } as const
+
+export function adviceForClone(name: string, node: string): string {
+  return `Delete the copy with ${commands.queueDiscard(name, node)}. If the clone has accepted work of its own, run ${commands.queueMerge(name, node)} instead, which can repeat the messages of the snapshot`
+}
 
 export const divisionRules = [
   rule({
@@ -156,13 +167,16 @@ export const divisionRules = [
     find: (exam: Examination<DivisionFacts>) =>
       reported(exam, ({ set_aside_queues: queues }) => queues),
     subjects: ({ cluster, name, node }) => [subjects.queue(cluster, name), subjects.node(node)],
-    summary: ({ name, node, owner }) =>
-      `Node ${node} has set aside its copy of queue '${name}', because ${owner} owns that name. The copy takes and delivers nothing.`,
+    summary: ({ is_clone, name, node, owner }) =>
+      `Node ${node} has set aside its copy of queue '${name}', because ${is_clone ? `its disk is a stale clone of the disk of ${owner}` : `${owner} owns that name`}. The copy takes and delivers nothing.`,
     evidence: ({ has_open_jobs, node, waiting }) => [
       `${node}: ${waiting} messages wait in the copy, and it has ${has_open_jobs ? '' : 'no '}unfinished jobs`,
     ],
-    remedy: ({ name, node }) =>
-      `Merge the copy into the queue. If you have already sent its work again, delete it with ${commands.queueDiscard(name, node)}. If the owner is lost for good, run ${commands.queueForce(name, node)}.`,
-    command: ({ name, node }) => commands.queueMerge(name, node),
+    remedy: ({ is_clone, name, node }) =>
+      is_clone
+        ? `${adviceForClone(name, node)}.`
+        : `Merge the copy into the queue. If you have already sent its work again, delete it with ${commands.queueDiscard(name, node)}. If the owner is lost for good, run ${commands.queueForce(name, node)}.`,
+    command: ({ is_clone, name, node }) =>
+      is_clone ? commands.queueInfo(name, node) : commands.queueMerge(name, node),
   }),
 ]

@@ -22,6 +22,8 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
         | SetAsideRequest
         | MovingQuestion
         | { readonly kind: 'absent' }
+        | { readonly kind: 'storage_history' }
+      if (request.kind === 'storage_history') return claims?.history.uses ?? 'no_queue'
       if (request.kind === 'absent')
         return { ...access.joined?.absent.report(), storage_id: claims?.storageId }
       const merging = access.joined?.merging

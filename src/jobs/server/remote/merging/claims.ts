@@ -11,6 +11,7 @@ import {
   identityOf,
   type OwnershipMetadata,
 } from './ownership.ts'
+import { StorageHistory } from './storage-history.ts'
 
 /** A claim in its stored form. */
 interface OwnClaim {
@@ -34,6 +35,8 @@ interface OwnClaim {
   readonly deletedMs?: number
   /** Set while the queue is set aside or being imported: the node that took its name. */
   readonly owner?: string | undefined
+  /** Set while the queue has an `owner`, if it comes from a clone of that node's disk. */
+  readonly isClone?: true | undefined
 }
 
 /** The storage namespace for claims, keyed by queue name. */
@@ -48,6 +51,7 @@ const NEW_MS = 60_000
 export class MergeClaims {
   /** The flag `mergesQueuesOnRequest` of this node. */
   readonly mergesOnRequest: boolean
+  readonly history = new StorageHistory()
   /** When this process has made each claim, in monotonic milliseconds. */
   readonly #claimedMs = new Map<string, number>()
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
@@ -81,6 +85,7 @@ export class MergeClaims {
     this.#hadSiblings = (await keys.get(...HAD_SIBLINGS, clock.wall() * 1000)) !== undefined
     // A node whose disk is full still starts. It is then recognised by its claims alone.
     this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
+    await this.history.open(keys, clock)
   }
 
   async #storageIdIn(keys: NodeStorage['keys']): Promise<string> {
@@ -155,9 +160,16 @@ export class MergeClaims {
 
   setOwner(queue: string, owner: string | undefined): void {
     const claim = this.#claims.get(queue)
+    const isClone = owner === undefined ? undefined : claim?.isClone
     // If this write fails, the node decides again after its next start.
     if (claim !== undefined && claim.owner !== owner)
-      this.#set(queue, { ...claim, owner }).catch(() => {})
+      this.#set(queue, { ...claim, owner, isClone }).catch(() => {})
+  }
+
+  /** Gives a cloned queue a claim of its own. From then on, it is an ordinary second queue. */
+  noteCloned(queue: string, owner: string): void {
+    // If this write fails, the node compares the disks again after its next start.
+    this.#set(queue, { id: this.#env.random.ulid(), owner, isClone: true }).catch(() => {})
   }
 
   /** @param node The node that has set the copy aside, or undefined if it no longer counts. */
@@ -225,6 +237,7 @@ export class MergeClaims {
   announced(queue: string): OwnershipMetadata {
     const claim = this.#claims.get(queue)
     const target = claim?.to ?? this.ownerOf(queue)
+    const use = this.mergesOnRequest ? this.history.uses.at(-1) : undefined
     return {
       ...(claim && { claim: claim.id }),
       ...(this.mergesOnRequest && { merges: 'on_request' as const }),
@@ -234,6 +247,7 @@ export class MergeClaims {
         claim?.forcedMs !== undefined && { forced_ms: String(claim.forcedMs) }),
       ...(this.#storage() && { stored: 'yes' as const }),
       ...(this.#storageId !== undefined && { storage_id: this.#storageId }),
+      ...(use && { opened_ms: String(use.openedMs) }),
     }
   }
 

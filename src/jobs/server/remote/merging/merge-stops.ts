@@ -48,7 +48,7 @@ export class MergeStops {
    * queues. Never rejects.
    * @param review Finds those other queues, and calls {@link expect} for each.
    */
-  async restarted(stored: readonly Queue[], review: () => void): Promise<void> {
+  async restarted(stored: readonly Queue[], review: () => Promise<void>): Promise<void> {
     const { claims, env, fabric } = this.#deps
     const held = stored.filter(
       ({ moves }) => moves?.hasOpenJob() || (claims.mergesOnRequest && !moves?.isEmpty),
@@ -64,7 +64,8 @@ export class MergeStops {
     claims.noteSiblings(fabric.siblings().length > 0)
     await fabric.synced()
     if (this.#isClosed) return
-    review()
+    await review()
+    if (this.#isClosed) return
     this.awaitsCluster = false
     for (const queue of held) this.release(queue, UNKNOWN_SOURCE)
   }

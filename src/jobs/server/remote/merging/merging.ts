@@ -15,6 +15,7 @@ import { LIMITS_QUEUE } from '../../../wire/index.ts'
 import type { DividedQueue, HeldQueue } from '../../diagnosis/division-doctor.ts'
 import type { Queue } from '../../front/queue.ts'
 import type { UnavailableQueues } from '../unavailable-queues.ts'
+import { ClonedStorage } from './cloned-storage.ts'
 import { MergeReceiver } from './merge-receiver.ts'
 import { FORWARDED_MS, MergeSources, type MovingQuestion } from './merge-sources.ts'
 import { MergeStops } from './merge-stops.ts'
@@ -49,6 +50,7 @@ export class QueueMerging {
   readonly #deps: MergingDeps
   readonly #clusterId: string
   readonly #copies: QueueCopies
+  readonly #clones: ClonedStorage
   readonly #sources: MergeSources
   readonly #absent: Pick<UnavailableQueues, 'isDeleted' | 'of'>
   readonly #stops: MergeStops
@@ -72,6 +74,12 @@ export class QueueMerging {
     this.#clusterId = clusterId
     this.#absent = absent
     this.#copies = new QueueCopies(deps, clusterId, absent)
+    this.#clones = new ClonedStorage({
+      ...deps,
+      copies: this.#copies,
+      stopping: this.#stopping.signal,
+      setAside: (queue, owner) => this.#setAside(queue, owner),
+    })
     this.#sources = new MergeSources(deps, this.#copies, absent)
     this.aside = new SetAsideQueues(deps)
     this.asideJobs = new SetAsideJobs(deps)
@@ -96,7 +104,10 @@ export class QueueMerging {
     const claimed = deps.queues.open
       .list()
       .filter(({ name }) => deps.claims.idOf(name) !== undefined)
-    void this.#stops.restarted(claimed, () => this.reviewAll())
+    void this.#stops.restarted(claimed, () => {
+      this.reviewAll()
+      return this.#clones.settled()
+    })
     this.#noteSiblings()
   }
 
@@ -141,6 +152,13 @@ export class QueueMerging {
     running?.followTarget(this.#copies.reached(name))
     if (running !== undefined || queue === undefined || claims.idOf(name) === undefined)
       return running
+    return this.#clones.review(name) ? undefined : this.#yieldToOwner(queue)
+  }
+
+  /** Moves a queue or sets it aside, unless it is the cluster's queue. */
+  #yieldToOwner(queue: Queue): QueueTransfer | undefined {
+    const { claims } = this.#deps
+    const { name } = queue
     const own = this.#copies.ownEntry(name)
     const others = this.#copies.candidates(name, { withAbsent: !claims.of(name)?.isForced })
     const successor = others.find(
@@ -172,12 +190,13 @@ export class QueueMerging {
     this.aside.add(queue, owner)
   }
 
-  /** See set-aside-jobs.ts. The jobs of a queue that an operator has replaced stay unknown. */
+  /** See set-aside-jobs.ts. The jobs of a replaced or cloned queue stay unknown. */
   #remindOwner(name: string): void {
     const { ask, claims, fabric } = this.#deps
     const owner = this.#copies.reachableOwner(name)
     if (owner === undefined) return
-    const kind = isReplacedBy(this.#copies.ownEntry(name), owner) ? 'replaced_copy' : 'set_aside'
+    const isStale = claims.of(name)?.isClone ?? isReplacedBy(this.#copies.ownEntry(name), owner)
+    const kind = isStale ? 'replaced_copy' : 'set_aside'
     const source = claims.idOf(name)
     void ask(owner.node_id, { kind, name, source, node: fabric.nodeId })
   }
@@ -313,6 +332,7 @@ export class QueueMerging {
     this.#stops.close()
     this.#sources.close()
     this.#stopping.abort()
+    this.#deps.claims.history.close(this.#deps.env.clock)
   }
 
   #changed({ delta, isNoticeable }: CatalogChange): void {

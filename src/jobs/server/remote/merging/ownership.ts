@@ -34,6 +34,8 @@ export interface OwnershipMetadata {
   readonly stored?: 'yes'
   /** Identifies the storage of its node, which stays the same when the node's address changes. */
   readonly storage_id?: string
+  /** When a node that merges on request has opened its storage, in Unix milliseconds. */
+  readonly opened_ms?: string
   /** The node to which the queue's messages are being moved. */
   readonly moves_to?: string
   /**
@@ -127,7 +129,9 @@ export function compareClaims(a: Announced, b: Announced): number {
   if (stored !== 0) return stored
   const [ofA = '', ofB = ''] = [claimOf(a), claimOf(b)]
   if (ofA !== ofB) return ofA < ofB ? -1 : 1
-  return a.node_id < b.node_id ? -1 : Number(a.node_id > b.node_id)
+  // One disk is a clone. Until cloned-storage.ts has decided, calls stay with the earlier node.
+  const opened = Number(a.metadata.opened_ms) - Number(b.metadata.opened_ms)
+  return opened || (a.node_id < b.node_id ? -1 : Number(a.node_id > b.node_id))
 }
 
 /**

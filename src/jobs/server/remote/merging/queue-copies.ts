@@ -45,7 +45,8 @@ export class QueueCopies {
   /** Returns the queues of other nodes that could be the cluster's queue. */
   candidates(name: string, { withAbsent }: { readonly withAbsent: boolean }): QueueEntry[] {
     const absent = withAbsent ? this.#absent.of(name).map(({ entry }) => entry) : []
-    // An entry with this queue's own claim is from an earlier address of this node.
+    // An entry with this queue's own claim is from an earlier address of this node, or from a
+    // clone of its disk (see cloned-storage.ts).
     return [...this.reached(name), ...absent.filter(isStored)].filter(
       (entry) =>
         targetOf(entry) === undefined &&

@@ -9,7 +9,7 @@
 
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { commands } from '../../../../core/telemetry/index.ts'
-import type { SetAsideQueue } from '../../diagnosis/division-doctor.ts'
+import { adviceForClone, type SetAsideQueue } from '../../diagnosis/division-doctor.ts'
 import type { Queue } from '../../front/queue.ts'
 import type { QueueSources } from '../../registry/queue-definitions.ts'
 import type { QueueTransferDeps } from './queue-transfer.ts'
@@ -53,12 +53,15 @@ export class SetAsideQueues {
       owner: this.#deps.claims.ownerOf(name) ?? '',
       waiting: queue.statistics().current_queue_size,
       has_open_jobs: queue.moves?.hasOpenJob() === true,
+      ...(this.#deps.claims.of(name)?.isClone && { is_clone: true }),
     }))
   }
 
   /** Returns the advice with the commands that end the wait. */
   adviceFor(name: string): string {
     const { nodeId } = this.#deps.fabric
+    if (this.#deps.claims.of(name)?.isClone)
+      return `It comes from a stale clone of the owner's disk. ${adviceForClone(name, nodeId)}`
     return `Keep its contents with ${commands.queueMerge(name, nodeId)}, or delete them with ${commands.queueDiscard(name, nodeId)}. If the owner is lost for good, let it serve again with ${commands.queueForce(name, nodeId)}`
   }
 
