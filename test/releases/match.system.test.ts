@@ -19,13 +19,13 @@ it('a rollback keeps the triggers and a stored match, and cancels no wrong run',
     { order: 8, user: 7 },
   ])
     await (await first.events.send('placed', data)).effects()
-  await first.queues.pause('mpreg.events')
+  await first.queues?.pause('mpreg.events')
   await first.events.send('left', { user: 7 })
   await first.events.send('placed', { order: 9, user: 7 })
   await first.stop()
 
   const old = await startNode(release, storage)
-  await old.queues.resume('mpreg.events')
+  await old.queues?.resume('mpreg.events')
   const effectsOf = async (name: string) =>
     (await old.events.send(name, { order: 10, user: 7 })).effects()
   expect(await effectsOf('placed')).toMatchObject([{ effect: 'started' }])

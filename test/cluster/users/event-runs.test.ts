@@ -1,6 +1,6 @@
 /** What users and their hook learn about the runs that events have started. */
 import { expect, it } from 'vitest'
-import type { AttachOptions } from '../../../src/index.ts'
+import type { AttachOptions, ServerMethods } from '../../../src/index.ts'
 import { listRuns, startSite } from './users-world.ts'
 
 async function withCarts(defaults: '0.7' | '0.8', canFollow: AttachOptions['canFollow']) {
@@ -9,9 +9,10 @@ async function withCarts(defaults: '0.7' | '0.8', canFollow: AttachOptions['canF
     on: { event: 'added', key: 'cart' },
     cancelOn: { event: 'left', match: 'user' },
   })
+  const { events } = node as typeof node & ServerMethods
   for (const id of ['acme', 'other']) {
     const data = { cart: `cart:${id}`, user: 1 }
-    await (await node.events.send('added', data, { id, tags: { tenant: id } })).effects()
+    await (await events.send('added', data, { id, tags: { tenant: id } })).effects()
   }
   return logIn({ id: 'acme', list: ['workflow.cart'] })
 }

@@ -1,7 +1,13 @@
 /** Sends random events to a workflow with `match`, and compares its runs with a model. */
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
-import type { EventRunContext, Node } from '../../../src/index.ts'
+import type { EventRunContext } from '../../../src/index.ts'
+import type { startNode } from '../../releases/nodes.ts'
+
+export type EventNode = Pick<
+  Awaited<ReturnType<typeof startNode>>,
+  'events' | 'workflow' | 'workflows'
+>
 
 interface Data {
   readonly n: number
@@ -64,12 +70,12 @@ async function collect(run: EventRunContext, input: unknown): Promise<number[]> 
 
 /** @param pause If given, the starting events are batched, and this lets their time pass. */
 export async function checkMatches(
-  nodes: readonly Node[],
+  nodes: readonly EventNode[],
   seed: number,
   pause?: (ms: number) => Promise<void>,
 ): Promise<void> {
   const random = createSeededRandom(seed, () => 0)
-  const any = (): Node => random.pick(nodes) as Node
+  const any = (): EventNode => random.pick(nodes) as EventNode
   for (const node of nodes)
     await node.workflow('order', collect, {
       on: pause ? { ...ON, batch: BATCH } : ON,

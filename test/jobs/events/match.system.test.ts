@@ -3,8 +3,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { OPERATOR, SECRET, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { inPostgres, STORAGES } from '../../releases/nodes.ts'
-import { checkMatches } from './match-streams.ts'
+import { mpreg as command } from '../../support/run-mpreg.ts'
+import { checkMatches, type EventNode } from './match-streams.ts'
 import { connectionTo } from './worlds.ts'
 
 const QUIET = {
@@ -17,7 +19,7 @@ const encryption = { current: 'k1', keys: { k1: Buffer.alloc(32, 7) } }
 
 it.each(STORAGES)('encrypted runs get their events in order in %s', async (_, create) => {
   const storage = await create()
-  const nodes: mpreg.Node[] = []
+  const nodes: EventNode[] = []
   while (nodes.length < (storage.databaseUrl ? 2 : 1)) {
     const node = await mpreg.createNode({ ...QUIET, ...storage, defaults: '0.8' }, { encryption })
     onTestFinished(() => node.stop())
@@ -50,4 +52,22 @@ it.runIf(isPostgresNeeded)('a match in a transaction counts from its send', asyn
     '2 cancelled',
     '3 suspended',
   ])
+})
+
+it('shows operators the keys and tags of events and runs, but no matched value', async () => {
+  const { node, stop, url } = await startManaged('ada')
+  onTestFinished(stop)
+  node.workflow('order', (run) => run.waitFor('end'), {
+    on: { event: 'placed', key: 'order' },
+    cancelOn: { event: 'left', match: 'user' },
+  })
+  const data = { order: 'o-17', user: SECRET }
+  for (const name of ['placed', 'left'])
+    await (await node.events.send(name, data, { id: 'e', tags: { shop: 'acme' } })).effects()
+  const env = { MPREG_MONITORING_URL: url, MPREG_MONITORING_TOKEN: OPERATOR }
+  for (const line of ['event list placed', 'event list left', 'job list workflow.order']) {
+    const { stdout } = await command(line.split(' '), env)
+    for (const text of ['o-17', 'shop=acme', 'placed~e']) expect(stdout).toContain(text)
+    expect(stdout).not.toContain(SECRET)
+  }
 })

@@ -79,7 +79,7 @@ it('reaches the other keys while one of them cannot start its run, and that one 
     queue: { maxSizePerKey: 1 },
   })
   await send(['placed', { order: 1, user: 1, shop: 'a' }])
-  await fabric.settle(node.queues.pause('workflow.order'))
+  await fabric.settle(node.call('queue_pause', 'workflow.order'))
   await send(['placed', { order: 2, user: 2, shop: 'full' }])
   await send(
     ['placed', { order: 3, user: 1, shop: 'full' }],
@@ -87,7 +87,7 @@ it('reaches the other keys while one of them cannot start its run, and that one 
     ['placed', { order: 4, user: 1, shop: 'b' }],
   )
   expect(await states()).toEqual(['1 waiting', '2 waiting', '4 waiting'])
-  await fabric.settle(node.queues.resume('workflow.order'))
+  await fabric.settle(node.call('queue_resume', 'workflow.order'))
   await fabric.advance(30_000)
   expect(await states()).toEqual(['1 cancelled', '2 suspended', '3 cancelled', '4 suspended'])
 })
@@ -149,4 +149,22 @@ it("does not match the next run of a key with its predecessor's value", async ()
   expect(await states()).toEqual(['1 suspended'])
   await send(['left', { user: 2 }])
   expect(await states()).toEqual(['1 cancelled'])
+})
+
+it('is kept for the retry of a run that has failed', async () => {
+  const { fabric, node, send, states } = await shop()
+  let isDown = true
+  const save = () => (isDown ? Promise.reject(new Error('down')) : undefined)
+  node.workflow(
+    'order',
+    (run) => run.step('save', save, { retries: 0 }).then(() => run.waitFor('moved')),
+    { on, cancelOn, receives, onError() {} },
+  )
+  for (const n of [1, 2, 3]) await send(['placed', { order: n, user: n }])
+  await send(['left', { user: 1 }], ['moved', { user: 2 }])
+  isDown = false
+  for (const { id } of (await fabric.settle(node.workflows.list())).runs)
+    await fabric.settle(node.workflows.get('order', id).retry())
+  await fabric.advance(5_000)
+  expect(await states()).toEqual(['1 cancelled', '2 completed', '3 suspended'])
 })

@@ -99,3 +99,16 @@ it.each(['0.7', '0.8'] as const)(
     expect(about('as it was sent', lines)).toHaveLength(isParsed ? 0 : 2)
   },
 )
+
+it('outlasts an outage of minutes with the retries that the guide for Inngest gives', async () => {
+  const { fabric, node, start } = await setUp({ defaults: '0.8' })
+  const endMs = fabric.nowMs + 224_000
+  const save = () => (fabric.nowMs < endMs ? Promise.reject(new Error('down')) : 'saved')
+  node.workflow('w', (run) => run.step('save', save), {
+    steps: { retries: 4, retryDelayMs: (attempt) => 15_000 * 2 ** (attempt - 1) },
+    onError() {},
+  })
+  const run = await start('w')
+  await fabric.advance(240_000)
+  expect(await fabric.settle(run.result())).toBe('saved')
+})
