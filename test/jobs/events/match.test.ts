@@ -168,3 +168,19 @@ it('is kept for the retry of a run that has failed', async () => {
   await fabric.advance(5_000)
   expect(await states()).toEqual(['1 cancelled', '2 completed', '3 suspended'])
 })
+
+it('reaches a failed run whose id has gone to a run with another value', async () => {
+  const { fabric, node, send } = await shop()
+  node.workflow(
+    'order',
+    (run, { user }: { user: number }) =>
+      user === 1 ? Promise.reject(new Error('down')) : wait(run),
+    { on, receives: ['placed', receives], onError() {} },
+  )
+  for (const user of [1, 2]) await send(['placed', { order: 1, user }])
+  const sent = await send(['moved', { user: 1 }], ['moved', { user: 2 }])
+  expect(await fabric.settle(Promise.all(sent.map((one) => one.effects())))).toMatchObject([
+    [{ effect: 'signalled', runId: expect.stringContaining('kept') }],
+    [{ effect: 'signalled', runId: '1' }],
+  ])
+})

@@ -29,6 +29,7 @@ import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
 import type { FailedRuns } from './failed-runs.ts'
+import { valuesIn } from './match-tags.ts'
 
 /** An event on its way to one workflow. */
 export interface DeliveredEvent extends Delivery {
@@ -111,13 +112,15 @@ export class TriggeredRuns {
     return this.#failed.recipients(event, runs)
   }
 
-  async #unfinished({ workflow }: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
+  /** For a match, a run with another value must not hide a kept run that has the right one. */
+  async #unfinished({ seeks, workflow }: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
     const runs: ListedJob[] = []
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const query: ListQuery = { ...filter, cursor, limit: RUNS_PER_KEY_MAX }
       const kwargs = { queue_name: workflowQueue(workflow), query }
       const page = (await this.#service.call('queue_job_list', kwargs, CALL)) as JobPage
-      runs.push(...page.jobs.filter(({ state }) => isOpenJob(state) || isFailure(state)))
+      const jobs = page.jobs.filter(({ tags }) => !seeks || valuesIn(tags).includes(seeks))
+      runs.push(...jobs.filter(({ state }) => isOpenJob(state) || isFailure(state)))
       if (runs.filter(({ state }) => isOpenJob(state)).length > RUNS_PER_KEY_MAX)
         throw new UndeliverableEventError(
           `workflow '${workflow}' has more than ${RUNS_PER_KEY_MAX} open runs of this key; cancel some, and then retry this job, or choose a narrower key`,
