@@ -179,6 +179,13 @@ export const DEFAULT_FLAGS = {
     on: 'A debounce that is due first ends those with older events, so the last run has the latest event.',
     off: 'Each ends at its own time. A process warns if it starts their runs in the wrong order.',
   },
+  defersBulkEvents: {
+    since: '0.8',
+    subject:
+      'A call of [`events.sendMany`](events.md#storage-and-failures) with 100 events or more',
+    on: 'Other events go first, where its triggers have no key, debounce or batch.',
+    off: 'Later events wait until its events have been handled.',
+  },
   shedsRefusedEvents: {
     since: '0.8',
     subject:

@@ -65,6 +65,20 @@ function burstPromises(create: () => Promise<mpreg.SettingsInput>, store: Follow
     expect(await inputs()).toEqual([0, 600, 1_200].map((at) => range(at, at + 600)))
   })
 
+  it('lets a single event overtake an import, but not the earlier events of its key', async () => {
+    const settings = { ...(await create()), defaults: '0.8' } as const
+    const { node, send } = await deploy(mpreg, settings, ['a', { event: 'b', key: 'key' }])
+    await node.call('queue_pause', 'mpreg.events')
+    await send(range(0, 100))
+    await send([100])
+    await send(range(0, 100), undefined, 'b')
+    await send([100], undefined, 'b')
+    const next = (await node.call('queue_peek', 'mpreg.events', 3)) as { message_id: string }[]
+    expect(next.map(({ message_id }) => message_id)).toEqual(['a~100', 'b~0', 'b~1'])
+    await node.call('queue_resume', 'mpreg.events')
+    await node.job('mpreg.events', 'a~99').result()
+  })
+
   it('writes nothing for another attempt, or if an event was cancelled meanwhile', async () => {
     const { collect, inputs, node } = await deploy(mpreg, await create(), batchOf(4))
     const answers: boolean[] = []

@@ -6,13 +6,14 @@
 import { copiedText, type Env, type LogScope } from '../../../core/base/index.ts'
 import { type QueueRefusal, queueRefusal, RawJson } from '../../../core/wire/index.ts'
 import type { Keyring } from '../../encryption/index.ts'
-import type {
-  ConcreteQueueOptions,
-  QueueConfig,
-  QueueMessage,
-  QueueMessageGuarantee,
-  QueueSendOptions,
-  QueueSendResult,
+import {
+  type ConcreteQueueOptions,
+  EVENTS_QUEUE,
+  type QueueConfig,
+  type QueueMessage,
+  type QueueMessageGuarantee,
+  type QueueSendOptions,
+  type QueueSendResult,
 } from '../../wire/index.ts'
 import { Arrivals } from './arrivals.ts'
 import { defaultOptions, deliveriesMax, sendOptions } from './config.ts'
@@ -142,7 +143,9 @@ export class QueueState {
 
   /** Returns the rank of a message. Higher ranks are delivered first. */
   rankOf({ options }: QueueMessage): number {
-    return this.config.queue_type === 'priority' ? options.priority : 0
+    // The queue of events has priorities whatever its type, which release 0.7.0 may have chosen.
+    const hasPriorities = this.config.queue_type === 'priority' || this.name === EVENTS_QUEUE
+    return hasPriorities ? options.priority : 0
   }
 
   /** Returns the number of deliveries after which a message becomes a dead letter. */

@@ -30,6 +30,7 @@ import {
   tagsProblem,
   WORKFLOWS_PER_EVENT_MAX,
 } from '../../wire/index.ts'
+import { behindSingleEvents } from '../events/bulk-sends.ts'
 import { idOfEvent, jobsOfEvent } from '../events/event-jobs.ts'
 import { checkRequiredEncryption } from '../events/required-encryption.ts'
 import {
@@ -78,7 +79,8 @@ export function eventOperation(
     { prepares }: { readonly prepares: boolean },
   ): Promise<EventsAnswer> {
     const triggers = await table.read()
-    const planned = plan({ access, env }, triggers, events, call)
+    const inOrder = plan({ access, env }, triggers, events, call)
+    const planned = access.flags.defersBulkEvents ? behindSingleEvents(inOrder) : inOrder
     const { shared } = queue
     const answer = (areNew: readonly boolean[]) =>
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
