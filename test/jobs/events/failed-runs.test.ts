@@ -64,6 +64,21 @@ it('erases a kept run by its first id after its successor has been pruned', () =
     expect(await o.runs()).toEqual([])
   }))
 
+it('gives an event to the kept run that it matches, although another run has the id', () =>
+  play(volatile(1, false), async (o) => {
+    const say = o.event('say')
+    const receives = [say, { event: o.event('paid'), match: 'text' }]
+    await o.define({ on: { event: say, key: 'key' }, receives }, () => fail('broken'))
+    await o.send('say', 'ada')
+    await o.untilIn('failed')
+    await o.send('say', 'bob')
+    await o.untilIn('failed', 2)
+    expect(await o.send('paid', 'ada')).toMatchObject([
+      { runId: expect.stringContaining('~kept-') },
+    ])
+    expect(await o.send('paid', 'bob')).toMatchObject([{ runId: 'c' }])
+  }))
+
 it('fails an event from before the erasure of its run, and lets the next one pass', () =>
   play(volatile(1, false), async (o, world) => {
     await o.replace('second')
