@@ -30,11 +30,15 @@ export class DisplacedRuns {
     return isUnfinished && this.#state.config.keep_failed_runs === true
   }
 
+  /** Returns whether a merge that was interrupted has already kept this run of the other queue. */
+  hasKept(source: string, id: string): boolean {
+    return (this.#state.jobs.getNow(keptIdOf(id, source))?.state ?? ARRIVING) !== ARRIVING
+  }
+
   /** Takes a piece of a losing run of the queue with the claim `source`. */
   gather(source: string, { parts, row }: KeptCopy, { isLast }: { readonly isLast: boolean }): void {
     const { jobs, journal } = this.#state
     const run = this.#runFor(row.id, source)
-    if ((jobs.getNow(run.id)?.state ?? ARRIVING) !== ARRIVING) return
     const copy = this.#copyOf(run, { parts, row })
     jobs.set({ ...copy.row, state: ARRIVING }, copy.parts)
     if (!isLast) return
@@ -48,7 +52,7 @@ export class DisplacedRuns {
     const { defaults, jobs } = this.#state
     const { message_id: id } = message
     const row = jobs.getNow(keptIdOf(id, source))
-    if (row === undefined) return
+    if (row?.state !== ARRIVING) return
     const parts = [{ name: JOB_PARTS.message, value: storedText(message, defaults) }]
     this.gather(source, { row: { ...row, id }, parts }, { isLast: true })
   }
