@@ -200,13 +200,13 @@ export class Matches {
       const plan = await this.#once(id, PARTS.plan, async () => {
         // Looking at the collectors can start a run, so it comes first.
         const collectors = (await deps.collectors.open(event)).map((one) => one.id)
+        const runs = await deps.runs.open(event)
         const tags = { ...valueTag('run', seeks), [EVENT_KEY_TAG]: laneOf(event) }
         const targets = new Set((await matchTargets(deps, workflow, tags)).map((one) => one.id))
         const isTarget = (one: string): boolean => targets.has(one)
-        const runs = await deps.runs.open(event, { among: targets })
         // Once this delivery has ended, the lists may have the runs of later events.
         await this.#demand(claim)
-        return { collectors: collectors.filter(isTarget), runs }
+        return { collectors: collectors.filter(isTarget), runs: runs.filter(isTarget) }
       })
       const effects = await reachAll(deps, { claim, event }, plan)
       return effects.length > 0 ? effects : [noEffect(workflow, NO_MATCHING_RUN)]

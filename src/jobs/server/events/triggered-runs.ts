@@ -65,12 +65,6 @@ export class WorkflowFullError extends MpregError {
   }
 }
 
-interface RunChoice {
-  /** If given, only the runs with these ids can get the event. */
-  readonly among?: ReadonlySet<string>
-  readonly withFailed?: boolean
-}
-
 interface CancelAnswer {
   readonly cancelled: boolean
   readonly state: JobState
@@ -105,21 +99,17 @@ export class TriggeredRuns {
    * Returns the runs that get an event. A trigger has started them for its key, or their id is or
    * was that key. They are open, or have failed and keep the event for their retry.
    */
-  async open(
-    event: DeliveredEvent,
-    { among, withFailed = true }: RunChoice = {},
-  ): Promise<string[]> {
+  async open(event: DeliveredEvent, { withFailed = true } = {}): Promise<string[]> {
     const { key, signals } = event
     const [named, tagged] = await Promise.all([
       this.#unfinished(event, { id: key }),
       this.#unfinished(event, { tags: { [EVENT_KEY_TAG]: laneOf(event) } }),
     ])
-    const isMeant = ({ job_id, state }: ListedJob): boolean =>
-      among?.has(job_id) !== false && (withFailed || isOpenJob(state))
-    const isTaken = signals && named.some((run) => isMeant(run) && this.#failed.takes(event, run))
+    const isTaken = signals && named.some((run) => this.#failed.takes(event, run))
     const needsKept = !isTaken && this.#failed.areKept(event)
     const kept = needsKept ? await this.#unfinished(event, { kept_from: key }) : []
-    return this.#failed.recipients(event, [...named, ...kept, ...tagged].filter(isMeant))
+    const runs = [...named, ...kept, ...tagged].filter((run) => withFailed || isOpenJob(run.state))
+    return this.#failed.recipients(event, runs)
   }
 
   /** For a match, a run with another value must not hide a kept run that has the right one. */
