@@ -112,3 +112,16 @@ it('outlasts an outage of minutes with the retries that the guide for Inngest gi
   await fabric.advance(240_000)
   expect(await fabric.settle(run.result())).toBe('saved')
 })
+
+it('reports a wait in a workflow without triggers, if another node sends the event', async () => {
+  const { fabric, node, start, warnings } = await setUp({}, 2)
+  node.workflow('cart', (run) => run.waitFor('paid'))
+  await fabric.settle(node.workflow('other', () => {}, { on }).ready)
+  await start('cart')
+  for (const name of ['seen', 'paid', 'paid']) {
+    await fabric.advance(31_000)
+    await fabric.settle(fabric.node(1).events.send(name, null))
+  }
+  await fabric.advance(1_000)
+  expect(about('receives', warnings())).toEqual([expect.stringMatching(/'paid'.*'cart'/)])
+})

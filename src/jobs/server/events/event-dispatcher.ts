@@ -30,6 +30,7 @@ import { FailedRuns } from './failed-runs.ts'
 import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
+import { UnreceivedEvents } from './unreceived-events.ts'
 
 export interface EventDispatcherDeps {
   readonly env: Env
@@ -84,7 +85,8 @@ export class EventDispatcher {
     this.#running = new RunningDeliveries(deps.env)
     this.#retries = new EventRetries(deps.env, deps.access.flags)
     this.#order = new DebounceOrder(deps.env, deps.access.flags)
-    this.watch = new EventWatch(deps.env.clock, deps.keys)
+    const unreceived = new UnreceivedEvents(deps.env, deps.queues)
+    this.watch = new EventWatch(deps.env.clock, deps.keys, unreceived)
   }
 
   get isBusy(): boolean {

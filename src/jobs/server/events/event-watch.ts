@@ -4,6 +4,7 @@ import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import type { EventChain, EventOrigin } from '../../wire/index.ts'
 import type { EventFacts } from '../diagnosis/event-doctor.ts'
 import { type EventPayload, LACKS_KEY } from './event-jobs.ts'
+import type { UnreceivedEvents } from './unreceived-events.ts'
 
 interface Sighting {
   readonly event: string
@@ -27,14 +28,16 @@ const LISTED_MAX = 20
 export class EventWatch {
   readonly #clock: Clock
   readonly #keys: () => Promised<KeyValueStore>
+  readonly #unreceived: UnreceivedEvents
   readonly #renewedAt = new Map<string, number>()
   readonly #untaken = new Map<string, Sighting & { readonly keyless?: string }>()
   /** The chains that pass a workflow twice, by their first run. */
   readonly #circles = new Map<string, Sighting & { readonly workflows: string[] }>()
 
-  constructor(clock: Clock, keys: () => Promised<KeyValueStore>) {
+  constructor(clock: Clock, keys: () => Promised<KeyValueStore>, unreceived: UnreceivedEvents) {
     this.#clock = clock
     this.#keys = keys
+    this.#unreceived = unreceived
   }
 
   /** Call it with the first job of each event. Rejects with `StorageError`. */
@@ -46,6 +49,7 @@ export class EventWatch {
     const nowMs = Math.floor(now * 1000)
     const keyless = skipped.find(({ reason }) => reason?.startsWith(LACKS_KEY))?.workflow
     const isTaken = delivery !== undefined || others.length + skipped.length > 0
+    if (!isTaken) this.#unreceived.note(name).catch(() => {})
     if (chain !== undefined) this.#noteChain(name, chain)
     if (keyless !== undefined || (!isTaken && (await this.#keys().get(TAKEN, name, nowMs))))
       return keep(this.#untaken, name, {

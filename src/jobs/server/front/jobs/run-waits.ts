@@ -14,6 +14,7 @@ const LACKS = {
   queue: ["queue '", "', which does not exist"],
 } as const
 const LIMIT_PREFIX = 'limit '
+const SIGNAL_PREFIX = 'signal '
 /** The end of the year 9999. */
 export const LATEST_SECONDS = 253_402_300_799
 
@@ -69,6 +70,10 @@ export function isLimitWait(reason: string): boolean {
   return reason.startsWith(LIMIT_PREFIX)
 }
 
+export function isWaitForSignal(reason: string, name: string): boolean {
+  return reason.startsWith(SIGNAL_PREFIX) && reason.includes(`'${waitName(name)}'`)
+}
+
 function storable(name: string): string {
   return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
@@ -78,7 +83,7 @@ function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | und
   const quoted = (name: string) => `'${waitName(name)}'`
   switch (kind) {
     case 'signal':
-      return `signal ${[...new Set(names.map(quoted))].join(' or ')}`
+      return SIGNAL_PREFIX + [...new Set(names.map(quoted))].join(' or ')
     case 'request':
       return `request ${quoted(first)}`
     case 'job':
