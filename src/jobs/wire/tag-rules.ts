@@ -13,9 +13,9 @@ const UNSTORABLE = /[\p{Cc}\p{Cs}]/u
 export function tagsProblem(given: unknown): string | undefined {
   if (!isObject(given)) return "tags must be an object of strings, such as { customer: 'c-17' }"
   const all = Object.entries(given)
-  // A run has one further tag for each field that an event can match, and one for its key.
+  // A run has a further tag for each field that events match, one for its key, and two for times.
   const ofMatches = all.filter(([name]) => name.startsWith(MATCH_TAG_PREFIX)).length
-  const count = all.length - Math.min(ofMatches, MATCHED_FIELDS_MAX + 1)
+  const count = all.length - Math.min(ofMatches, MATCHED_FIELDS_MAX + 3)
   if (count > TAGS_MAX)
     return `there are ${count} tags, and the limit is ${TAGS_MAX}, including inherited ones; put the other values into the payload`
   for (const [name, value] of all) {

@@ -25,6 +25,7 @@ import { listJobs } from '../jobs/job-inspection.ts'
 import { type DebounceOrder, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
 import type { EventRetries } from './event-retries.ts'
+import { stampTag } from './match-tags.ts'
 import {
   firstTally,
   joinedTally,
@@ -200,6 +201,11 @@ export class Collectors {
     }
   }
 
+  /** Returns the tags that the run of a collector would get from its events so far. */
+  async tagsOf(id: string): Promise<Tags> {
+    return tagsOfRun((await this.#eventsOf(id)).filter(({ signals }) => !signals))
+  }
+
   async #eventsOf(id: string): Promise<DeliveredEvent[]> {
     const events: DeliveredEvent[] = []
     for await (const text of numberedParts(this.#queue.jobs, id, JOB_PARTS.signal)) {
@@ -219,7 +225,8 @@ export class Collectors {
     const givenMs = inputs[0]?.headers[SCHEDULED_HEADER]
     const headers = { ...last.headers, ...(givenMs && { [SCHEDULED_HEADER]: givenMs }) }
     const key = last.isKeyless ? undefined : last.key
-    const started = await this.#runs.start({ ...last, data, headers, key }, id)
+    const tags = tagsOfRun(inputs)
+    const started = await this.#runs.start({ ...last, data, headers, key, tags }, id)
     for (const event of events.filter(({ signals }) => signals)) {
       const effects = await this.#runs.signal(event, id)
       if (event.starts && effects.length === 0) await this.#runs.startOrSignal(event)
@@ -260,6 +267,11 @@ export class Collectors {
 
 export function collectedSignal(event: DeliveredEvent): NewJobSignal {
   return { key: signalIdOf(event), name: event.origin.name, value: encodeJson(event) }
+}
+
+function tagsOfRun(inputs: readonly DeliveredEvent[]): Tags {
+  const last = inputs.at(-1)
+  return { ...last?.tags, ...stampTag('first', inputs[0]), ...stampTag('last', last) }
 }
 
 /** A collector whose run can never start fails in its own delivery, and fails no other job. */

@@ -19,7 +19,7 @@ export interface DeliveryAttempt {
   readonly sentAt: number
 }
 
-interface Plan {
+export interface Plan {
   /** The runs and collectors that the event signals or cancels. */
   readonly runs: readonly string[]
   readonly collectors: readonly string[]

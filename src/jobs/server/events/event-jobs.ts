@@ -53,6 +53,8 @@ export interface Delivery extends Pick<WorkflowTrigger, 'cancels' | 'signals' | 
   readonly values?: readonly string[] | undefined
   /** A match has the value that it looks for. Only its copies have a key. */
   readonly seeks?: string | undefined
+  /** Set if a match has lost its place in the queue, so that only stamps say what came before. */
+  readonly isLate?: boolean | undefined
 }
 
 type AddressedEvent = Delivery & { readonly origin: EventOrigin; readonly tags: Tags }
@@ -72,6 +74,8 @@ export interface EventJob {
   readonly topic: string
   readonly payload: RawJson
   readonly options: QueueSendOptions
+  /** What the payload says, unless the event concerns no workflow. */
+  readonly delivery: Delivery | undefined
 }
 
 /** The topics of the messages in the queue of events. */
@@ -100,6 +104,7 @@ export function jobsOfEvent(
   const headers = { ...event.headers, [EVENT_HEADER]: JSON.stringify({ name, id, chain }) }
   const job = (jobId: string, payload: EventPayload, more?: Tags): EventJob => ({
     id: jobId,
+    delivery: payload.delivery,
     topic: TOPICS.event,
     payload: new RawJson(encodeJson(payload)),
     options: jobOptions({
@@ -138,7 +143,7 @@ export function matchJob(
     ...withTagsHeader(EVENTS_QUEUE, { headers, tags: { ...tags, [MATCH_TAGS.stamp]: stamp } }),
     order_key: key === undefined ? seeks : laneOf(delivery),
   })
-  return { id, topic: TOPICS.event, payload: new RawJson(encodeJson(payload)), options }
+  return { id, delivery, topic: TOPICS.event, payload: new RawJson(encodeJson(payload)), options }
 }
 
 /** Returns the id of an event's first job, which is also the id of the runs that it starts. */

@@ -5,6 +5,15 @@
 import { MATCH_TAG_PREFIX } from '../../../core/wire/index.ts'
 import type { Tags } from '../../wire/index.ts'
 
+/** The members of a `Delivery` that decide whether a match reaches a run. */
+interface StampedEvent {
+  readonly stamp?: string | undefined
+  readonly values?: readonly string[] | undefined
+  readonly seeks?: string | undefined
+  readonly signals?: boolean | undefined
+  readonly isLate?: boolean | undefined
+}
+
 export const MATCH_TAGS = {
   /** Starting events, collectors and runs have their key here. */
   key: `${MATCH_TAG_PREFIX}key`,
@@ -14,8 +23,11 @@ export const MATCH_TAGS = {
   value: `${MATCH_TAG_PREFIX}value`,
   lane: `${MATCH_TAG_PREFIX}lane`,
   order: `${MATCH_TAG_PREFIX}order`,
-  /** Both have the `stamp` of their event. */
+  /** A match and its copies have the `stamp` of their event. */
   stamp: `${MATCH_TAG_PREFIX}stamp`,
+  /** A run has the stamp of its starting event. A collected run has that of its first too. */
+  last: `${MATCH_TAG_PREFIX}last`,
+  first: `${MATCH_TAG_PREFIX}first`,
 } as const
 
 /**
@@ -35,6 +47,22 @@ export function matchTagsOf(
   const { key, values = [] } = delivery ?? {}
   if (key === undefined || values.length === 0) return {}
   return Object.assign({ [MATCH_TAGS.key]: key }, ...values.map((one) => valueTag(bearer, one)))
+}
+
+/** Returns the tag in which a run keeps the stamp of one of its starting events. */
+export function stampTag(which: 'first' | 'last', event: StampedEvent | undefined): Tags {
+  return event?.stamp && event.values?.length ? { [MATCH_TAGS[which]]: event.stamp } : {}
+}
+
+/**
+ * Returns whether an event is meant for a run of its key that has these tags. A late cancellation
+ * spares a batch that has any later event. A late signal reaches one that has any earlier event.
+ */
+export function isMeantFor(event: StampedEvent, tags: Tags = {}): boolean {
+  const { isLate, seeks, signals, stamp = '' } = event
+  if (seeks === undefined) return true
+  const began = (signals && tags[MATCH_TAGS.first]) || tags[MATCH_TAGS.last]
+  return valuesIn(tags).includes(seeks) && (!isLate || (began !== undefined && began < stamp))
 }
 
 /** Returns the values of a run or a collector. */

@@ -6,32 +6,45 @@
  * A copy stands behind the earlier events of its key, so it cannot overtake the start of its run.
  * It may stand behind later ones too. Each job of a lane therefore begins by applying the copies
  * of the matches that were stored before it.
+ *
+ * A match is *late* if later events have passed it, because it has failed. Its copies then wait for
+ * their own turns, and tell the earlier runs from the later ones by their stamps.
  */
 import { backoffMs, type Env, pause } from '../../../core/base/index.ts'
-import { parseJson, thrownClassOf } from '../../../core/wire/index.ts'
+import { parseJson } from '../../../core/wire/index.ts'
 import {
   EVENT_KEY_TAG,
   type EventEffect,
   type EventOutcome,
   isOpenJob,
+  JOB_RETRY_HEADER,
   type JobState,
   NO_MATCHING_RUN,
   type Tags,
 } from '../../wire/index.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import type { UnsettledMessage } from '../front/message-operations.ts'
+import { listJobs } from '../jobs/job-inspection.ts'
 import type { WaitingEvent } from './bursts.ts'
-import { type DeliveryAttempt, type DeliveryParts, LOST, reachAll } from './event-delivery.ts'
+import {
+  type DeliveryAttempt,
+  type DeliveryParts,
+  LOST,
+  type Plan,
+  reachAll,
+} from './event-delivery.ts'
 import {
   type Delivery,
   type EventJob,
   type EventPayload,
+  isDebounce,
   laneOf,
   matchJob,
   noEffect,
   shortDigest,
 } from './event-jobs.ts'
-import { MATCH_TAGS, valuesIn, valueTag } from './match-tags.ts'
+import { classOf } from './event-retries.ts'
+import { isMeantFor, MATCH_TAGS, valuesIn, valueTag } from './match-tags.ts'
 import { matchTargets } from './match-targets.ts'
 import { storeEvents } from './store-events.ts'
 import { type DeliveredEvent, type RunService, UndeliverableEventError } from './triggered-runs.ts'
@@ -49,7 +62,13 @@ interface Position {
 
 type Turn = Pick<DeliveryAttempt, 'claim' | 'sentAt'>
 
-const PARTS = { keys: 'match/keys', plan: 'match/plan', effects: 'match/effects' }
+const PARTS = {
+  keys: 'match/keys',
+  plan: 'match/plan',
+  effects: 'match/effects',
+  late: 'match/late',
+}
+const COLLECTORS_MAX = 500
 const COPIES_AT_ONCE = 100
 /** Further keys get the event too, but its result does not list them. */
 const REPORTED_KEYS_MAX = 1_000
@@ -65,11 +84,15 @@ export class Matches {
 
   /** Handles the job of a match, or of one of its copies, which has these tags. */
   async deliver(attempt: DeliveryAttempt, tags: Tags = {}): Promise<EventOutcome> {
-    const { claim, event } = attempt
-    if (event.key === undefined) return this.#spread(attempt)
+    const { claim } = attempt
+    const event = {
+      ...attempt.event,
+      isLate: attempt.event.isLate || (await this.#isLate(claim.id)),
+    }
+    if (event.key === undefined) return this.#spread({ ...attempt, event })
     // The matches of one value add their copies in order, so only another value can be overtaken.
     const others = (await this.#valuesOfLane(event)).filter((value) => value !== event.seeks)
-    if (others.length > 0)
+    if (others.length > 0 && !event.isLate)
       await this.#applyBefore(positionOf({ tags, order: 0 }), event, others, claim)
     return { event: event.origin, effects: await this.#apply(claim.id, event, claim) }
   }
@@ -92,17 +115,26 @@ export class Matches {
     turn: Turn,
   ): Promise<void> {
     const [key, values] = [tags?.[MATCH_TAGS.key], valuesIn(tags)]
-    if (delivery && values.length > 0)
-      await this.catchUp({ ...delivery, key, values, stamp: '' }, turn)
+    if (delivery === undefined || values.length === 0) return
+    const lane = { ...delivery, key, stamp: '' }
+    // A debounce may start the runs of its key's older debounces too.
+    if (isDebounce(turn.claim.id)) {
+      const query = { tags: { [EVENT_KEY_TAG]: laneOf(lane) }, open: true, limit: COLLECTORS_MAX }
+      const { jobs } = await listJobs(this.#deps.queue.jobs, query)
+      values.push(...jobs.flatMap((one) => valuesIn(one.tags)))
+    }
+    await this.catchUp({ ...lane, values }, turn)
   }
 
   /** Returns how many of a burst's first events can be collected without overtaking a match. */
   async countClear(waiting: readonly WaitingEvent[]): Promise<number> {
     const { operations } = this.#deps.queue
     for (let count = waiting.length; count > 0; count >>= 1) {
-      const { event, message } = waiting[count - 1] as WaitingEvent
-      const { stamp } = event
-      if (stamp === undefined) return count
+      // An event has no stamp if it was sent through release 0.7.0, or without the option `match`.
+      const last = waiting.slice(0, count).findLast((one) => one.event.stamp !== undefined)
+      if (last === undefined) return count
+      const { event, message } = last
+      const { stamp = '' } = event
       const values = waiting.slice(0, count).flatMap((one) => one.event.values ?? [])
       const order = await operations.orderOf(message.message_id, message.created_at)
       if (order !== undefined && (await this.#isClearUntil({ order, stamp }, event, values)))
@@ -114,7 +146,9 @@ export class Matches {
   async #spread({ claim, event, sentAt }: DeliveryAttempt): Promise<EventOutcome> {
     const { queue } = this.#deps
     const { origin, seeks = '', stamp = '', workflow } = event
-    const { order } = await this.#positionOf(claim.id, sentAt, stamp)
+    const order = event.isLate
+      ? Number.POSITIVE_INFINITY
+      : (await this.#positionOf(claim.id, sentAt, stamp)).order
     // An event becomes a collector or a run before it is settled, so one of the lists has it.
     const waiting = await queue.operations.unsettled(valueTag('event', seeks))
     const targets = await matchTargets(this.#deps, workflow, valueTag('run', seeks))
@@ -154,7 +188,12 @@ export class Matches {
     }
     for (const id of await this.#copiesBefore(position, lane)) {
       const event = await this.#eventOf(id)
-      if (event !== undefined) await this.#apply(id, event, claim).catch(leaveToCopy)
+      if (event === undefined || (await this.#isLate(id))) continue
+      await this.#apply(id, event, claim).catch((error: unknown) => {
+        // A copy that can never succeed fails in its own turn, and must not fail a later event.
+        if (!isFinal(error)) throw error
+        return this.#markLate(id)
+      })
     }
   }
 
@@ -194,23 +233,48 @@ export class Matches {
 
   /** @param claim The delivery that holds the lane of the copy. */
   #apply(id: string, event: DeliveredEvent, claim: StepClaim): Promise<EventEffect[]> {
-    const deps = this.#deps
-    const { seeks = '', workflow } = event
     return this.#once(id, PARTS.effects, async () => {
-      const plan = await this.#once(id, PARTS.plan, async () => {
-        // Looking at the collectors can start a run, so it comes first.
-        const collectors = (await deps.collectors.open(event)).map((one) => one.id)
-        const runs = await deps.runs.open(event)
-        const tags = { ...valueTag('run', seeks), [EVENT_KEY_TAG]: laneOf(event) }
-        const targets = new Set((await matchTargets(deps, workflow, tags)).map((one) => one.id))
-        const isTarget = (one: string): boolean => targets.has(one)
-        // Once this delivery has ended, the lists may have the runs of later events.
-        await this.#demand(claim)
-        return { collectors: collectors.filter(isTarget), runs: runs.filter(isTarget) }
-      })
-      const effects = await reachAll(deps, { claim, event }, plan)
-      return effects.length > 0 ? effects : [noEffect(workflow, NO_MATCHING_RUN)]
+      const find = (): Promise<Plan> => this.#planOf(event, claim)
+      // An id in the stored plan of a late copy may belong to another run by now.
+      const plan = await (event.isLate ? find() : this.#once(id, PARTS.plan, find))
+      const effects = await reachAll(this.#deps, { claim, event }, plan)
+      return effects.length > 0 ? effects : [noEffect(event.workflow, NO_MATCHING_RUN)]
     })
+  }
+
+  async #planOf(event: DeliveredEvent, claim: StepClaim): Promise<Plan> {
+    const deps = this.#deps
+    const { isLate, seeks = '', workflow } = event
+    // Looking at the collectors can start a run, so it comes first.
+    const open = await deps.collectors.open(event)
+    const runs = await deps.runs.open(event)
+    const tags = { ...valueTag('run', seeks), [EVENT_KEY_TAG]: laneOf(event) }
+    const targets = new Set((await matchTargets(deps, workflow, tags)).map(({ id }) => id))
+    const collectors: string[] = []
+    for (const { id } of open.filter((one) => targets.has(one.id)))
+      if (!isLate || isMeantFor(event, await deps.collectors.tagsOf(id))) collectors.push(id)
+    // Once this delivery has ended, the lists may have the runs of later events.
+    await this.#demand(claim)
+    return { collectors, runs: runs.filter((id) => targets.has(id)) }
+  }
+
+  /**
+   * A retry leaves a header, and a redrive restarts the count of attempts. A job logs only its
+   * latest attempts, so the answer is stored.
+   */
+  async #isLate(id: string): Promise<boolean> {
+    const [job, mark] = await Promise.all([
+      this.#deps.queue.jobs.stored(id),
+      this.#part(id, PARTS.late),
+    ])
+    if (mark !== undefined || job?.message?.options.headers?.[JOB_RETRY_HEADER]) return true
+    if (job === undefined || job.attemptLog.length <= job.attempts) return false
+    await this.#markLate(id)
+    return true
+  }
+
+  #markLate(id: string): Promise<void> {
+    return this.#deps.queue.jobs.addParts([{ id, name: PARTS.late, value: 'true' }])
   }
 
   /** Returns undefined if the copy has been cancelled or erased. */
@@ -276,8 +340,6 @@ function compare(a: Position, b: Position): number {
   return a.order - b.order || Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)
 }
 
-/** A copy that can never succeed fails in its own turn, and must not take a later event with it. */
-function leaveToCopy(error: unknown): void {
-  const isRefused = (thrownClassOf(error) ?? Object(error).name) === 'JobArgumentError'
-  if (!isRefused && !(error instanceof UndeliverableEventError)) throw error
+function isFinal(error: unknown): boolean {
+  return error instanceof UndeliverableEventError || classOf(error) === 'JobArgumentError'
 }

@@ -29,7 +29,7 @@ import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
 import { type Delivery, laneOf, noEffect, shortDigest } from './event-jobs.ts'
 import type { FailedRuns } from './failed-runs.ts'
-import { valuesIn } from './match-tags.ts'
+import { isMeantFor, stampTag } from './match-tags.ts'
 
 /** An event on its way to one workflow. */
 export interface DeliveredEvent extends Delivery {
@@ -113,13 +113,14 @@ export class TriggeredRuns {
   }
 
   /** For a match, a run with another value must not hide a kept run that has the right one. */
-  async #unfinished({ seeks, workflow }: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
+  async #unfinished(event: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
+    const { workflow } = event
     const runs: ListedJob[] = []
     for (let cursor: string | null | undefined; cursor !== null; ) {
       const query: ListQuery = { ...filter, cursor, limit: RUNS_PER_KEY_MAX }
       const kwargs = { queue_name: workflowQueue(workflow), query }
       const page = (await this.#service.call('queue_job_list', kwargs, CALL)) as JobPage
-      const jobs = page.jobs.filter(({ tags }) => !seeks || valuesIn(tags).includes(seeks))
+      const jobs = page.jobs.filter(({ tags }) => isMeantFor(event, tags))
       runs.push(...jobs.filter(({ state }) => isOpenJob(state) || isFailure(state)))
       if (runs.filter(({ state }) => isOpenJob(state)).length > RUNS_PER_KEY_MAX)
         throw new UndeliverableEventError(
@@ -238,7 +239,8 @@ function signalOf(event: DeliveredEvent) {
 
 function optionsOf(event: DeliveredEvent): object {
   const { headers, key, starts } = event
-  const tags = key === undefined ? event.tags : { ...event.tags, [EVENT_KEY_TAG]: laneOf(event) }
+  const own = { ...event.tags, ...stampTag('last', event) }
+  const tags = key === undefined ? own : { ...own, [EVENT_KEY_TAG]: laneOf(event) }
   return { headers, tags, fair_key: starts?.fairKey, run_timeout_ms: starts?.timeoutMs }
 }
 
