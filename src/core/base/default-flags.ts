@@ -181,10 +181,9 @@ export const DEFAULT_FLAGS = {
   },
   defersBulkEvents: {
     since: '0.8',
-    subject:
-      'A call of [`events.sendMany`](events.md#storage-and-failures) with 100 events or more',
-    on: 'Other events go first, where its triggers have no key, debounce or batch.',
-    off: 'Later events wait until its events have been handled.',
+    subject: 'A [flood of events](events.md#a-flood-of-events), such as an import',
+    on: 'Occasional events pass it, and the last tenth of `mpreg.events` is reserved for them.',
+    off: 'Later events wait behind it, and are refused if it fills `mpreg.events`.',
   },
   shedsRefusedEvents: {
     since: '0.8',

@@ -176,3 +176,17 @@ it('spreads the retries of a workflow with many old events, but not of a new eve
   expect(plan('full', 3)).toBeCloseTo(3)
   expect(plan('other', 600)).toBeLessThan(1)
 })
+
+it('takes and serves another workflow when single sends have flooded the queue', async () => {
+  const { define, fabric, node, send } = await setUp('0.8')
+  for (const on of 'ab') await define(on, { on })
+  await fabric.settle(node.call('queue_update', 'mpreg.events', { max_size: 400 }))
+  await fabric.settle(node.call('queue_pause', 'mpreg.events'))
+  async function flood() {
+    for (const n of numbers(400)) await node.events.send('a', { n })
+  }
+  await expect(fabric.settle(flood())).rejects.toThrow('a reserve for occasional events')
+  const [other] = await send('b', [1])
+  const next = await fabric.settle(node.call('queue_peek', 'mpreg.events', 60))
+  expect(next).toContainEqual(expect.objectContaining({ message_id: `b~${other?.id}` }))
+})

@@ -30,8 +30,8 @@ import {
   tagsProblem,
   WORKFLOWS_PER_EVENT_MAX,
 } from '../../wire/index.ts'
-import { behindSingleEvents } from '../events/bulk-sends.ts'
 import { idOfEvent, jobsOfEvent } from '../events/event-jobs.ts'
+import { FloodControl } from '../events/flood-control.ts'
 import { checkRequiredEncryption } from '../events/required-encryption.ts'
 import {
   EventRefusedError,
@@ -72,6 +72,8 @@ export function eventOperation(
   table: TriggerTable,
   declareQueue?: () => Promise<unknown>,
 ): Operation {
+  const floods = new FloodControl(env.clock)
+
   async function send(
     queue: Queue,
     events: readonly OutgoingEvent[],
@@ -80,12 +82,14 @@ export function eventOperation(
   ): Promise<EventsAnswer> {
     const triggers = await table.read()
     const inOrder = plan({ access, env }, triggers, events, call)
-    const planned = access.flags.defersBulkEvents ? behindSingleEvents(inOrder) : inOrder
     const { shared } = queue
     const answer = (areNew: readonly boolean[]) =>
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
     try {
       checkRequiredEncryption(queue, triggers, events)
+      const planned = access.flags.defersBulkEvents
+        ? await floods.admit(queue, inOrder, { hasHiddenJobs: prepares || access.isMerging(queue) })
+        : inOrder
       if (!prepares) return { events: answer(await storeEvents(queue, planned)) }
       const row = shared ? await prepareEvents(queue, shared, planned) : null
       return { events: answer([]), queue_id: shared?.id ?? null, row }

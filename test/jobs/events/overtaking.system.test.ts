@@ -1,0 +1,98 @@
+/** Events that pass others: those that pass a flood, and those that pass a failed match. */
+import { describe, expect, it, vi } from 'vitest'
+import * as mpreg from '../../../src/index.ts'
+import { Matches } from '../../../src/jobs/server/events/matches.ts'
+import {
+  TriggeredRuns,
+  UndeliverableEventError,
+} from '../../../src/jobs/server/events/triggered-runs.ts'
+import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { inSqlite, startNode } from '../../releases/nodes.ts'
+import { newName, useDatabase } from '../database-client/database.ts'
+import { DAY } from './model.ts'
+
+type Create = () => Promise<mpreg.SettingsInput>
+
+const QUEUE = 'mpreg.events'
+const sleep = (run: mpreg.EventRunContext) => run.sleep('wait', DAY)
+
+function floodPromises(create: Create): void {
+  it('accepts occasional events beside a flood over many keys, and puts them first', async () => {
+    const node = await startNode(mpreg, { ...(await create()), defaults: '0.8' })
+    for (const event of 'ab') await node.workflow(event, sleep, { on: { event, key: 'key' } }).ready
+    await node.call('queue_update', QUEUE, { max_size: 1_000 })
+    await node.call('queue_pause', QUEUE)
+    const flood = (length: number) =>
+      node.events.sendMany(Array.from({ length }, (_, key) => ({ name: 'a', data: { key } })))
+    const [first] = await flood(300)
+    // On PostgreSQL, this call counts the backlog without waiting for the next poll.
+    await node.call('queue_info', QUEUE)
+    await expect(flood(700)).rejects.toThrow('a reserve for occasional events')
+    await node.events.send('a', { key: 299 }, { id: 'busy' })
+    await node.events.send('b', { key: 1 }, { id: 'other' })
+    await node.events.send('a', { key: 300 }, { id: 'idle' })
+    const next = (await node.call('queue_peek', QUEUE, 3)) as { message_id: string }[]
+    expect(next.map((one) => one.message_id)).toEqual(['b~other', 'a~idle', `a~${first?.id}`])
+  })
+}
+
+function matchPromises(create: Create): void {
+  async function shop(more: object, receives: string[] = []) {
+    const node = await startNode(mpreg, { ...(await create()), defaults: '0.8' })
+    const on = { event: 'placed', key: 'key', ...more }
+    await node.workflow('w', sleep, { on, receives, cancelOn: { event: 'left', match: 'user' } })
+      .ready
+    async function place(key: string) {
+      const [effect] = await (await node.events.send('placed', { key, user: 1 })).effects()
+      return effect?.runId
+    }
+    async function failToCancel() {
+      const sent = await node.events.send('left', { user: 1 })
+      await expect(sent.effects()).rejects.toThrow('broken')
+      const [job] = (await node.jobs.list(QUEUE, { state: 'failed' })).jobs
+      return async (how: string) => {
+        if (how === 'retry') await node.job(QUEUE, `${job?.job_id}`).retry()
+        else await node.call('queue_redrive', QUEUE)
+        return (await sent.effects()).map(({ runId }) => runId)
+      }
+    }
+    return { failToCancel, node, place }
+  }
+  const broken = new UndeliverableEventError('broken')
+
+  it.each([
+    ['retry', {}, 'a'],
+    ['redrive', {}, 'a'],
+    ['redrive', { debounce: { quietMs: DAY, maxMs: DAY } }, 'c'],
+  ])('spares later runs at the %s of a match, with %j', async (how, more, key) => {
+    const { failToCancel, place } = await shop(more)
+    const earlier = await place('a')
+    using _ = vi.spyOn(Matches.prototype, 'deliver').mockRejectedValueOnce(broken)
+    const repeat = await failToCancel()
+    for (const later of [key, 'b']) await place(later)
+    expect(await repeat(how)).toEqual([earlier])
+  })
+
+  it.each(['retry', 'redrive'])('spares the next run of an id at the %s of a copy', async (how) => {
+    const { failToCancel, node, place } = await shop({}, ['placed'])
+    await place('a')
+    using cancel = vi.spyOn(TriggeredRuns.prototype, 'cancel').mockRejectedValueOnce(broken)
+    const repeat = await failToCancel()
+    expect(cancel.mock.calls).toMatchObject([[{ isLate: false }, 'a', {}]])
+    await node.workflows.get('w', 'a').cancel()
+    await place('a')
+    expect(await repeat(how)).toEqual([null])
+  })
+}
+
+function promises(create: Create): void {
+  floodPromises(create)
+  matchPromises(create)
+}
+
+describe('in memory', () => promises(async () => ({})))
+describe('in SQLite', () => promises(inSqlite))
+describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
+  const database = useDatabase()
+  promises(async () => ({ databaseUrl: database.url, clusterId: newName() }))
+})
