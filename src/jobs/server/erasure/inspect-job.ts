@@ -18,7 +18,7 @@ import {
 import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
-import { wasKeptFrom } from '../front/jobs/kept-runs.ts'
+import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
 import type { Queue } from '../front/queue.ts'
 import { givenMsOf, scheduledMsOf } from '../front/ticks.ts'
 import { FORK_HEADER } from '../jobs/fork-run.ts'

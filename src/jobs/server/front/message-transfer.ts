@@ -67,7 +67,7 @@ export interface MessageTransfer {
    * Gives these messages to their runs, if those have lost their ids and are being kept under
    * others. It blocks the process, and throws `StorageError` or `JobMovingError`.
    */
-  keepDisplaced(messages: readonly QueueMessage[], source: string): void
+  keepDisplaced(messages: Iterable<QueueMessage>, source: string): void
   /**
    * Accepts the messages of another queue, except those that their senders have already repeated
    * here.

@@ -25,7 +25,7 @@ import {
   placeOf,
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
-import { keptIdPrefix } from '../front/jobs/kept-runs.ts'
+import { keptIdPrefix } from '../front/jobs/kept-ids.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 import { RunOrigin } from './run-origin.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'

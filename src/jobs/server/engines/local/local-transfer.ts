@@ -178,7 +178,7 @@ export class LocalTransfer implements MessageTransfer {
     return this.#state.jobs.takeOver(entries, source)
   }
 
-  keepDisplaced(messages: readonly QueueMessage[], source: string): void {
+  keepDisplaced(messages: Iterable<QueueMessage>, source: string): void {
     if (!this.#state.config.keep_failed_runs) return
     const displaced = new DisplacedRuns(this.#state)
     for (const message of messages) displaced.gatherMessage(source, message)

@@ -25,6 +25,7 @@ import {
   tagsIn,
 } from '../../../wire/index.ts'
 import type { MaybePromise } from '../intake.ts'
+import { formerIdIn } from '../jobs/kept-ids.ts'
 import { withTagsHeader } from '../tag-options.ts'
 import { KeyFaults } from './key-faults.ts'
 
@@ -153,7 +154,9 @@ export class QueueCipher {
     try {
       return this.key(keyIdIn(ciphertext)).decrypt(ciphertext, this.#addressOf(id, place))
     } catch {
-      return undefined
+      // A node that has kept a run without having its key has left the values bound to the old id.
+      const formerId = formerIdIn(id)
+      return formerId === undefined ? undefined : this.decrypt(formerId, place, ciphertext)
     }
   }
 

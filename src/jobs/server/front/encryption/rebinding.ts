@@ -2,14 +2,17 @@
 import { CIPHERTEXT_START } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type JobPart } from '../../../storage/index.ts'
 import { keyIdIn, type SignalRecord } from '../../../wire/index.ts'
+import { formerIdIn } from '../jobs/kept-ids.ts'
+import { type Content, ciphertextOf, isEncrypted } from './encrypted-content.ts'
 import { ciphertextInJson, isEncryptedSignal, JobEncrypter } from './encrypted-parts.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
 const CIPHERTEXTS = new RegExp(`${CIPHERTEXT_START}[\\w.@/:+=-]+`, 'g')
 
 /**
- * Each value keeps its key, and one that this process cannot read stays as it is. The methods throw
- * `EncryptionError` while a key is unavailable, so call them through `QueueCipher.withKeys`.
+ * Each value keeps its key. One that this process cannot read stays as it is, and `QueueCipher`
+ * later reads it under the former id. The methods throw `EncryptionError` while a key is
+ * unavailable, so call them through `QueueCipher.withKeys`.
  */
 export class Rebinding {
   readonly #cipher: QueueCipher
@@ -26,6 +29,14 @@ export class Rebinding {
     const isSignal = name.startsWith(JOB_PARTS.signal) && value.includes(CIPHERTEXT_START)
     const place = isSignal ? `signal ${(JSON.parse(value) as SignalRecord).name}` : name
     return { name, value: this.text(value, place, 'error') }
+  }
+
+  /** It also throws if the key is missing, and the new id is too short to hold the former one. */
+  payload(message: Content & { readonly payload: string }): string {
+    const text = this.text(message.payload, 'message')
+    if (isEncrypted(message) && text === message.payload && formerIdIn(this.#to) === undefined)
+      throw this.#cipher.refusal(this.#from, ciphertextOf(message))
+    return text
   }
 
   /** Encrypts the record of a signal as the stored one that it replaces was encrypted. */

@@ -1,16 +1,9 @@
 /**
  * In a queue with `keep_failed_runs`, a run that loses its id before its work is done is *kept*: it
- * becomes a failed run with another id. That id is derived from the former one, so the index of ids
- * finds all runs that have had an id, even after their successor has been pruned.
+ * becomes a failed run with another id. kept-ids.ts derives that id.
  */
-import { createHash } from 'node:crypto'
 import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
-import {
-  JOB_RELAY_PREFIX,
-  keptIdStem,
-  RUN_FIRST_ID_HEADER,
-  type SignalRecord,
-} from '../../../wire/index.ts'
+import { JOB_RELAY_PREFIX, RUN_FIRST_ID_HEADER, type SignalRecord } from '../../../wire/index.ts'
 import type { QueueCipher } from '../encryption/queue-cipher.ts'
 import { Rebinding } from '../encryption/rebinding.ts'
 import type { StoredJobMessage } from './stored-job.ts'
@@ -22,7 +15,6 @@ export interface Keeping {
   readonly passedOn?: readonly number[]
 }
 
-const DIGEST_CHARACTERS = 12
 /** These parts belong to the id, or to a stay in the queue. The engines store the message. */
 const LEFT_BEHIND = [
   JOB_PARTS.answer,
@@ -62,7 +54,7 @@ export class KeptRun {
     const headers = { [RUN_FIRST_ID_HEADER]: this.#formerId, ...options.headers }
     return JSON.stringify({
       ...others,
-      payload: this.#rebinding.text(payload, 'message'),
+      payload: this.#rebinding.payload({ options, payload }),
       options: { ...options, headers },
     })
   }
@@ -82,23 +74,6 @@ export class KeptRun {
 /** Returns whether a job in this state has ended without its work being done or called off. */
 export function isFailure(state: string | undefined): boolean {
   return state === 'failed' || state === 'expired'
-}
-
-/** @param occasion Tells this run from the others that have lost the id. */
-export function keptIdOf(id: string, occasion: string): string {
-  return keptIdPrefix(id) + digestOf(occasion)
-}
-
-export function keptIdPrefix(id: string): string {
-  return keptIdStem(id) + digestOf(id)
-}
-
-export function wasKeptFrom(id: string, formerId: string): boolean {
-  return id.startsWith(keptIdStem(formerId)) && id.startsWith(keptIdPrefix(formerId))
-}
-
-function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, DIGEST_CHARACTERS)
 }
 
 /** An erasure recognises a child by its announced hold. */

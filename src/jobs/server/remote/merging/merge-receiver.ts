@@ -7,6 +7,7 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { KeyedMutex, type LogScope } from '../../../../core/base/index.ts'
 import { encodeJson, errorLine, RawJson } from '../../../../core/wire/index.ts'
+import type { QueueMessage } from '../../../wire/index.ts'
 import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -42,7 +43,13 @@ export class MergeReceiver {
   serve(request: MoveRequest, payloads: readonly unknown[]): Promise<MoveAnswer> {
     return this.#turns.run(request.source, async () => {
       if (request.is_encrypted) await this.#deps.encryptionMark.set()
-      return this.#answer(request, payloads)
+      try {
+        return await this.#answer(request, payloads)
+      } catch (error) {
+        if (!(error instanceof JobMovingError)) throw error
+        this.#log.debug(`queue merge waits name=${request.queue} ${errorLine(error)}`)
+        return 'busy'
+      }
     })
   }
 
@@ -59,6 +66,8 @@ export class MergeReceiver {
     }
     if (request.kind === 'messages') {
       const known = await taken.of(source)
+      // Even a known message follows pieces of its run, which must not stay half arrived.
+      queue?.moves?.keepDisplaced(aliveIn(request.messages, payloads), source)
       // Confirm known messages even if they have since left this node, so that they are not
       // transferred twice.
       if (request.messages.every(({ number }) => known.has(number))) return 'done'
@@ -77,13 +86,7 @@ export class MergeReceiver {
     if (request.kind === 'jobs') {
       const { jobs, running, staged = [] } = request
       stops.renew(queue, source)
-      try {
-        await moves.takeOverJobs([...staged, ...jobs], source)
-      } catch (error) {
-        if (!(error instanceof JobMovingError)) throw error
-        this.#log.debug(`queue merge waits name=${name} ${errorLine(error)}`)
-        return 'busy'
-      }
+      await moves.takeOverJobs([...staged, ...jobs], source)
       if (running !== undefined) stops.outcomesArrived(queue, source, running)
       return 'done'
     }
@@ -118,16 +121,10 @@ export class MergeReceiver {
     const known = await taken.of(source)
     const arriving = messages.flatMap(({ letter, message, number, was_tried: wasTried }, index) => {
       if (known.has(number)) return []
-      const payload = payloads[index]
-      const json = payload instanceof RawJson ? payload : new RawJson(encodeJson(payload))
-      return [{ letter, message: { ...message, payload: json }, number, wasTried }]
+      return [{ letter, message: withPayload(message, payloads[index]), number, wasTried }]
     })
     const alive = arriving.filter(({ letter }) => letter === undefined)
     const numbers = alive.map(({ number }) => number)
-    moves.keepDisplaced(
-      alive.map(({ message }) => message),
-      source,
-    )
     // Start both writes in the same tick, so that they share a transaction.
     const storing = moves.takeOver(
       alive.map(({ message }) => message),
@@ -149,4 +146,16 @@ export class MergeReceiver {
       await storing
     }
   }
+}
+
+function* aliveIn(
+  messages: readonly MovedMessage[],
+  payloads: readonly unknown[],
+): Generator<QueueMessage> {
+  for (const [index, { letter, message }] of messages.entries())
+    if (letter === undefined) yield withPayload(message, payloads[index])
+}
+
+function withPayload(message: MovedMessage['message'], given: unknown): QueueMessage {
+  return { ...message, payload: given instanceof RawJson ? given : new RawJson(encodeJson(given)) }
 }

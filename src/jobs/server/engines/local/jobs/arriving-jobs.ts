@@ -95,7 +95,7 @@ export class ArrivingJobs {
   #noteLoser(entry: JobEntry, source: string): void {
     const { log, name } = this.#state
     const { parts, row } = readEntry(entry)
-    if (this.#displaced.mayKeep(row) && !this.#displaced.hasKept(source, row.id))
+    if (this.#displaced.mayKeep(row))
       this.#displaced.gather(source, { parts, row }, { isLast: !entry[1].isStaged })
     else if (!hasEnded(row) && this.#lacksSignals(row.id, parts))
       log.warn(

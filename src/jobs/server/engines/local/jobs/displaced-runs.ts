@@ -3,13 +3,15 @@
  * as failed, because only an operator can tell whether both runs should go on.
  *
  * A losing run of the other queue arrives in pieces, which gather under its new id. That id follows
- * from the claim of its queue, so a piece that is sent again finds the same place.
+ * from the claim of its queue, so a piece that is sent again finds the same place. If a merge is
+ * abandoned and repeated, the run may arrive again with further signals, and gets the next id.
  */
 import { hasEnded, JOB_PARTS, type JobPart, type JobRow } from '../../../../storage/index.ts'
 import { EncryptionError, JOB_RELAY_PREFIX, type QueueMessage } from '../../../../wire/index.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
-import { isFailure, KeptRun, keptIdOf } from '../../../front/jobs/kept-runs.ts'
+import { keptIdOf } from '../../../front/jobs/kept-ids.ts'
+import { isFailure, KeptRun } from '../../../front/jobs/kept-runs.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import { type KeptCopy, keptParts, keptRow, storeKept } from './local-kept-runs.ts'
@@ -30,28 +32,47 @@ export class DisplacedRuns {
     return isUnfinished && this.#state.config.keep_failed_runs === true
   }
 
-  /** Returns whether a merge that was interrupted has already kept this run of the other queue. */
-  hasKept(source: string, id: string): boolean {
-    return (this.#state.jobs.getNow(keptIdOf(id, source))?.state ?? ARRIVING) !== ARRIVING
-  }
-
   /** Takes a piece of a losing run of the queue with the claim `source`. */
   gather(source: string, { parts, row }: KeptCopy, { isLast }: { readonly isLast: boolean }): void {
     const { jobs, journal } = this.#state
-    const run = this.#runFor(row.id, source)
+    const { earlier, id } = this.#placeFor(source, row.id)
+    const run = this.#runFor(row.id, id)
     const copy = this.#copyOf(run, { parts, row })
     jobs.set({ ...copy.row, state: ARRIVING }, copy.parts)
     if (!isLast) return
     journal?.writeNow()
-    const isNeeded = this.#hasKeyBesides(run.id, this.#keysOf(row.id))
-    if (!(isNeeded && this.#store(row.id, { ...copy, parts: [] }))) jobs.remove(run.id)
+    const known = [row, ...earlier].flatMap((one) => this.#keysOf(one.id))
+    if (this.#hasKeyBesides(id, known) && this.#store(row.id, { ...copy, parts: [] }))
+      this.#supersede(earlier, id)
+    else jobs.remove(id)
+  }
+
+  /** Returns the id for the pieces of a run, and the copies that earlier merges have kept. */
+  #placeFor(source: string, formerId: string): { earlier: JobRow[]; id: string } {
+    const { jobs } = this.#state
+    const idAt = (count: number): string => keptIdOf(formerId, `${source} ${count}`)
+    const earlier: JobRow[] = []
+    for (let count = 0; ; count++) {
+      const id = idAt(count)
+      const row = jobs.getNow(id)
+      // An earlier copy may have been pruned since the previous piece.
+      if (row ? row.state === ARRIVING : !jobs.getNow(idAt(count + 1))) return { earlier, id }
+      if (row !== undefined) earlier.push(row)
+    }
+  }
+
+  /** A retry of all failed runs must not handle the signals of an untouched copy twice. */
+  #supersede(earlier: readonly JobRow[], id: string): void {
+    for (const row of earlier)
+      if (row.error === DISPLACED && !this.#hasKeyBesides(row.id, this.#keysOf(id)))
+        this.#state.jobs.set({ ...row, state: 'removed', error: null })
   }
 
   /** The message of a queued run is its last piece. */
   gatherMessage(source: string, message: QueueMessage): void {
     const { defaults, jobs } = this.#state
     const { message_id: id } = message
-    const row = jobs.getNow(keptIdOf(id, source))
+    const row = jobs.getNow(this.#placeFor(source, id).id)
     if (row?.state !== ARRIVING) return
     const parts = [{ name: JOB_PARTS.message, value: storedText(message, defaults) }]
     this.gather(source, { row: { ...row, id }, parts }, { isLast: true })
@@ -70,11 +91,12 @@ export class DisplacedRuns {
     const parts = [...jobs.archive.now.jobParts(name, id, '', '', Number.MAX_SAFE_INTEGER)]
     const message = row.row === null ? messages.get(id)?.message : undefined
     if (message) parts.push({ name: JOB_PARTS.message, value: storedText(message, defaults) })
-    this.#store(id, this.#copyOf(this.#runFor(id, env.random.ulid()), { parts, row }))
+    const run = this.#runFor(id, keptIdOf(id, env.random.ulid()))
+    this.#store(id, this.#copyOf(run, { parts, row }))
   }
 
-  #runFor(id: string, occasion: string): KeptRun {
-    return new KeptRun(this.#state.cipher, id, { id: keptIdOf(id, occasion) })
+  #runFor(formerId: string, id: string): KeptRun {
+    return new KeptRun(this.#state.cipher, formerId, { id })
   }
 
   #copyOf(run: KeptRun, { parts, row }: KeptCopy): KeptCopy {
@@ -85,7 +107,7 @@ export class DisplacedRuns {
         parts: keptParts(state, run, parts),
       }
     } catch (error) {
-      // The lookup of the key has begun, and the other queue repeats its request.
+      // The other queue repeats its request until this node has the key.
       throw error instanceof EncryptionError ? new JobMovingError(state.name, row.id) : error
     }
   }
