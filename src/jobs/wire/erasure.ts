@@ -33,6 +33,8 @@ export const LATE_FORK_REFUSAL = 'it was erased, replaced or pruned while it was
  * its end gives the time of the erasure. The tab keeps it apart from all ids.
  */
 export const PAST_TOMBSTONE = 'past\t'
+/** An id's tombstone gets this prefix when a new event takes the id. Other starts stay refused. */
+export const REUSED_TOMBSTONE = 'reused\t'
 /** See {@link forkFence}. */
 export const FORK_FENCE = 'forks\t'
 

@@ -29,8 +29,8 @@ export interface ErasureStore {
    */
   eraseJobs(instances: readonly JobInstance[]): Promise<readonly string[]>
   /**
-   * Stops refusing an id that was erased before this time, in Unix milliseconds, and returns
-   * whether it has. The writes of erased events stay refused.
+   * Lets new events use an id that was erased before this time, in Unix milliseconds, and returns
+   * whether it was. Erased events and the starts of applications stay refused.
    */
   freeId(id: string, beforeMs: number): Promise<boolean>
   /** Deletes some of the messages and dead letters that have no job. A dry run counts them. */

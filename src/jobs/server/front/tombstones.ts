@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../../core/base/index.ts'
 import type { QueueRefusal } from '../../../core/wire/index.ts'
+import type { NewJobSignal } from '../../storage/index.ts'
 import {
   ERASED_ID_SECONDS,
   ERASED_REFUSAL,
@@ -13,6 +14,7 @@ import {
   JOB_WAITER_HEADER,
   PAST_TOMBSTONE,
   type QueueSendOptions,
+  REUSED_TOMBSTONE,
   RUN_INSTANCE_HEADER,
   TOMBSTONE_PREFIX,
 } from '../../wire/index.ts'
@@ -40,12 +42,12 @@ export class Tombstones {
     }
   }
 
-  /** See `ErasureStore.freeId`. */
-  free(id: string, beforeMs: number): boolean {
-    if (!this.has(id)) return false
+  /** See `ErasureStore.freeId`. It returns the time that a removed tombstone had left. */
+  free(id: string, beforeMs: number): number | undefined {
+    if (!this.has(id)) return undefined
     const leftMs = (this.#endsMs.get(id) as number) - this.#clock.monotonic()
     const erasedMs = 1000 * (this.#clock.wall() - ERASED_ID_SECONDS) + leftMs
-    return erasedMs < beforeMs && this.#endsMs.delete(id)
+    return erasedMs < beforeMs && this.#endsMs.delete(id) ? Math.ceil(leftMs) : undefined
   }
 
   /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */
@@ -60,9 +62,20 @@ export class Tombstones {
     if (this.#endsMs.size === 0) return undefined
     const isErased =
       this.has(id) ||
+      (this.#isReused(id) && !options.headers?.[RUN_INSTANCE_HEADER]) ||
       this.wasErasedSince(id, eventMsOf(options)) ||
       this.has(relayIn(options.headers?.[JOB_WAITER_HEADER]))
     return isErased ? { code: 'id_taken', text: ERASED_REFUSAL } : undefined
+  }
+
+  /** Only the signal of an event says whether it is newer than an erasure. */
+  refusesSignal(id: string, { asOfMs, start }: NewJobSignal): boolean {
+    if (asOfMs !== undefined) return this.wasErasedSince(id, asOfMs)
+    return start !== undefined && this.#isReused(id)
+  }
+
+  #isReused(id = ''): boolean {
+    return this.has(REUSED_TOMBSTONE + id)
   }
 
   /** Returns whether the id was erased at this time or later. The time is in Unix milliseconds. */

@@ -4,7 +4,13 @@
  */
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
-import { ERASED_ID_SECONDS, FENCE_SECONDS, PAST_TOMBSTONE, type Tags } from '../../wire/index.ts'
+import {
+  ERASED_ID_SECONDS,
+  FENCE_SECONDS,
+  PAST_TOMBSTONE,
+  REUSED_TOMBSTONE,
+  type Tags,
+} from '../../wire/index.ts'
 import { TOMBSTONE_LOCK } from './functions/erasure.ts'
 import { timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
@@ -68,10 +74,15 @@ const fenceJobs = fence<Instances>(
 /** These tombstones stop a node that has read a blocked job, and is about to release it. */
 const fenceReleases = fence<Jobs>('@ids::text[]', `('id ' || id, '', ${FENCE_SECONDS})`)
 
-const deleteTombstone = statement<{ queue: number; id: string; beforeMs: number }>(`
-  DELETE FROM mpreg.fingerprint
-  WHERE queue = @queue AND text = 'erased ' || @id::text
-    AND ends < to_timestamp(@beforeMs::float8 / 1000 + ${ERASED_ID_SECONDS})
+const renameTombstone = statement<{ queue: number; id: string; beforeMs: number }>(`
+  WITH freed AS (
+    DELETE FROM mpreg.fingerprint
+    WHERE queue = @queue::integer AND text = 'erased ' || @id::text
+      AND ends < to_timestamp(@beforeMs::float8 / 1000 + ${ERASED_ID_SECONDS})
+    RETURNING queue, ends)
+  INSERT INTO mpreg.fingerprint (queue, text, message, ends)
+  SELECT queue, 'erased ${REUSED_TOMBSTONE}' || @id::text, '', ends FROM freed
+  ON CONFLICT (queue, text) DO UPDATE SET ends = excluded.ends
   RETURNING text`)
 
 /** Waits for the statements that have looked for a tombstone before it was there. */
@@ -165,7 +176,7 @@ export class PostgresErasureTables {
   }
 
   async freeId(queue: number, id: string, beforeMs: number): Promise<boolean> {
-    return (await deleteTombstone(this.#query, { queue, id, beforeMs })).length > 0
+    return (await renameTombstone(this.#query, { queue, id, beforeMs })).length > 0
   }
 
   async eraseJobs(

@@ -6,7 +6,7 @@ import { statement } from '../../../core/storage/postgres/statement.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
-import { wasErasedSince } from './functions/erasure.ts'
+import { isReused, wasErasedSince } from './functions/erasure.ts'
 import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
@@ -71,7 +71,9 @@ export interface PostgresKeptRun {
 const addSignal = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)`)
 
-const IS_TOO_LATE = wasErasedSince('@queue', '@id::text', '@asOfMs::float8')
+/** This is `Tombstones.refusesSignal`, for the signal of an event or of a `startOrSignal`. */
+const IS_TOO_LATE = `(${wasErasedSince('@queue', '@id::text', '@asOfMs::float8')}
+    OR @asOfMs::float8 IS NULL AND ${isReused('@queue', '@id::text')})`
 
 const signalAsOf = statement<Signalling & Rules, Signalled>(`
   SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)
@@ -138,7 +140,7 @@ export class PostgresJobSignals {
   }
 
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
-    const toAnyInstance = signal.asOfMs === undefined ? addSignal : signalAsOf
+    const toAnyInstance = (signal.asOfMs ?? signal.start) === undefined ? addSignal : signalAsOf
     const add = signal.beganMs === undefined ? toAnyInstance : signalInstance
     const [row] = await add(this.#query, { ...stored(signal), ...rules })
     return row ?? { outcome: 'refused', state: 'unknown', wait: null }

@@ -8,6 +8,7 @@ import {
   PAST_TOMBSTONE,
   type QueueMessage,
   type QueueSendOptions,
+  REUSED_TOMBSTONE,
   TOMBSTONE_PREFIX,
 } from '../../../wire/index.ts'
 import { fingerprintOf } from '../../front/deduplication.ts'
@@ -59,7 +60,9 @@ export class LocalErasure implements ErasureStore {
   }
 
   async freeId(id: string, beforeMs: number): Promise<boolean> {
-    if (!this.tombstones.free(id, beforeMs)) return false
+    const leftMs = this.tombstones.free(id, beforeMs)
+    if (leftMs === undefined) return false
+    this.#state.addTombstone(REUSED_TOMBSTONE + id, leftMs)
     this.#state.journal?.record(['dropFingerprints', [TOMBSTONE_PREFIX + id]])
     await this.#state.journal?.written()
     return true

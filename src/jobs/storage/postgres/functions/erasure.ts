@@ -11,6 +11,7 @@ import {
   LATE_FORK_REFUSAL,
   PAST_TOMBSTONE,
   RELAY_ID,
+  REUSED_TOMBSTONE,
   STEP_START,
 } from '../../../wire/index.ts'
 import { JOB_PARTS } from '../../job-table.ts'
@@ -29,6 +30,10 @@ const endOf = (queue: string, name: string): string =>
 export const wasErasedSince = (queue: string, id: string, atMs: string): string => `(
     ${atMs} IS NOT NULL AND (${endOf(queue, `'${PAST_TOMBSTONE}' || ${id}`)}
       > greatest(now(), to_timestamp(${atMs} / 1000 + ${FENCE_SECONDS}))) IS TRUE)`
+
+/** Whether a new event has taken an erased id that applications cannot use yet. */
+export const isReused = (queue: string, id: string): string =>
+  `(${endOf(queue, `'${REUSED_TOMBSTONE}' || ${id}`)} > now()) IS TRUE`
 
 /** Whether an erasure refuses the forks of the run that was submitted at this time. */
 export const refusesForks = (queue: string, id: string, submitted: string): string =>

@@ -4,6 +4,7 @@ import { ENCRYPTED_JSON, GENERATED_SIGNAL_ID, RELAY_ID } from '../../../wire/ind
 import { SIGNAL_KEY_AGES as AGES, JOB_PARTS, LASTING_KEYS_KEPT } from '../../job-table.ts'
 import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 import { isEncrypted, keyIdIn, REFUSE_OLDER_WRITER } from '../older-rows.ts'
+import { isReused } from './erasure.ts'
 import { IS_START } from './fragments.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
@@ -193,7 +194,9 @@ BEGIN
   IF ${IS_START} OR EXISTS (
     SELECT FROM mpreg.pending_signal p WHERE queue = to_queue AND job = job_id AND p.${IS_START})
   THEN
-    IF EXISTS (SELECT FROM mpreg.fingerprint WHERE queue = to_queue AND text = 'erased ' || job_id AND ends > now()) THEN
+    IF EXISTS (SELECT FROM mpreg.fingerprint WHERE queue = to_queue AND text = 'erased ' || job_id AND ends > now())
+      OR ${isReused('to_queue', 'job_id')}
+    THEN
       RETURN '"removed"';
     ELSIF EXISTS (SELECT FROM mpreg.job_part WHERE queue = to_queue AND job = job_id AND name = prepared->>'key') THEN
       RETURN '"queued"';
@@ -247,7 +250,7 @@ BEGIN
     IF one->'run' IS NOT NULL THEN
       PERFORM FROM mpreg.job j
       WHERE queue = of_queue AND name = job_id AND ended IS NULL AND NOT is_closed
-        AND slot_stage IS DISTINCT FROM 'cancelling'
+        AND slot_stage IS DISTINCT FROM 'cancelling' AND NOT (${isReused('of_queue', 'job_id')})
         AND coalesce(one->>'key_id', '') = ${keyIdIn('coalesce(j.message, (SELECT body FROM mpreg.message WHERE queue = of_queue AND name = job_id))')}
       FOR NO KEY UPDATE;
       EXIT WHEN NOT FOUND AND EXISTS (SELECT FROM mpreg.queue WHERE number = of_queue)

@@ -69,7 +69,7 @@ export class LocalSignals implements SignalStore {
       if (repeated !== undefined) return { outcome: 'repeated', state }
       const outcome = SIGNAL_OUTCOMES[stage][origin]
       if (job === undefined || outcome !== 'stored') return { outcome, state }
-      if (!isMeant || this.#state.tombstones.wasErasedSince(id, signal.asOfMs))
+      if (!isMeant || this.#state.tombstones.refusesSignal(id, signal))
         return { outcome: 'refused', state: 'unknown' }
       if (signal.start !== undefined && records.slots?.isCancelling(id))
         return { outcome: 'ending', state }
@@ -119,7 +119,7 @@ export class LocalSignals implements SignalStore {
       const parts = await records.archive.table.jobPartSizes(name, id, '')
       const known = await turns.row(id)
       if (turns.isMoving(known)) throw new JobMovingError(name, id)
-      if (this.#state.tombstones.wasErasedSince(id, signal.asOfMs))
+      if (this.#state.tombstones.refusesSignal(id, signal))
         return { isNew: false, problem: ERASED_REFUSAL }
       const isSame = known?.state === ended?.job.state && known?.sinceMs === ended?.job.sinceMs
       const isRepeated = keys.some((key) => key.name === keyPart(signal))
