@@ -52,7 +52,7 @@ export async function reachAll(
   const { claim, event } = attempt
   if (!event.cancels) return event.signals ? signalAll(parts, attempt, plan) : []
   return all([
-    ...plan.runs.map((id) => parts.runs.cancel(event, id, claim)),
+    ...plan.runs.map((id) => parts.runs.cancel(event, id, claim, plan.runs)),
     ...plan.collectors.map((id) => parts.collectors.discard(event, id)),
   ])
 }

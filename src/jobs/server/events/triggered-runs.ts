@@ -20,6 +20,7 @@ import {
   type QueueOutput,
   type Tags,
 } from '../../wire/index.ts'
+import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
 import { isFailure } from '../front/jobs/kept-runs.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
@@ -79,6 +80,7 @@ const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode
 ])
 const ENDING_POLLS = { initialMs: 5, maxMs: 500 }
 const ENDING_TRIES = 30
+const REPLACED_TRIES = 3
 const ROUNDING_MS = 2
 
 export class TriggeredRuns {
@@ -188,6 +190,19 @@ export class TriggeredRuns {
    * reach a later run, so it is fenced like a cancellation.
    */
   async signal(event: DeliveredEvent, runId: string, claim?: StepClaim): Promise<EventEffect[]> {
+    let target = runId
+    for (let tries = 1; tries <= REPLACED_TRIES; tries++) {
+      const effects = await this.#withKnownOption(event, () => this.#signal(event, target, claim))
+      if (effects.length > 0 || event.starts || !this.#mayBeKept(event, runId)) return effects
+      // An application may have replaced the run since it was chosen.
+      const next = (await this.open(event)).find((id) => id === runId || wasKeptFrom(id, runId))
+      if (next === undefined) return []
+      target = next
+    }
+    throw new Error(`the run of workflow '${event.workflow}' for this key keeps being replaced`)
+  }
+
+  async #signal(event: DeliveredEvent, runId: string, claim?: StepClaim): Promise<EventEffect[]> {
     const kwargs = {
       ...address(event, runId),
       ...signalOf(event),
@@ -203,10 +218,45 @@ export class TriggeredRuns {
   }
 
   /**
+   * An application may have replaced the run since it was chosen, so this also cancels the kept
+   * runs of its id.
+   * @param planned The caller cancels these runs itself.
+   */
+  async cancel(
+    event: DeliveredEvent,
+    runId: string,
+    claim: StepClaim,
+    planned: readonly string[] = [],
+  ): Promise<EventEffect[]> {
+    const effects = await this.#withKnownOption(event, () => this.#cancel(event, runId, claim))
+    if (!this.#mayBeKept(event, runId)) return effects
+    for (const { job_id: id } of await this.#unfinished(event, { kept_from: runId }))
+      if (!planned.includes(id)) effects.push(...(await this.#cancel(event, id, claim)))
+    return effects
+  }
+
+  #mayBeKept(event: DeliveredEvent, runId: string): boolean {
+    return runId === event.key && this.#failed.areKept(event)
+  }
+
+  /**
+   * A process that follows the plan of an earlier attempt may learn of `keep_failed_runs` only
+   * through its first request to the queue. A failed run has then refused that request.
+   */
+  async #withKnownOption(
+    event: DeliveredEvent,
+    request: () => Promise<EventEffect[]>,
+  ): Promise<EventEffect[]> {
+    const wasKnown = this.#failed.areKept(event)
+    const effects = await request()
+    return effects.length === 0 && !wasKnown && this.#failed.areKept(event) ? request() : effects
+  }
+
+  /**
    * Later runs reuse the key as their id, so a late request for that id must be refused. The token
    * also tells the queue that an event cancels the run. See lasting-cancellations.ts.
    */
-  async cancel(event: DeliveredEvent, runId: string, claim: StepClaim): Promise<EventEffect[]> {
+  async #cancel(event: DeliveredEvent, runId: string, claim: StepClaim): Promise<EventEffect[]> {
     const token = runId === event.key || this.#failed.areKept(event) ? tokenOfEvent(claim) : null
     const kwargs = { ...address(event, runId), reason: cancellationReason(event), token }
     const { cancelled, state } = (await this.#service.call(
