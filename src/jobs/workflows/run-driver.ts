@@ -113,7 +113,8 @@ export class RunDriver {
     const store = kept?.store ?? (await this.#load(message))
     const { cancelRequest, length } = store.history
     // The node may cancel a run without records at any moment, which would cut a cleanup short.
-    if (length === 0 && cancelRequest !== undefined) {
+    // The node's own note of a cancellation does not count.
+    if (cancelRequest !== undefined && length === (store.history.note('cancellation') ? 1 : 0)) {
       await store.endAsCancelled(cancelRequest.reason)
       return { cancelled: cancelRequest.reason }
     }

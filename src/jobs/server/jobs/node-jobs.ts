@@ -49,7 +49,7 @@ import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.t
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
-import { cancelForEvent, renewCancellation } from './lasting-cancellations.ts'
+import { cancelForEvent, noteCancellation, renewCancellation } from './lasting-cancellations.ts'
 import {
   changePresentRun,
   checkParentDelivery,
@@ -313,9 +313,10 @@ export class NodeJobs {
       { reason, ...(force && { force }), ...fence },
       async (queue) => {
         const cancelled = await (fence
-          ? changePresentRun(queue, id, check, (jobs) =>
-              cancelForEvent({ config: queue.config, jobs }, id, reason),
-            ).then(Boolean)
+          ? changePresentRun(queue, id, check, async (jobs, beganMs) => {
+              await noteCancellation(queue, { beganMs, id }, reason)
+              return cancelForEvent({ config: queue.config, jobs }, id, reason)
+            }).then(Boolean)
           : cancelJob(queue, id, reason, { force }))
         const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
         if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)

@@ -229,6 +229,15 @@ function nextDue(time: string, isWaiting: string): string {
 const deleteBlocked = statement<OneJob>(`
   DELETE FROM mpreg.job WHERE queue = @queue AND name = @id AND state = 'blocked'`)
 
+type LateList = OneJob & JobPart & { readonly endedMs: number }
+
+/** The lock holds a retry back until its worker can see the list. */
+const insertLateList = statement<LateList>(`
+  INSERT INTO mpreg.job_part (queue, job, name, value)
+  SELECT queue, name, @name::text, @value::text FROM mpreg.job
+  WHERE queue = @queue AND name = @id AND coalesce(ended = ${timeAt('@endedMs')}, false) FOR SHARE
+  ON CONFLICT DO NOTHING`)
+
 export class PostgresJobSteps {
   readonly rewrites: JobRewrites
   readonly #query: Query
@@ -333,6 +342,10 @@ export class PostgresJobSteps {
 
   async rewind(rewinding: Rewinding): Promise<boolean> {
     return (await rewindJob(this.#query, rewinding))[0]?.isRewound === true
+  }
+
+  async appendToEnded(list: LateList): Promise<void> {
+    await insertLateList(this.#query, list)
   }
 
   async dropRelay(queue: number, id: string): Promise<void> {

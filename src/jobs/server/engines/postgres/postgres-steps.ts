@@ -95,6 +95,10 @@ export class PostgresSteps implements StepStore {
     return this.#store.append({ ...claim, queue: this.#queue.number, place, records, parts })
   }
 
+  appendToEnded(id: string, endedMs: number, list: JobPart): Promise<void> {
+    return this.#store.appendToEnded({ ...list, queue: this.#queue.number, id, endedMs })
+  }
+
   rewrite(claim: StepClaim, { parts = [], progress = new Map() }: Rewritten): Promise<void> {
     return this.#store.rewrites.values({ ...claim, queue: this.#queue.number }, parts, progress)
   }

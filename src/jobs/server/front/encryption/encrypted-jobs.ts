@@ -185,6 +185,8 @@ function encryptedSteps(jobs: JobStore, state: QueueState, keys: JobKeys): StepS
       const earlier = added ? undefined : await storedAs(claim.id, name, records)
       return earlier === undefined ? added : steps.append(claim, place, earlier, write.parts)
     },
+    appendToEnded: async (id, endedMs, list) =>
+      steps.appendToEnded(id, endedMs, await keys.encrypt({ id }, list, (job) => job.part(list))),
     async restart(claim, records, dropped) {
       const name = numberedPart(JOB_PARTS.step, 0)
       const rekeyed = await rekeyRun(state, jobs, claim)

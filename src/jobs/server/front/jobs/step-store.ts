@@ -90,6 +90,8 @@ export interface StepStore {
     dropped: readonly number[],
     content?: MessageContent,
   ): Promise<boolean>
+  /** Adds the next list of records to the job that ended at `endedMs`, unless it has changed. */
+  appendToEnded(id: string, endedMs: number, list: JobPart): Promise<void>
   /** Stores values under another encryption key, unless the attempt is over. */
   rewrite(claim: StepClaim, values: Rewritten): Promise<void>
   /**

@@ -137,6 +137,14 @@ export class LocalSteps implements StepStore {
     return { signals: this.#records.signalCounts.get(id) ?? 0 }
   }
 
+  async appendToEnded(id: string, endedMs: number, list: JobPart): Promise<void> {
+    await this.#turns.withRow(id, (job) => {
+      if (this.#turns.isMoving(job)) throw new JobMovingError(this.#state.name, id)
+      if (job?.sinceMs === endedMs && hasEnded(job)) this.#records.archive.writeParts(id, [list])
+    })
+    await this.#state.journal?.written()
+  }
+
   rewrite(claim: StepClaim, { parts = [], progress: notes }: Rewritten): Promise<void> {
     const { archive, queued } = this.#records
     return this.#turns.inTurn(claim.id, async () => {
