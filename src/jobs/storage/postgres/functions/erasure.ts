@@ -18,6 +18,7 @@ import { JOB_PARTS } from '../../job-table.ts'
 import { milliseconds } from '../job-statements.ts'
 import { APPLIES_EVENTS, IS_OLDER_WRITER } from '../life-cycle.ts'
 import { leadingId } from './fragments.ts'
+import { CHECK_BLOCKED_JOB } from './required-encryption.ts'
 
 /** With this lock, either a new job sees its tombstone, or the erasure then sees the job. */
 export const TOMBSTONE_LOCK = "hashtext('mpreg tombstones')"
@@ -86,6 +87,7 @@ BEGIN
   IF NEW.state = 'blocked' AND ${IS_OLDER_WRITER} THEN
     parent := mpreg.older_job_blocked(NEW);
   END IF;
+  ${CHECK_BLOCKED_JOB};
   IF NEW.after = '[]' THEN
     PERFORM mpreg.link_fork(NEW.queue, NEW.name COLLATE "default");
   END IF;

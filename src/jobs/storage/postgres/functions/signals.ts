@@ -6,6 +6,7 @@ import { APPLIES_EVENTS, EVENTS } from '../life-cycle.ts'
 import { isEncrypted, keyIdIn, REFUSE_OLDER_WRITER } from '../older-rows.ts'
 import { isReused } from './erasure.ts'
 import { IS_START } from './fragments.ts'
+import { checkSignal } from './required-encryption.ts'
 
 const IS_KEY = `queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.signalKey}')`
 const KEYS_OF_ROUNDS = `mpreg.job_part WHERE ${IS_KEY} AND starts_with(value, '${AGES.round}')`
@@ -59,6 +60,10 @@ BEGIN
       state := 'unknown';
       RETURN;
     END IF;
+  END IF;
+  -- signal_prepared has checked the signal of a transaction.
+  IF origin <> 'transaction' THEN
+    ${checkSignal('of_queue', 'signal_name', 'payload')};
   END IF;
   -- Workers order signals by their times, so a signal is never older than the one before it.
   IF sent_at IS NOT NULL THEN
@@ -190,6 +195,7 @@ BEGIN
   IF to_queue IS NULL THEN
     RETURN NULL;
   END IF;
+  ${checkSignal('to_queue', "prepared->>'name'", "prepared->>'value'")};
   -- A startOrSignal needs no lock, because its run is chosen after the commit. Later signals follow it.
   IF ${IS_START} OR EXISTS (
     SELECT FROM mpreg.pending_signal p WHERE queue = to_queue AND job = job_id AND p.${IS_START})

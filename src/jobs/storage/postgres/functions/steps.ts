@@ -10,6 +10,7 @@ import { APPLIES_EVENTS, EVENTS, MAY_NEED_SLOT } from '../life-cycle.ts'
 import { factsOf, timeOffsetOf } from '../older-rows.ts'
 import { refusesForks, TOMBSTONE_LOCK } from './erasure.ts'
 import { DELIVERED_AT, ENVELOPE, isClaimed, OWN_DELIVERIES_MAX } from './fragments.ts'
+import { CHECKS_ENCRYPTION } from './required-encryption.ts'
 
 const CLAIMED = `mpreg.message m
   WHERE m.queue = of_queue AND m.name = job_id AND ${isClaimed('consumer', 'claimed', 'of_token')}`
@@ -70,7 +71,7 @@ BEGIN
     m.priority, m.max_retries, 0, m.deliveries_max, m.pulled_for, m.pushed_for, j.tags,
     overlay(m.body PLACING extract(epoch FROM now()) || ','
       FROM time_start FOR strpos(substr(m.body, time_start, 40), ','))
-  WHERE ${APPLIES_EVENTS}
+  WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION}
   ON CONFLICT DO NOTHING
   RETURNING id INTO m.id;
   IF NOT FOUND THEN

@@ -1,6 +1,7 @@
 /** Statements that add messages in bulk. */
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { CHECKS_ENCRYPTION } from '../functions/required-encryption.ts'
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
 import {
   APPLIES_EVENTS,
@@ -73,7 +74,7 @@ const INSERT_PLAIN = `
   INSERT INTO mpreg.message AS m (${NAMES}, is_job, delay_seconds, due)
   SELECT ${NAMES}, job_facts IS NOT NULL, delay, ${DUE}
   FROM ${batchOf(SENT)} s
-  WHERE ${APPLIES_EVENTS}
+  WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION}
   ORDER BY place`
 
 /**
@@ -152,7 +153,7 @@ const checked = (contents: BatchContents, ticks?: typeof TICKS) =>
     INSERT INTO mpreg.message AS m (${NAMES}, fair_key, replace_key, is_job, delay_seconds, due)
     SELECT ${NAMES}, fair_key, replace_key, job_facts IS NOT NULL, delay, ${DUE}
     FROM s
-    WHERE ${APPLIES_EVENTS} AND CASE (
+    WHERE ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION} AND CASE (
         SELECT count(*) FROM fresh WHERE fresh.queue = s.queue AND text IN (fingerprint, repeat_key))
       WHEN num_nonnulls(fingerprint, repeat_key) THEN true
       WHEN 0 THEN false

@@ -18,6 +18,7 @@ import {
   OLDER_WRITER_FUNCTIONS,
 } from '../../../../jobs/storage/postgres/functions/older-writers.ts'
 import { ORDER_KEY_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/order-keys.ts'
+import { REQUIRED_ENCRYPTION_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/required-encryption.ts'
 import { SCHEDULE_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/schedules.ts'
 import { SIGNAL_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/signals.ts'
 import { SLOT_FUNCTIONS } from '../../../../jobs/storage/postgres/functions/slots.ts'
@@ -39,6 +40,7 @@ export const FUNCTIONS: string = [
   OLDER_WRITER_FUNCTIONS,
   OLDER_DESCENDANT_FUNCTIONS,
   ENCRYPTED_WORK_FUNCTIONS,
+  REQUIRED_ENCRYPTION_FUNCTIONS,
   SCHEDULE_FUNCTIONS,
   COORDINATION_FUNCTIONS,
   EPOCH_FUNCTIONS,
