@@ -1,8 +1,10 @@
 /** Failed runs and their events with real storages and encryption. */
 import { beforeAll, describe, it } from 'vitest'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import type { DatabaseClient } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { useDatabase } from '../database-client/database.ts'
-import { encrypted } from '../encryption/keys.ts'
+import { clientOf, newName, useDatabase } from '../database-client/database.ts'
+import { encrypted, withKeys } from '../encryption/keys.ts'
 import { inPostgres, inSqlite, type OpenWorld, type World } from '../workflows/generated/worlds.ts'
 import { Outage, SCENARIOS } from './failed-runs.ts'
 
@@ -15,9 +17,30 @@ function playAll(open: OpenWorld): void {
   it.each(Object.entries(SCENARIOS))('%s', (_, work) => work(new Outage(world)))
 }
 
+/** Its two processes are a worker and a client of `mpreg/postgres`. */
+class OutageOfWorker extends Outage {
+  override async define(...given: Parameters<Outage['define']>) {
+    const client = this.node(0) as unknown as DatabaseClient
+    const worker = await super.define(...given)
+    await client.declareQueue(`workflow.${this.name}`, { requireEncryption: true })
+    void client.work()
+    return worker
+  }
+}
+
+/** The other scenarios reach into the queue of a node. */
+const WITHOUT_NODE = Object.entries(SCENARIOS).filter(([, work]) => !`${work}`.includes('.queue()'))
+
 describe('in SQLite', () => playAll(inSqlite))
 
 describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {
   const database = useDatabase()
   playAll((...given) => inPostgres(database.url)(...given))
+
+  it.each(WITHOUT_NODE)('on a worker that requires encryption, %s', async (_, work) => {
+    const place = { databaseUrl: database.url, clusterId: newName(), encryption: withKeys('k') }
+    const clients = [await clientOf(place), await clientOf(place)]
+    const world = { env: createRealEnv({ log: silentLog }), node: (at: number) => clients[at] }
+    await work(new OutageOfWorker(world as unknown as World))
+  })
 })

@@ -1,6 +1,8 @@
 /** Failed runs and their events in virtual time. */
-import { describe, expect, it, onTestFinished } from 'vitest'
-import { encrypted } from '../encryption/keys.ts'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { FailedRuns } from '../../../src/jobs/server/events/failed-runs.ts'
+import type { Queue } from '../../../src/jobs/server/front/queue.ts'
+import { encrypted, secretOf } from '../encryption/keys.ts'
 import { freeze } from '../erasure/events.ts'
 import { fail } from '../workflows/flows.ts'
 import { type OpenWorld, pause, simulated, type World } from '../workflows/generated/worlds.ts'
@@ -50,6 +52,100 @@ describe.each([
       expect(o.done.toSorted()).toEqual(texts.map((text) => `c ${text}`).sort())
     }),
   )
+})
+
+/** Gives the first node the suspended runs of the second, as a merge does before its end. */
+async function copyRuns(o: Outage): Promise<void> {
+  const { moves } = o.node(1).queues?.get(`workflow.${o.name}`) as unknown as Queue
+  for await (const entry of moves?.remainingJobs(2_000) ?? [])
+    await o.queue().moves?.takeOverJobs([entry], 'claim')
+}
+
+async function beginApart(o: Outage, world: World): Promise<void> {
+  o.isDown = false
+  for (const index of [0, 1]) {
+    await o.defineChat(index)
+    await o.send('say', `at ${index}`, index)
+  }
+  await pause(world.env, 5_000)
+}
+
+async function keptAtFirst(o: Outage) {
+  const { workflows } = o.node(0)
+  const { runs } = await workflows.list({ workflow: o.name, state: 'failed' })
+  expect(runs).toHaveLength(1)
+  return workflows.get(o.name, `${runs[0]?.id}`)
+}
+
+it('a repeated merge keeps the signals that a kept run has got since the first', () =>
+  play(simulated(1, true), async (o, world) => {
+    await beginApart(o, world)
+    await copyRuns(o)
+    await o.send('note', 'later')
+    await pause(world.env, 5_000)
+    await copyRuns(o)
+    await copyRuns(o)
+    const { id, queue } = await keptAtFirst(o)
+    expect(await o.node(0).call('queue_job_details', queue, id)).toMatchObject({
+      signals: [{ name: o.event('say') }, { name: o.event('note') }],
+    })
+  }))
+
+it('a run that a merge has kept without its key goes on when the key is back', () => {
+  let hasKey = true
+  const encryption = { current: 'k', keys: (id: string) => (hasKey ? secretOf(id) : undefined) }
+  return play(simulated(1, true, { encryption }), async (o, world) => {
+    await beginApart(o, world)
+    hasKey = false
+    await pause(world.env, 61_000)
+    await copyRuns(o)
+    hasKey = true
+    await pause(world.env, 2_000)
+    const kept = await keptAtFirst(o)
+    await kept.retry()
+    await kept.signal(o.event('say'), { text: 'bye' })
+    await kept.result()
+    expect(o.done).toEqual(['c at 0', 'c at 1', 'c bye'])
+  })
+})
+
+describe.each([
+  ['note', 'queue_job_signal', 'signalled'],
+  ['stop', 'queue_job_cancel', 'cancelled'],
+])('an event %s that has chosen a failed run', (name, operation, effect) => {
+  async function failChat(o: Outage): Promise<void> {
+    await o.defineChat()
+    await o.send('say', 'first')
+    await o.untilIn('failed')
+    o.isDown = false
+  }
+
+  it('reaches it after an application has replaced it', () =>
+    play(volatile(1, false), async (o, world) => {
+      await failChat(o)
+      await pause(world.env, 5_000)
+      const freezing = freeze(o.node(0), operation)
+      const effects = o.send(name)
+      const thaw = await freezing
+      await o.say('bye')
+      await o.untilIn('completed')
+      await thaw()
+      expect(await effects).toMatchObject([{ effect, runId: await o.untilIn('failed') }])
+    }))
+
+  it('reaches it from a process that has yet to open its queue', () =>
+    play(volatile(1, false), async (o) => {
+      const kept = await o.replace('bye')
+      await o.untilIn('completed')
+      const areKept = vi.spyOn(FailedRuns.prototype, 'areKept').mockReturnValue(false)
+      const plan = vi.spyOn(FailedRuns.prototype, 'recipients').mockReturnValue([kept])
+      const freezing = freeze(o.node(0), operation)
+      const effects = o.send(name)
+      const thaw = await freezing
+      for (const spy of [areKept, plan]) spy.mockRestore()
+      await thaw()
+      expect(await effects).toMatchObject([{ effect, runId: kept }])
+    }))
 })
 
 it('erases a kept run by its first id after its successor has been pruned', () =>

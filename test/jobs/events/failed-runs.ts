@@ -36,7 +36,11 @@ export class Outage {
   /** A conversation does a step for each event `say`, until the text is `bye`. */
   defineChat(index = 0) {
     const say = this.event('say')
-    const triggers = { on: { event: say, key: 'key' }, receives: say, cancelOn: this.event('stop') }
+    const triggers = {
+      on: { event: say, key: 'key' },
+      receives: [say, this.event('note')],
+      cancelOn: this.event('stop'),
+    }
     const work = async (run: EventRunContext) => {
       for (let n = 0, text = ''; text !== 'bye'; n++) {
         text = ((await run.waitFor(say, { step: `wait-${n}` })) as { text: string }).text
@@ -66,6 +70,11 @@ export class Outage {
     const options = { tags: { customer: this.name } }
     const { events } = this.node(index)
     return (await events.send(this.event(name), { key: 'c', text }, options)).effects()
+  }
+
+  say(text: string) {
+    const options = { id: 'c', signal: this.event('say'), value: { text } }
+    return this.node().workflows.startOrSignal(this.name, null, options)
   }
 
   run(id: string) {
@@ -138,21 +147,17 @@ export const SCENARIOS: Readonly<Record<string, (outage: Outage) => Promise<void
   },
 
   async 'each signal of startOrSignal belongs to one run'(o) {
-    const say = (text: string) =>
-      o
-        .node()
-        .workflows.startOrSignal(o.name, null, { id: 'c', signal: o.event('say'), value: { text } })
     await (await o.defineChat()).stop()
     const { encryption } = o.queue()
     await o
       .node(0)
       .declareQueue(`workflow.${o.name}`, { requireEncryption: encryption.cipher.isInUse })
-    for (const text of ['taken', 'unused']) await say(text)
+    for (const text of ['taken', 'unused']) await o.say(text)
     await o.run('c').signal(o.event('say'), { text: 'bye' })
     await o.defineChat()
     await o.untilIn('failed')
     o.isDown = false
-    await say('new')
+    await o.say('new')
     await o.until(() => o.done.length === 2)
     await o.run(await o.untilIn('failed')).retry()
     await o.untilIn('completed')
@@ -183,7 +188,9 @@ export const SCENARIOS: Readonly<Record<string, (outage: Outage) => Promise<void
     expect(await o.node().erase({ tags: { customer: o.name } })).toMatchObject({ runs: 2 })
     const late = o.node().workflows.start(o.name, null, { id: 'c' })
     await expect(late).rejects.toMatchObject({ errorCode: 'id_taken' })
-    for (const text of ['again', 'bye']) await o.send('say', text)
+    await o.send('say', 'again')
+    await expect(o.say('erased')).rejects.toMatchObject({ errorCode: 'id_taken' })
+    await o.send('say', 'bye')
     await o.untilIn('completed')
     expect(o.done).toEqual(['c second', 'c again', 'c bye'])
   },
