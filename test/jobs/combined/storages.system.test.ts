@@ -1,0 +1,7 @@
+import { it } from 'vitest'
+import { checkGroup } from './check.ts'
+import { REAL_SET_UPS } from './set-ups.ts'
+
+it.each(REAL_SET_UPS)('features that meet keep the four rules on %s', (_, setUp) =>
+  checkGroup(setUp, 1),
+)
