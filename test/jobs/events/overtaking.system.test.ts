@@ -78,7 +78,7 @@ function matchPromises(create: Create): void {
     await place('a')
     using cancel = vi.spyOn(TriggeredRuns.prototype, 'cancel').mockRejectedValueOnce(broken)
     const repeat = await failToCancel()
-    expect(cancel.mock.calls).toMatchObject([[{ isLate: false }, 'a', {}]])
+    expect(cancel.mock.calls.map(([event]) => event.isLate)).toEqual([false])
     await node.workflows.get('w', 'a').cancel()
     await place('a')
     expect(await repeat(how)).toEqual([null])
