@@ -46,8 +46,8 @@ const EXPOSURES: Exposures = {
     answer: 'encrypted',
     signalCount: 'readable',
     outputChunks: 'encrypted',
-    // Marks hold no value. But every reader begins with them, so a node without the key cannot serve
-    // the live chunks either.
+    // Marks hold no value. But every reader begins with them, so a node without the key cannot
+    // serve the live chunks either.
     outputMark: 'encrypted',
   },
   record: {
