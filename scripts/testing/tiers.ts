@@ -23,6 +23,7 @@ export const ALWAYS_IN_CI: readonly string[] = [
   'test/jobs/{erasure/storages,events/storages,output/output,queue/features}.system.test.ts',
   'test/jobs/workflows/{sqlite,workflows}.system.test.ts',
   'test/jobs/workflows/workflows.test.ts',
+  'test/jobs/combined/{memory,storages.system}.test.ts',
   'test/node/restores/restores.system.test.ts',
   'test/observe/drivers/drivers.system.test.ts',
   'test/integrations/ai/chat.system.test.ts',

@@ -1,5 +1,6 @@
 /** The part of this module that also runs in browsers, because it needs no validators. */
 
+export { EVENT_KEY_TAG } from '../../core/wire/browser.ts'
 export { type Erased, ErasureIncompleteError } from './erasure.ts'
 export * from './event-fields.ts'
 export * from './events.ts'

@@ -1,8 +1,6 @@
 /** Events, their effects, and the names under which queues store them. */
 import type { Tags } from './tags.ts'
 
-export { EVENT_KEY_TAG } from '../../core/wire/browser.ts'
-
 /** This queue is the outbox. It has one job for each workflow that an event concerns. */
 export const EVENTS_QUEUE = 'mpreg.events'
 /** Holds an {@link EventOrigin} as JSON, on the jobs of an event and on the runs that it starts. */

@@ -3,6 +3,7 @@
  * queue-operations.ts.
  */
 
+export { EVENT_KEY_TAG } from '../../core/wire/browser.ts'
 export * from './ciphertext.ts'
 export * from './erasure.ts'
 export * from './event-fields.ts'

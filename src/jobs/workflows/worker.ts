@@ -164,7 +164,8 @@ export class Worker implements WorkflowWorker {
         workflowQueue(workflow),
         JSON.stringify(this.#triggers),
       )
-      this.#lease.onRenewed = () => this.#triggerWatch.look()
+      const look = () => this.#triggerWatch.look()
+      this.#lease.onRenewed = look
       await client.takeLease(this.#lease)
     }
     // The answer to a deferred declaration does not say whether the workflow has triggers.

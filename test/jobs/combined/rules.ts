@@ -70,7 +70,9 @@ export function judgeEffects(history: History): Violation[] {
     if (done.has(duty)) report(2, 'a second time')
     done.add(duty)
     if (!hasFittingTags(effect)) report(2, `under the tags ${JSON.stringify(effect.runTags)}`)
-    if (erasureAfter(history, item) < (effect.followsRepair ? Infinity : effect.run))
+    if (
+      erasureAfter(history, item) < (effect.followsRepair ? Number.POSITIVE_INFINITY : effect.run)
+    )
       report(1, 'after its erasure')
     if (duty.sequence === undefined || !isBinding(history, duty)) continue
     const sequence = `${workflow} ${duty.sequence}`
@@ -217,8 +219,8 @@ function isErased(history: History, item: Item): boolean {
   return Number.isFinite(erasureAfter(history, item))
 }
 
-/** Returns the place of the request that erases an item, or Infinity. */
+/** Returns the place of the request that erases an item, or Number.POSITIVE_INFINITY. */
 function erasureAfter({ requests }: History, { n, tags }: Item): number {
   const erases = (one: Request) => one.name === 'erase' && one.tags.tenant === tags.tenant
-  return requests.slice(n).find(erases)?.n ?? Infinity
+  return requests.slice(n).find(erases)?.n ?? Number.POSITIVE_INFINITY
 }

@@ -1,7 +1,7 @@
 /** Failed runs and their events with real storages and encryption. */
 import { beforeAll, describe, it } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
-import type { DatabaseClient } from '../../../src/postgres.ts'
+import type { UntypedDatabaseWorker } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { clientOf, newName, useDatabase } from '../database-client/database.ts'
 import { encrypted, withKeys } from '../encryption/keys.ts'
@@ -20,7 +20,7 @@ function playAll(open: OpenWorld): void {
 /** Its two processes are a worker and a client of `mpreg/postgres`. */
 class OutageOfWorker extends Outage {
   override async define(...given: Parameters<Outage['define']>) {
-    const client = this.node(0) as unknown as DatabaseClient
+    const client = this.node(0) as unknown as UntypedDatabaseWorker
     const worker = await super.define(...given)
     await client.declareQueue(`workflow.${this.name}`, { requireEncryption: true })
     void client.work()

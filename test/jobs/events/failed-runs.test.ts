@@ -56,8 +56,8 @@ describe.each([
 
 /** Gives the first node the suspended runs of the second, as a merge does before its end. */
 async function copyRuns(o: Outage): Promise<void> {
-  const { moves } = o.node(1).queues?.get(`workflow.${o.name}`) as unknown as Queue
-  for await (const entry of moves?.remainingJobs(2_000) ?? [])
+  const queue = o.node(1).queues?.get(`workflow.${o.name}`) as unknown as Queue
+  for await (const entry of queue.moves?.remainingJobs(2_000) ?? [])
     await o.queue().moves?.takeOverJobs([entry], 'claim')
 }
 

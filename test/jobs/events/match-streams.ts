@@ -1,7 +1,7 @@
 /** Sends random events to a workflow with `match`, and compares its runs with a model. */
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
-import type { EventRunContext } from '../../../src/index.ts'
+import type { EventRunContext, SentEvent } from '../../../src/index.ts'
 import type { startNode } from '../../releases/nodes.ts'
 
 export type EventNode = Pick<
@@ -87,7 +87,7 @@ export async function checkMatches(
     data: { n, order: random.int(3), user: random.int(3), shop: random.int(2) },
     tags: SEVEN_TAGS,
   }))
-  const sent = []
+  const sent: SentEvent[] = []
   while (sent.length < events.length)
     sent.push(
       ...(await any().events.sendMany(events.slice(sent.length).slice(0, 1 + random.int(20)))),

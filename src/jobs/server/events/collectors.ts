@@ -158,7 +158,8 @@ export class Collectors {
       const [event] = await this.#eventsOf(claim.id)
       if (!event || !(await this.#retries.mustMakeRoom(this.#queue, event, error))) throw error
       const late = now - dueAt
-      if (late > POSTPONED_SECONDS.max) throw new UndeliverableEventError(errorLine(error))
+      if (late > POSTPONED_SECONDS.max)
+        throw new UndeliverableEventError(errorLine(error), { cause: error })
       // A dead letter would not have the events, so the collector makes room by being suspended.
       return suspend(now + Math.max(POSTPONED_SECONDS.min, late / 2))
     }

@@ -5,7 +5,7 @@ import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
 import type { SignalRecord } from '../../wire/index.ts'
 import type { JobStore } from '../front/jobs/job-store.ts'
 import { laneOf } from './event-jobs.ts'
-import type { Moment, Tally } from './tallies.ts'
+import type { EventMoment, Tally } from './tallies.ts'
 import type { DeliveredEvent } from './triggered-runs.ts'
 
 const LANES_MAX = 10_000
@@ -17,7 +17,7 @@ export class DebounceOrder {
   readonly #env: Env
   readonly #warnings: ReturnType<typeof logOncePer>
   /** The event of the run that this process has started last in each lane. */
-  readonly #started = new Map<string, Moment>()
+  readonly #started = new Map<string, EventMoment>()
   #turns = 0
 
   constructor(env: Env, { ordersDebounces }: { readonly ordersDebounces: boolean }) {
@@ -26,7 +26,7 @@ export class DebounceOrder {
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
   }
 
-  nextMoment(at: number): Moment {
+  nextMoment(at: number): EventMoment {
     return { at, turn: ++this.#turns }
   }
 
@@ -60,12 +60,12 @@ export async function olderThan(
 }
 
 /** If release 0.7.0 has collected the last event, only its signal has a time. */
-async function lastMomentOf(jobs: JobStore, { count, id, last }: Tally): Promise<Moment> {
+async function lastMomentOf(jobs: JobStore, { count, id, last }: Tally): Promise<EventMoment> {
   if (last?.count === count) return last
   const [signal] = await jobs.parts(id, numberedPart(JOB_PARTS.signal, Math.max(0, count - 1)), '')
   return { at: signal ? (JSON.parse(signal.value) as SignalRecord).at : 0, turn: 0 }
 }
 
-function compare(a: Moment, b: Moment): number {
+function compare(a: EventMoment, b: EventMoment): number {
   return a.at - b.at || a.turn - b.turn
 }

@@ -7,7 +7,7 @@ import { runIdOf } from './event-jobs.ts'
 import type { DeliveredEvent } from './triggered-runs.ts'
 
 /** When an event was collected. This orders the events of one lane. */
-export interface Moment {
+export interface EventMoment {
   /** When the delivery began, in Unix seconds on the clock of the storage. */
   readonly at: number
   /** Counts the events that a process has collected, and so orders those with the same time. */
@@ -25,7 +25,7 @@ export interface Tally {
   /** The earlier collector that had no room for the first event. */
   readonly follows?: string | undefined
   /** The last event. Release 0.7.0 copies this unchanged, so it is valid only for its `count`. */
-  readonly last?: Moment & { readonly count: number }
+  readonly last?: EventMoment & { readonly count: number }
 }
 
 export interface StoredTally extends Tally {
@@ -43,7 +43,7 @@ const DEBOUNCE_CHARACTERS_MAX = 16_000_000
 const EMPTY = { count: 0, characters: 0, quietAt: 0, latestAt: 0 }
 
 /** Returns the tally of the collector that an event opens if it joins no other. */
-export function firstTally(event: DeliveredEvent, submittedMs: number, moment: Moment): Tally {
+export function firstTally(event: DeliveredEvent, submittedMs: number, moment: EventMoment): Tally {
   const { maxMs = 0, quietMs = maxMs } = { ...event.starts?.batch, ...event.starts?.debounce }
   return {
     id: runIdOf(event),

@@ -42,7 +42,9 @@ export async function keyUsesAt(url: string): Promise<{ place: string; uses: Key
     return { place, uses }
   } catch (error) {
     if (Object(error).code !== UNDEFINED_TABLE) throw asStorageError(error, place)
-    throw new StorageError('storage_missing', `${place} lacks the tables of MPREG. Check the URL`)
+    throw new StorageError('storage_missing', `${place} lacks the tables of MPREG. Check the URL`, {
+      cause: error,
+    })
   } finally {
     await database.close()
   }

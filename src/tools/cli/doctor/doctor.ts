@@ -71,7 +71,8 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       // the queried node yet.
       const isWhole = isExamined(walk)
       const known = await knownProblems(named.client, found.length === 0 && !isWhole)
-      if (known === undefined && walk.nodes.length === 0 && walk.unreachable.some(isDashboard))
+      if (known !== undefined) adviseIfBusy(walk)
+      else if (walk.nodes.length === 0 && walk.unreachable.some(isDashboard))
         throw new CommandFailure(`${named.client.url} did not list its problems. Try again.`)
       const compared = comparedFindings(found, known?.problems ?? [], {
         onlyShown: flags.since !== undefined,
@@ -79,11 +80,6 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       })
       const others = await withSilences(compared.others, named.client, walk)
       const findings = [...compared.known, ...others]
-      const isUnexamined = walk.nodes.length === 0 && !walk.unreachable.some(isDashboard)
-      if (isUnexamined && known !== undefined)
-        notice(
-          'The node has listed its problems, but could not be examined. If it is busy, try again with a longer --timeout.',
-        )
       printReport({
         walk,
         compared: { ...compared, others },
@@ -93,7 +89,7 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
         format: flags.format ?? 'table',
         named: findings.length > 0 ? await nodeNames(named.client) : (text) => text,
         completed:
-          isUnexamined && known === undefined
+          isUnexamined(walk) && known === undefined
             ? askAnother(flags)
             : await nextCommands(
                 withCommand,
@@ -104,6 +100,17 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       })
       if (!isHealthy(findings)) process.exitCode = EXIT_FAILURE
     })
+}
+
+function isUnexamined({ nodes, unreachable }: FabricWalk): boolean {
+  return nodes.length === 0 && !unreachable.some(isDashboard)
+}
+
+function adviseIfBusy(walk: FabricWalk): void {
+  if (!isUnexamined(walk)) return
+  notice(
+    'The node has listed its problems, but could not be examined. If it is busy, try again with a longer --timeout.',
+  )
 }
 
 /**

@@ -14,7 +14,7 @@ export const WORD = 4
 const EXTENT = 2 ** 16
 
 /** The part of a cell's payload that is in a chain of overflow pages. */
-export interface Overflow {
+export interface OverflowChain {
   readonly firstPage: number
   readonly bytes: number
 }
@@ -34,14 +34,14 @@ export function isBtreeType(type: number): boolean {
  * @param header The offset of the page's header.
  * @throws {RangeError} If the page is malformed. The caller must then discard the buffer.
  */
-export function zeroUnused(page: Buffer, header: number): Overflow[] {
+export function zeroUnused(page: Buffer, header: number): OverflowChain[] {
   const type = page.readUInt8(header)
   const pointers = header + (type < INDEX_LEAF ? 12 : 8)
   const pointersEnd = pointers + 2 * page.readUInt16BE(header + 3)
   const content = page.readUInt16BE(header + 5) || EXTENT
   checkLayout(pointersEnd <= content, 'the cell pointers overlap the cells')
 
-  const overflows: Overflow[] = []
+  const overflows: OverflowChain[] = []
   const extents: number[] = []
   for (let pointer = pointers; pointer < pointersEnd; pointer += 2) {
     const start = page.readUInt16BE(pointer)
@@ -74,7 +74,7 @@ export function zeroUnused(page: Buffer, header: number): Overflow[] {
 }
 
 /** Returns the offset after a cell, and adds its overflow to the list if it has one. */
-function cellEnd(page: Buffer, type: number, start: number, overflows: Overflow[]): number {
+function cellEnd(page: Buffer, type: number, start: number, overflows: OverflowChain[]): number {
   const first = type < INDEX_LEAF ? start + WORD : start
   let payload = varintEnd(page, first)
   if (type === TABLE_INTERIOR) return payload

@@ -3,7 +3,7 @@
  * its caller holds the write lock and the write-ahead log is empty. See README.md.
  */
 import { readSync, writeSync } from 'node:fs'
-import { checkLayout, isBtreeType, type Overflow, WORD, zeroUnused } from './btree-page.ts'
+import { checkLayout, isBtreeType, type OverflowChain, WORD, zeroUnused } from './btree-page.ts'
 
 /** Offsets in the file's header: https://www.sqlite.org/fileformat2.html#the_database_header */
 const HEADER = { version: 18, reserved: 20, firstTrunk: 32, freePages: 36, autoVacuum: 52 }
@@ -75,7 +75,7 @@ export class LockedPages {
     } else checkLayout(page.readUInt32BE(0) <= this.#size.pages, 'a page has an unknown type')
   }
 
-  #scrubTail({ bytes, firstPage }: Overflow): void {
+  #scrubTail({ bytes, firstPage }: OverflowChain): void {
     const capacity = this.#size.pageBytes - WORD
     if (bytes % capacity === 0) return
     checkLayout(bytes < this.#size.pages * capacity, 'a row is larger than the file')

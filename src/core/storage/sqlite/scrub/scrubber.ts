@@ -46,13 +46,13 @@ export class Scrubber {
       else this.#blockedSinceMs = undefined
       if (progress === 'done') this.#endPass()
       return progress
-    } catch (cause) {
+    } catch (error) {
       this.#endPass()
-      if (!(cause instanceof RangeError)) throw cause
+      if (!(error instanceof RangeError)) throw error
       throw new StorageError(
         'storage_damaged',
-        `${this.#path} is damaged (${cause.message}): stop its node and run mpreg storage repair`,
-        { cause },
+        `${this.#path} is damaged (${error.message}): stop its node and run mpreg storage repair`,
+        { cause: error },
       )
     }
   }

@@ -6,14 +6,8 @@ import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts
 import { JOB_RELAY_PREFIX, RUN_FIRST_ID_HEADER, type SignalRecord } from '../../../wire/index.ts'
 import type { QueueCipher } from '../encryption/queue-cipher.ts'
 import { Rebinding } from '../encryption/rebinding.ts'
+import type { Keeping } from './signal-store.ts'
 import type { StoredJobMessage } from './stored-job.ts'
-
-export interface Keeping {
-  /** The new id of the run. */
-  readonly id: string
-  /** The places of the signals that its successor gets instead. */
-  readonly passedOn?: readonly number[]
-}
 
 /** These parts belong to the id, or to a stay in the queue. The engines store the message. */
 const LEFT_BEHIND = [

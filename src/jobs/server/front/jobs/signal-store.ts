@@ -5,7 +5,6 @@
 import type { NewJobSignal, PendingStart } from '../../../storage/index.ts'
 import type { Closing, JobState, Tags } from '../../../wire/index.ts'
 import type { SignalOrigin, SignalOutcome } from './job-life-cycle.ts'
-import type { Keeping } from './kept-runs.ts'
 import type { StepClaim } from './step-store.ts'
 import type { BlockAnswer, BlockedJob, StoredJob } from './stored-job.ts'
 
@@ -70,4 +69,12 @@ export interface SignalStore {
 
 export function isAccepted({ outcome }: Signalled): boolean {
   return outcome === 'stored' || outcome === 'repeated'
+}
+
+/** How a run is kept when another takes its id. See kept-runs.ts. */
+export interface Keeping {
+  /** The new id of the run. */
+  readonly id: string
+  /** The places of the signals that its successor gets instead. */
+  readonly passedOn?: readonly number[]
 }
