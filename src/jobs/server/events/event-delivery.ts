@@ -19,7 +19,7 @@ export interface DeliveryAttempt {
   readonly sentAt: number
 }
 
-export interface Plan {
+export interface DeliveryPlan {
   /** The runs and collectors that the event signals or cancels. */
   readonly runs: readonly string[]
   readonly collectors: readonly string[]
@@ -47,7 +47,7 @@ export async function deliverEvent(
 export async function reachAll(
   parts: Pick<DeliveryParts, 'collectors' | 'runs'>,
   attempt: Omit<DeliveryAttempt, 'sentAt'>,
-  plan: Plan,
+  plan: DeliveryPlan,
 ): Promise<EventEffect[]> {
   const { claim, event } = attempt
   if (!event.cancels) return event.signals ? signalAll(parts, attempt, plan) : []
@@ -60,7 +60,7 @@ export async function reachAll(
 async function signalAll(
   { collectors, runs }: Pick<DeliveryParts, 'collectors' | 'runs'>,
   { claim, event }: Omit<DeliveryAttempt, 'sentAt'>,
-  plan: Plan,
+  plan: DeliveryPlan,
 ): Promise<EventEffect[]> {
   const { starts, workflow } = event
   const keep = async (runId: string): Promise<EventEffect[]> =>
@@ -114,14 +114,14 @@ async function fillAndStart(
 async function planOf(
   parts: DeliveryParts,
   { claim, event, sentAt }: DeliveryAttempt,
-): Promise<Plan> {
+): Promise<DeliveryPlan> {
   const { cancels, signals, starts } = event
   const collects = (starts?.batch ?? starts?.debounce) !== undefined
   if (!signals && !cancels && !collects) return { runs: [], collectors: [] }
   const { steps } = parts.queue.jobs
-  const stored = async (): Promise<Plan | undefined> => {
+  const stored = async (): Promise<DeliveryPlan | undefined> => {
     const [list = '[]'] = (await steps.history(claim.id, 0, JOB_PLACE_MAX)).steps
-    return (JSON.parse(list) as StepRecord[])[0]?.result as Plan | undefined
+    return (JSON.parse(list) as StepRecord[])[0]?.result as DeliveryPlan | undefined
   }
   const earlier = claim.attempt > 1 ? await stored() : undefined
   if (earlier !== undefined) return earlier

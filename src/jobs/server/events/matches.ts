@@ -30,7 +30,7 @@ import {
   type DeliveryAttempt,
   type DeliveryParts,
   LOST,
-  type Plan,
+  type DeliveryPlan,
   reachAll,
 } from './event-delivery.ts'
 import {
@@ -234,7 +234,7 @@ export class Matches {
   /** @param claim The delivery that holds the lane of the copy. */
   #apply(id: string, event: DeliveredEvent, claim: StepClaim): Promise<EventEffect[]> {
     return this.#once(id, PARTS.effects, async () => {
-      const find = (): Promise<Plan> => this.#planOf(event, claim)
+      const find = (): Promise<DeliveryPlan> => this.#planOf(event, claim)
       // An id in the stored plan of a late copy may belong to another run by now.
       const plan = await (event.isLate ? find() : this.#once(id, PARTS.plan, find))
       const effects = await reachAll(this.#deps, { claim, event }, plan)
@@ -242,7 +242,7 @@ export class Matches {
     })
   }
 
-  async #planOf(event: DeliveredEvent, claim: StepClaim): Promise<Plan> {
+  async #planOf(event: DeliveredEvent, claim: StepClaim): Promise<DeliveryPlan> {
     const deps = this.#deps
     const { isLate, seeks = '', workflow } = event
     // Looking at the collectors can start a run, so it comes first.
