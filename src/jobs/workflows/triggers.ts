@@ -45,7 +45,12 @@ export function triggersOf(
         all.findIndex(({ event }) => event === one.event) < at &&
           `${option} has event '${one.event}' twice`,
       )
-      refuse(one.sameAs && !one.key && `sameAs of event '${one.event}' needs a key beside it`)
+      refuse(
+        one.sameAs &&
+          !one.key &&
+          !one.match &&
+          `sameAs of event '${one.event}' needs a key beside it`,
+      )
     }
     return all
   }
@@ -86,8 +91,18 @@ export function checkTriggers(
   flags: DefaultFlags,
 ): void {
   const [mixed] = mixedKeysOf(options, triggersOf(workflow, options))
-  if (mixed !== undefined && flags.refusesMixedKeys)
-    throw new InvalidOptionError(`workflow '${workflow}': ${mixedKeysText(mixed)}`)
+  const problem = mixed ? mixedKeysText(mixed) : mixedDebouncesProblem(entriesOf(options.on))
+  if (problem !== undefined && flags.refusesMixedKeys)
+    throw new InvalidOptionError(`workflow '${workflow}': ${problem}`)
+}
+
+/** The debounces of one key start their runs in order, so their keys are compared too. */
+function mixedDebouncesProblem(on: readonly Entry[]): string | undefined {
+  const [first, ...others] = on.filter(({ debounce, key }) => debounce && key)
+  const name = first?.sameAs ?? first?.key
+  const other = others.find(({ key, sameAs = key }) => key !== first?.key && sameAs !== name)
+  if (other === undefined) return undefined
+  return `the debounce of event '${other.event}' can end one whose ${name} equals its ${other.key}. If these fields name the same thing, add sameAs: '${name}' beside key: '${other.key}'. Otherwise divide the workflow`
 }
 
 /** @param triggers What {@link triggersOf} has made of the options. */
@@ -120,12 +135,16 @@ function entriesOf(option: unknown): Entry[] {
 }
 
 function matchProblem(
-  { event, key, match }: Entry,
+  { event, key, match, sameAs }: Entry,
   on: readonly Entry[],
   commonKey: string | undefined,
 ): string | undefined {
   if (match === undefined) return undefined
   if (key !== undefined) return `event '${event}' takes either key or match`
+  if (sameAs !== undefined)
+    return `match of event '${event}' takes no sameAs: give the field the same name in both events`
+  if (match.includes('=='))
+    return `match of event '${event}' is the name of a field, such as 'userId', and not an expression`
   if (on.length === 0)
     return `match compares event '${event}' with the event that has started a run, so it needs the option on. To reach a run by its id, write key instead`
   if (match !== commonKey && on.some((one) => one.event === event))

@@ -11,6 +11,7 @@ const about = (text: string, lines: readonly string[]) => lines.filter((one) => 
 it('refuses a match or a pair of keys that cannot mean what it says', async () => {
   const { node } = await setUp({ defaults: '0.8' })
   const byUser = { event: 'left', match: 'user' }
+  const debounce = { quietMs: 1, maxMs: 2 }
   const cases: [TriggerOptions, string][] = [
     [{ on, cancelOn: { event: 'left', key: 'user' } }, "write match: 'user'"],
     [{ on, cancelOn: { event: 'left', key: 'user', sameAs: 'cart' } }, "sameAs: 'order'"],
@@ -19,6 +20,9 @@ it('refuses a match or a pair of keys that cannot mean what it says', async () =
     [{ on, cancelOn: { ...byUser, event: 'placed' } }, 'is in on too'],
     [{ on, cancelOn: byUser, receives: byUser }, 'both receives and cancelOn'],
     [{ on: 'placed', cancelOn: byUser }, 'needs a key'],
+    [{ on: [on, { event: 'b', key: 'user' }].map((one) => ({ ...one, debounce })) }, 'sameAs'],
+    [{ on, cancelOn: { ...byUser, match: 'event.data.id == async.data.id' } }, 'not an expression'],
+    [{ on, cancelOn: { ...byUser, sameAs: 'owner' } }, 'the same name in both events'],
     [{ cancelOn: byUser }, 'needs the option on'],
     [{ on, cancelOn: [...'abcde'].map((event) => ({ event, match: event })) }, 'at most 4'],
   ]
