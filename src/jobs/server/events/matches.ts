@@ -29,8 +29,8 @@ import type { WaitingEvent } from './bursts.ts'
 import {
   type DeliveryAttempt,
   type DeliveryParts,
-  LOST,
   type DeliveryPlan,
+  LOST,
   reachAll,
 } from './event-delivery.ts'
 import {

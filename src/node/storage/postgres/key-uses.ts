@@ -42,6 +42,7 @@ export async function keyUsesAt(url: string): Promise<{ place: string; uses: Key
     return { place, uses }
   } catch (error) {
     if (Object(error).code !== UNDEFINED_TABLE) throw asStorageError(error, place)
+    // biome-ignore lint/style/useErrorCause: The cause is in the third argument.
     throw new StorageError('storage_missing', `${place} lacks the tables of MPREG. Check the URL`, {
       cause: error,
     })

@@ -49,6 +49,7 @@ export class Scrubber {
     } catch (error) {
       this.#endPass()
       if (!(error instanceof RangeError)) throw error
+      // biome-ignore lint/style/useErrorCause: The cause is in the third argument.
       throw new StorageError(
         'storage_damaged',
         `${this.#path} is damaged (${error.message}): stop its node and run mpreg storage repair`,
