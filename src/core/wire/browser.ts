@@ -111,7 +111,12 @@ export {
   NoMajorityError,
   OutcomeUnknownError,
 } from './systems/coordination-errors.ts'
-export { applicationTags, EVENT_KEY_TAG, MATCH_TAG_PREFIX } from './systems/event-tags.ts'
+export {
+  applicationTags,
+  EVENT_KEY_TAG,
+  MATCH_TAG_PREFIX,
+  RUN_MATCH_TAG_PREFIX,
+} from './systems/event-tags.ts'
 export {
   creationRefusalOf,
   DUPLICATE_TEXT,

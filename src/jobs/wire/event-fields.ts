@@ -16,6 +16,14 @@ export function keyFieldOf(event: EventContent, field: string | undefined): stri
   return isKey ? String(value) : undefined
 }
 
+/** Returns a sentence to append if a field is missing only because its path names the whole event. */
+export function pathAdvice(event: EventContent, field: string): string {
+  const inner = field.replace(/^(?:event\.)?data\./, '')
+  return keyFieldOf(event, inner) === undefined
+    ? ''
+    : `. Paths begin inside the event's data, so write '${inner}'`
+}
+
 function valueAt(data: unknown, field: string): unknown {
   const member = (value: unknown, name: string): unknown =>
     typeof value === 'object' && value !== null && Object.hasOwn(value, name)

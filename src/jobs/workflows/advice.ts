@@ -41,6 +41,8 @@ const TEXTS = {
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
+  'matched field is missing': ({ event, field, reason, run }) =>
+    `no event reaches run ${run} by match: '${field}', because its starting event '${event}' had no number or non-empty string in that field${reason || '. Send the field with both events'}`,
   'mixed keys': ({ reason }) =>
     `a starting event has different values in two fields that are used as its key, so events can reach the wrong runs: ${reason}`,
   'node without events': () =>

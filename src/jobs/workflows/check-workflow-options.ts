@@ -8,9 +8,10 @@ import {
   type Rules,
   requireOption,
 } from '../../core/client/check-options.ts'
+import { InvalidOptionError } from '../../core/wire/browser.ts'
 import { NEEDS_CRON, SUBMIT, tags, transaction } from '../client/check-job-options.ts'
 import type { ScheduleOptions } from '../client/management-api.ts'
-import { STEP_LIMIT_RULES } from '../wire/browser.ts'
+import { START_RULES, STEP_LIMIT_RULES } from '../wire/browser.ts'
 import type { TriggerOptions } from './event-api.ts'
 import type {
   RunRequestOptions,
@@ -132,6 +133,24 @@ export function checkStepOptions(given: StepOptions<StepLimits>): void {
     for (const one of [given.limit].flat()) checkWorkflowOptions('limit', one)
 }
 
+/** @throws {InvalidOptionError} If an option of `workflow` belongs inside another of its options. */
+function refuseMisplaced(options: object): void {
+  const inner = {
+    on: ['event', 'key', ...Object.keys(START_RULES)],
+    receives: ['match'],
+    cancelOn: ['match'],
+    steps: Object.keys(RULES.step),
+    queue: ['requireEncryption', 'keepFailedRuns', 'fairShare', 'maxOpenPerKey', 'maxSize'],
+  }
+  for (const [name, value] of Object.entries(options ?? {})) {
+    const places = Object.entries(inner).flatMap(([outer, names]) =>
+      names.includes(name) ? `${outer}: { ${name} }` : [],
+    )
+    if (value !== undefined && places.length > 0)
+      throw new InvalidOptionError(`workflow has no option '${name}'; write ${places.join(' or ')}`)
+  }
+}
+
 /** Checks the arguments of `workflow`. */
 export function checkWorkflow(
   flags: DefaultFlags,
@@ -141,6 +160,7 @@ export function checkWorkflow(
 ): void {
   checkName('the name of a workflow', name)
   checkCallback('the second argument of workflow', define)
+  refuseMisplaced(options)
   checkWorkflowOptions('workflow', options)
   checkStepOptions(options.steps ?? {})
   checkTriggers(name, options, flags)

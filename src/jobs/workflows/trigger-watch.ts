@@ -1,4 +1,5 @@
 /** Warns when the triggers of a workflow do not fit its waits, or the events that are sent. */
+import { RUN_MATCH_TAG_PREFIX } from '../../core/wire/browser.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import {
   EVENT_NAME_TAG,
@@ -7,7 +8,9 @@ import {
   eventOriginIn,
   keyFieldOf,
   matchedFieldOf,
+  pathAdvice,
   type StoredTrigger,
+  tagsIn,
 } from '../wire/browser.ts'
 import type { TriggerOptions } from './event-api.ts'
 import { isFinalRefusal } from './final-refusal.ts'
@@ -39,19 +42,30 @@ export class TriggerWatch implements EventObserver {
     this.#deps = deps
     this.#triggers = triggers
     this.#mixedKeys = mixedKeysOf(options, triggers)
-    this.#matchedFields = triggers.flatMap((one) => matchedFieldOf(one) ?? [])
+    this.#matchedFields = [...new Set(triggers.flatMap((one) => matchedFieldOf(one) ?? []))]
     this.#mayAsk = triggers.length > 0
   }
 
-  delivered({ headers, payload }: QueuedMessage): void {
+  delivered({ headers, messageId: run, payload }: QueuedMessage): void {
+    if (this.#mixedKeys.length + this.#matchedFields.length === 0) return
+    const trigger = this.#triggerOf(eventOriginIn(headers)?.name)
+    if (trigger === undefined) return
+    const event = { data: trigger.starts?.batch ? Object(payload)[0] : payload }
     for (const mixed of this.#mixedKeys) {
       const [earlier, later] = mixed
-      if (eventOriginIn(headers)?.name !== earlier.event) continue
-      const event = { data: earlier.starts?.batch ? Object(payload)[0] : payload }
+      if (earlier !== trigger) continue
       const other = keyFieldOf(event, later.key)
       if (other !== undefined && other !== keyFieldOf(event, earlier.key))
         this.#deps.adviseOnce('mixed keys', { event: later.event, reason: mixedKeysText(mixed) })
     }
+
+    // The input alone cannot tell, because a schema may have supplied the value.
+    const tags = Object.keys(tagsIn(headers) ?? {})
+    const values = tags.filter((name) => name.startsWith(RUN_MATCH_TAG_PREFIX))
+    const field = this.#matchedFields.find((one) => keyFieldOf(event, one) === undefined)
+    if (field === undefined || values.length >= this.#matchedFields.length) return
+    const reason = pathAdvice(event, field)
+    this.#deps.adviseOnce('matched field is missing', { event: trigger.event, field, reason, run })
   }
 
   sent(event: string, ignoredFields: object = {}): void {
@@ -103,7 +117,7 @@ export class TriggerWatch implements EventObserver {
     this.#deps.adviseOnce('event is not received', { event })
   }
 
-  #triggerOf(name: string): StoredTrigger | undefined {
+  #triggerOf(name: string | undefined): StoredTrigger | undefined {
     return this.#triggers.find(({ event }) => event === name)
   }
 }

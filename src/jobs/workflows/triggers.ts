@@ -91,9 +91,23 @@ export function checkTriggers(
   flags: DefaultFlags,
 ): void {
   const [mixed] = mixedKeysOf(options, triggersOf(workflow, options))
-  const problem = mixed ? mixedKeysText(mixed) : mixedDebouncesProblem(entriesOf(options.on))
+  const problem = mixed
+    ? (sameAsProblem(options, mixed) ?? mixedKeysText(mixed))
+    : mixedDebouncesProblem(entriesOf(options.on))
   if (problem !== undefined && flags.refusesMixedKeys)
     throw new InvalidOptionError(`workflow '${workflow}': ${problem}`)
+}
+
+function sameAsProblem(options: TriggerOptions, [earlier, later]: MixedKeys): string | undefined {
+  const given = sameAsOf(options, later)
+  if (given === undefined) return undefined
+  const wanted = sameAsOf(options, earlier) ?? earlier.key
+  return `sameAs of event '${later.event}' is '${given}', but it must name the key of event '${earlier.event}': write sameAs: '${wanted}'`
+}
+
+function sameAsOf(options: TriggerOptions, { event }: StoredTrigger): string | undefined {
+  const entries = [options.on, options.receives, options.cancelOn].flatMap(entriesOf)
+  return entries.find((one) => one.event === event && one.sameAs)?.sameAs
 }
 
 /** The debounces of one key start their runs in order, so their keys are compared too. */
@@ -110,9 +124,7 @@ export function mixedKeysOf(
   options: TriggerOptions,
   triggers: readonly StoredTrigger[],
 ): MixedKeys[] {
-  const entries = [options.on, options.receives, options.cancelOn].flatMap(entriesOf)
-  const nameOf = ({ event, key }: StoredTrigger): string | undefined =>
-    entries.find((one) => one.event === event && one.sameAs)?.sameAs ?? key
+  const nameOf = (one: StoredTrigger): string | undefined => sameAsOf(options, one) ?? one.key
   const finding = triggers.filter(({ cancels, signals }) => cancels || signals)
   const starting = triggers.filter(({ starts }) => starts)
   return (starting.length > 0 ? starting : finding).flatMap((earlier) =>

@@ -129,3 +129,61 @@ it('reports a wait in a workflow without triggers, if another node sends the eve
   await fabric.advance(1_000)
   expect(about('receives', warnings())).toEqual([expect.stringMatching(/'paid'.*'cart'/)])
 })
+
+it('says where a misplaced option belongs, and which sameAs is wrong', async () => {
+  const { node } = await setUp({ defaults: '0.8' })
+  const cases: [object, string][] = [
+    [{ on, debounce: { quietMs: 1 } }, 'on: { debounce }'],
+    [{ on, match: 'user' }, 'cancelOn: { match }'],
+    [{ on, requireEncryption: true }, 'queue: { requireEncryption }'],
+    [{ on, retries: 3 }, 'steps: { retries }'],
+    [{ on, timeoutMs: 3 }, 'on: { timeoutMs } or steps: { timeoutMs }'],
+    [{ on, cancelOn: { event: 'left', key: 'ref', sameAs: 'odrer' } }, "is 'odrer'"],
+  ]
+  for (const [options, text] of cases)
+    expect(() => node.workflow('w', () => {}, options)).toThrow(text)
+})
+
+it('warns once when a starting event lacks a field that later events match', async () => {
+  const { fabric, node, warnings } = await setUp({ defaults: '0.8' })
+  const cancelOn = ['user', 'shop'].map((match) => ({ event: `${match}.left`, match }))
+  node.workflow('w', () => {}, { on, cancelOn })
+  const counts: number[] = []
+  for (const [order, data] of [{ user: 1, shop: 1 }, { user: 1 }, { user: 2 }].entries()) {
+    await fabric.settle(node.events.send('placed', { order, ...data }))
+    await fabric.advance(1_000)
+    counts.push(about("match: 'shop'", warnings()).length)
+  }
+  expect(counts).toEqual([0, 1, 1])
+  expect(about("match: 'user'", warnings())).toEqual([])
+})
+
+it("says that the name of a field does not begin with 'data.'", async () => {
+  const { fabric, node, warnings } = await setUp({ defaults: '0.8' })
+  node.workflow('w', () => {}, { on, cancelOn: { event: 'left', match: 'data.user' } })
+  await fabric.settle(node.events.send('placed', { order: 1, user: 7 }))
+  const left = await fabric.settle(node.events.send('left', { user: 7 }))
+  await fabric.advance(1_000)
+  expect(await fabric.settle(left.effects())).toMatchObject([
+    { reason: expect.stringContaining("write 'user'") },
+  ])
+  expect(about("write 'user'", warnings())).toHaveLength(1)
+})
+
+it('takes no key from a field that the schema has cleared', async () => {
+  const visit = z.object({
+    user: z.string().transform(() => undefined),
+    cart: z.object({ id: z.string() }).transform(() => null),
+  })
+  const workflows = { byUser: { input: visit }, byCart: { input: visit } }
+  const contract = defineContract({ events: { visit }, workflows })
+  using fabric = await createTestFabric({ nodes: 1, contract, settings: { defaults: '0.8' } })
+  const node = fabric.node(0)
+  node.workflow('byUser', () => {}, { on: { event: 'visit', key: 'user' } })
+  node.workflow('byCart', () => {}, { on: { event: 'visit', key: 'cart.id' } })
+  const sent = await fabric.settle(node.events.send('visit', { user: 'guest', cart: { id: '0' } }))
+  expect((await fabric.settle(sent.effects())).map(({ effect }) => effect)).toEqual([
+    'none',
+    'none',
+  ])
+})

@@ -6,6 +6,8 @@ type Tags = Readonly<Record<string, string>>
 export const EVENT_KEY_TAG = 'mpreg.key'
 /** The tags for the option `match` begin with this. They are not counted among a job's own. */
 export const MATCH_TAG_PREFIX = 'mpreg.match.'
+/** A run has one such tag for each matched field of its starting event. */
+export const RUN_MATCH_TAG_PREFIX = 'mpreg.match.run.'
 
 export function withoutMatchTags(tags: Tags | undefined): Tags {
   return Object.fromEntries(

@@ -18,6 +18,7 @@ import {
   fieldOf,
   keyFieldOf,
   matchedFieldOf,
+  pathAdvice,
   type OutgoingEvent,
   type QueueSendOptions,
   type StoredTrigger,
@@ -249,7 +250,7 @@ function byKey(trigger: WorkflowTrigger, event: EventContent): Delivery | EventE
     return noEffect(workflow, `the field '${differing}' is not ${JSON.stringify(where[differing])}`)
   const key = keyFieldOf(event, trigger.key)
   if (key === undefined && trigger.key !== undefined)
-    return noEffect(workflow, `${LACKS_KEY} '${trigger.key}'`)
+    return noEffect(workflow, `${LACKS_KEY} '${trigger.key}'${pathAdvice(event, trigger.key)}`)
   const starts =
     trigger.starts && differing === undefined
       ? { ...start, fairKey: keyFieldOf(event, fairKey)?.slice(0, FAIR_KEY_CHARACTERS_MAX) }

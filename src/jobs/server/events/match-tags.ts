@@ -2,7 +2,7 @@
  * The tags by which an event with `match` finds its runs. A *value* is a digest of a workflow, a
  * field and what that field holds.
  */
-import { MATCH_TAG_PREFIX } from '../../../core/wire/index.ts'
+import { MATCH_TAG_PREFIX, RUN_MATCH_TAG_PREFIX } from '../../../core/wire/index.ts'
 import type { Tags } from '../../wire/index.ts'
 
 /** The members of a `Delivery` that decide whether a match reaches a run. */
@@ -68,6 +68,6 @@ export function isMeantFor(event: StampedEvent, tags: Tags = {}): boolean {
 /** Returns the values of a run or a collector. */
 export function valuesIn(tags: Tags | undefined): string[] {
   return Object.entries(tags ?? {}).flatMap(([name, value]) =>
-    name.startsWith(`${MATCH_TAG_PREFIX}run.`) ? value : [],
+    name.startsWith(RUN_MATCH_TAG_PREFIX) ? value : [],
   )
 }
