@@ -16,7 +16,7 @@ import {
   tagsIn,
 } from '../../wire/index.ts'
 import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
-import { numberedParts } from '../front/jobs/job-parts.ts'
+import { numberedParts, pagesOfParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
 import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
 import type { Queue } from '../front/queue.ts'
@@ -193,13 +193,11 @@ async function readSteps({ erasure }: Queue, { id, submittedMs }: StoredJob) {
 
 async function listedDescendants({ erasure, name }: Queue, id: string): Promise<Candidate[]> {
   const all: Candidate[] = []
-  for (let after: string | undefined = ''; after !== undefined; ) {
-    const parts = await erasure.jobs.parts(id, JOB_PARTS.descendant, after)
+  for await (const parts of pagesOfParts(erasure.jobs, id, JOB_PARTS.descendant)) {
     for (const part of parts) {
       const found = descendantIn(name, part)
       all.push(found.relay === undefined ? { ...found, original: id } : found)
     }
-    after = parts.at(-1)?.name
   }
   return all
 }

@@ -3,6 +3,7 @@ import type { Env } from '../../../core/base/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import type { JobReport } from '../../wire/index.ts'
 import { descendantIn } from '../front/jobs/descendant-parts.ts'
+import { pagesOfParts } from '../front/jobs/job-parts.ts'
 import type { Queue } from '../front/queue.ts'
 
 /** A list is pruned about once in this many generations. */
@@ -29,8 +30,7 @@ export async function pruneDescendants(
 ): Promise<void> {
   const now = clock.wall()
   let keptPagesLeft = (KEPT_PAGES_MIN * DRAWS) / (1 + random.int(DRAWS))
-  for (let after: string | undefined = ''; after !== undefined; ) {
-    const parts = await jobs.parts(id, JOB_PARTS.descendant, after, PAGE_CHARACTERS)
+  for await (const parts of pagesOfParts(jobs, id, JOB_PARTS.descendant, PAGE_CHARACTERS)) {
     const listed = parts
       .map((part) => ({ ...descendantIn(name, part), id, name: part.name }))
       .filter(({ planned_at = 0 }) => planned_at < now - PLANNED_SECONDS)
@@ -47,6 +47,5 @@ export async function pruneDescendants(
     }
     if (gone.length > 0) await jobs.removeParts(gone)
     else if (--keptPagesLeft < 0) return
-    after = parts.at(-1)?.name
   }
 }

@@ -34,6 +34,7 @@ import {
   inheritedErrorIn,
   outcomeIn,
   outcomeText,
+  pagesOfParts,
   placeOf,
 } from '../front/jobs/job-parts.ts'
 import { type BlockedJob, jobOptions, jobReport } from '../front/jobs/job-store.ts'
@@ -460,17 +461,16 @@ async function headersOf(
   const sizes = await jobs.partSizes(id, JOB_PARTS.dependency)
   const onDemand = JSON.stringify({ characters: sizes.reduce((sum, { size }) => sum + size, 0) })
   const results: string[] = []
-  for (let afterName = '', characters = 0; results.length < after.length; ) {
-    const parts = await jobs.parts(id, JOB_PARTS.dependency, afterName)
-    if (parts.length === 0) throw new Error('the results of its dependencies are not stored')
-    for (const { name, value } of parts) {
+  let characters = 0
+  for await (const parts of pagesOfParts(jobs, id, JOB_PARTS.dependency)) {
+    for (const { value } of parts) {
       results.push(outcomeIn(value).result?.text ?? 'null')
       characters += value.length
-      afterName = name
     }
     if (characters > HEADER_CHARACTERS_MAX) return [onDemand]
+    if (results.length >= after.length) return [`[${results.join(',')}]`, onDemand]
   }
-  return [`[${results.join(',')}]`, onDemand]
+  throw new Error('the results of its dependencies are not stored')
 }
 
 const ENDINGS: Partial<Record<JobReport['state'], string>> = {

@@ -12,8 +12,13 @@ import {
   type SignalOrigin,
   type SignalOutcome,
 } from '../../front/jobs/job-life-cycle.ts'
-import { jobMessageIn, keyOf, traceIdOf } from '../../front/jobs/job-parts.ts'
-import { type BlockAnswer, type BlockedJob, errorOfJob } from '../../front/jobs/job-store.ts'
+import { jobMessageIn, keyOf, pagesOfParts, traceIdOf } from '../../front/jobs/job-parts.ts'
+import {
+  type BlockAnswer,
+  type BlockedJob,
+  errorOfJob,
+  type JobStore,
+} from '../../front/jobs/job-store.ts'
 import { KeptRun } from '../../front/jobs/kept-runs.ts'
 import type { Keeping, Predecessor, Signalled, SignalStore } from '../../front/jobs/signal-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
@@ -23,7 +28,7 @@ import type { PostgresStepsQueue } from './postgres-steps.ts'
 import { unlessErased } from './postgres-tombstones.ts'
 
 /** What {@link PostgresSignals} needs from the jobs of its queue. */
-export interface SignalledJobs {
+export interface SignalledJobs extends Pick<JobStore, 'parts'> {
   /** Returns why the queue takes no further blocked job like this one, if it does not. */
   blockProblem(job: BlockedJob): string | undefined
   /** A job has become blocked under an id that another job may have had. */
@@ -123,10 +128,7 @@ export class PostgresSignals implements SignalStore {
     const message = jobMessageIn(job.message, defaults)
     const error = errorOfJob(job.state as JobState, job.error)
     const stored: JobPart[] = []
-    for (let known = -1; known < stored.length; ) {
-      known = stored.length
-      stored.push(...(await this.#store.parts(number, id, '', stored.at(-1)?.name ?? '')))
-    }
+    for await (const page of pagesOfParts(this.#jobs, id, '')) stored.push(...page)
     const run = new KeptRun(cipher, id, keeping)
     return cipher.withKeys(() => {
       const parts = run.parts(stored)

@@ -134,12 +134,13 @@ export function timeoutMsOf({ headers }: QueueSendOptions): number | undefined {
 
 /** Yields all parts of a job that have a prefix, a bounded number at a time. */
 export async function* pagesOfParts(
-  store: JobStore,
+  store: Pick<JobStore, 'parts'>,
   id: string,
   prefix: string,
+  charactersMax?: number,
 ): AsyncGenerator<readonly JobPart[]> {
   for (let afterName = ''; ; ) {
-    const parts = await store.parts(id, prefix, afterName)
+    const parts = await store.parts(id, prefix, afterName, charactersMax)
     const last = parts.at(-1)
     if (last === undefined) return
     afterName = last.name
