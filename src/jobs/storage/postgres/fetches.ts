@@ -221,7 +221,7 @@ export class Fetches {
     offers.fetched(found.length, parameters.max)
     if (room.attempt < 0) {
       offers.giveBack(taken)
-      return found
+      return orGivenUp(found, room)
     }
     const delivered = inTurn.slice(0, room.attempt)
     offers.stored(taken, delivered)
@@ -232,7 +232,7 @@ export class Fetches {
     }
     // As with an ordinary insert, the senders go on before the handlers begin.
     await new Promise<void>(afterMicrotasks)
-    return found
+    return orGivenUp(found, room)
   }
 
   /** Runs `together` if acknowledgements are waiting, and `alone` if not. */
@@ -271,6 +271,11 @@ function turnsOf(
   if (offers.every((offer, at) => offer === inTurn[at])) return undefined
   const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
   return offers.map((offer) => turns.get(offer) as number)
+}
+
+/** Reports a fetch that has inserted messages and given up in the form that the others use. */
+function orGivenUp(found: Fetched[], room: Fetched): Fetched[] {
+  return found.length === 0 && room.hasKey ? [{ ...room, place: null, wait: 0 }] : found
 }
 
 function hasGivenUp({ found: [first] }: Batch): boolean {

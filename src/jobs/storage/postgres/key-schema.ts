@@ -18,8 +18,13 @@ export const UNPARKED_IN_LANE =
 
 /** With this address, which no row has, `mpreg.head_of_key` leaves the rest to the next fetch. */
 export const GIVE_UP = "'(0,0)'::tid"
-/** Transactions that park messages share this advisory lock. Its second key is the queue. */
+/** Transactions that park or unpark messages share this lock. Its second key is the queue. */
 export const PARKING_LOCK = "hashtext('mpreg parking')"
+
+/** Whether a fetch with these two parameters, each of which may be null, wants a message. */
+export const isWanted = (topics: string, lifetimeSeconds: string): string =>
+  `(${topics} IS NULL OR topic || '.' ~ ANY (${topics}))
+      AND (${lifetimeSeconds} IS NULL OR sent > now() - ${lifetimeSeconds} * interval '1 s')`
 
 /**
  * Whether a message that a fetch does not want may have a wanted one parked behind it. Those that

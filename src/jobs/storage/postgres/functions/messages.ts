@@ -185,7 +185,7 @@ BEGIN
       SELECT id, fair_key INTO c.id, head_lane FROM mpreg.message WHERE ctid = head;
       IF head_lane <> of_key THEN
         -- The message must wait for the turn of its own fair key.
-        ${setParked('c.id', 'NULL')};
+        ${setParked('of_queue', 'c.id', 'NULL')};
         CONTINUE;
       END IF;
     END IF;

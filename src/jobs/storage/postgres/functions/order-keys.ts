@@ -14,7 +14,7 @@
  * stays listed until the next poll.
  */
 
-import { GIVE_UP, PARKING_LOCK } from '../key-schema.ts'
+import { GIVE_UP, isWanted, PARKING_LOCK } from '../key-schema.ts'
 import { READY } from '../statements/message-states.ts'
 import { byIndexOf } from '../statements/spans.ts'
 
@@ -41,21 +41,22 @@ const BEFORE_NEW = `FROM mpreg.message
       ORDER BY id DESC`
 
 /** Whether the fetch of a function with the parameters `topics` and `lifetime` wants a message. */
-export const IS_WANTED = `(topics IS NULL OR topic || '.' ~ ANY (topics))
-      AND (lifetime IS NULL OR sent > now() - lifetime * interval '1 s')`
+export const IS_WANTED: string = isWanted('topics', 'lifetime')
 
-/** Parks or unparks a ready message unless it is locked. `FOUND` says whether it has. */
-export const setParked = (id: string, value: 'true' | 'NULL'): string => `
+/** A purge or a move skips locked rows, so parking locks a ready message only if this holds. */
+const mayPark = (queue: string): string =>
+  `pg_try_advisory_xact_lock_shared(${PARKING_LOCK}, ${queue})`
+
+/** Parks or unparks a ready message unless that would have to wait. `FOUND` says whether it has. */
+export const setParked = (queue: string, id: string, value: 'true' | 'NULL'): string => `
   UPDATE mpreg.message SET is_parked = ${value}
   WHERE id = (
-    SELECT id FROM mpreg.message WHERE id = ${id} AND coalesce(due, died) IS NULL
+    SELECT id FROM mpreg.message
+    WHERE id = ${id} AND coalesce(due, died) IS NULL AND (SELECT ${mayPark(queue)})
     FOR NO KEY UPDATE SKIP LOCKED)`
 
 const noteChange = (queue: string, key: string): string =>
   `INSERT INTO mpreg.key_change (queue, key) VALUES (${queue}, ${key}) ON CONFLICT DO NOTHING`
-
-const mayPark = (queue: string): string =>
-  `pg_try_advisory_xact_lock_shared(${PARKING_LOCK}, ${queue})`
 
 /** At a stricter level, a transaction sees outdated rows, and fails if it locks one. */
 const SEES_LATEST = "current_setting('transaction_isolation') = 'read committed'"
@@ -95,7 +96,7 @@ BEGIN
   IF passed >= ${PARKED_AT_ONCE} THEN
     RETURN ${GIVE_UP};
   ELSIF passed >= ${PASSED_MAX} THEN
-    ${setParked(`found_id AND (SELECT ${mayPark('of_queue')})`, 'true')};
+    ${setParked('of_queue', 'found_id', 'true')};
     IF NOT FOUND THEN
       RETURN NULL;
     END IF;
@@ -106,7 +107,7 @@ BEGIN
 END $$;
 
 -- Unparks the first message of a key, unless another one has begun. It returns false if that message
--- is locked, because the holder of the lock may be removing or parking it.
+-- or its queue is locked, because the holder of the lock may be removing or parking it.
 CREATE OR REPLACE FUNCTION mpreg.advance_key(of_queue integer, of_key text) RETURNS boolean
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -121,6 +122,8 @@ BEGIN
   SELECT id INTO head_id ${firstReady(OF_KEY)};
   IF NOT FOUND THEN
     RETURN true;
+  ELSIF NOT ${mayPark('of_queue')} THEN
+    RETURN false;
   END IF;
   SELECT is_parked INTO was_parked FROM mpreg.message WHERE id = head_id AND coalesce(due, died) IS NULL
   FOR NO KEY UPDATE SKIP LOCKED;
@@ -176,7 +179,7 @@ BEGIN
     IF head.is_parked IS NOT TRUE THEN
       RETURN NULL;
     END IF;
-    ${setParked('head.id', 'NULL')};
+    ${setParked('OLD.queue', 'head.id', 'NULL')};
     IF FOUND THEN
       RETURN NULL;
     END IF;

@@ -44,7 +44,8 @@ const REMEMBER_IDS = `
 
 /**
  * The row with the place -1 has the number of delivered messages as `attempt`, and the time in Unix
- * seconds as `wait`. The number is -1 if nothing was inserted, because a chosen id is known.
+ * seconds as `wait`. The number is -1 if nothing was inserted, because a chosen id is known. That
+ * row has `hasKey` if the fetch has given up.
  */
 const build = (
   contents: BatchContents,
@@ -59,7 +60,8 @@ const build = (
     SELECT *, coalesce((@turns::integer[])[place], place) AS turn
     FROM ${batchOf(hasIds ? WITH_KEYS : NEW_MESSAGES)} batch),
   room AS MATERIALIZED (
-    SELECT count(id) AS found, ${hasIds ? ARE_IDS_FREE : 'true'} AS is_free,
+    SELECT count(id) AS found, count(*) > count(id) AS has_given_up,
+      ${hasIds ? ARE_IDS_FREE : 'true'} AS is_free,
       CASE WHEN (SELECT paused FROM mpreg.queue WHERE number = @queue) THEN 0
         ELSE @max - count(*) END AS places
     FROM next),${hasIds ? REMEMBER_IDS : ''}
@@ -79,7 +81,7 @@ const build = (
   ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}
   SELECT -1 AS place,
     CASE WHEN is_free THEN least(places, cardinality(@newIds))::integer ELSE -1 END AS attempt,
-    '' AS body, false AS "hasKey", date_part('epoch', now()) AS wait
+    '' AS body, has_given_up AS "hasKey", date_part('epoch', now()) AS wait
   FROM room
   UNION ALL
   SELECT place, attempt, body, "hasKey", 0 FROM taken

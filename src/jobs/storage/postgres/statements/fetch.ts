@@ -2,7 +2,7 @@
 
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages } from '../job-slots.ts'
-import { GIVE_UP, mayLeadKey } from '../key-schema.ts'
+import { GIVE_UP, isWanted, mayLeadKey } from '../key-schema.ts'
 import { EVENTS } from '../life-cycle.ts'
 import type { PostgresTaken } from '../queue-store-types.ts'
 import { type ClaimColumns, SETTLING, type Settling } from './acknowledge.ts'
@@ -41,8 +41,7 @@ export interface Fetched extends PostgresTaken {
   readonly wait: number
 }
 
-const WANTED = `(@topics::text[] IS NULL OR topic || '.' ~ ANY (@topics))
-      AND (@lifetimeSeconds::float8 IS NULL OR sent > now() - @lifetimeSeconds * interval '1 s')`
+const WANTED = isWanted('@topics::text[]', '@lifetimeSeconds::float8')
 
 /**
  * Locks the next messages. Once it has parked enough blocked messages, each further one yields a
@@ -74,14 +73,17 @@ export const DELIVER = `
   taken AS (${EVENTS.deliver('delivery')}
     RETURNING place, m.attempt, m.body, m.key IS NOT NULL AS "hasKey")`
 
-export const fetchMessages = statement<Fetch, Fetched>(`
-  WITH next AS (${lockNext('@max::bigint')}),
-  ${DELIVER}
+const TAKEN_OR_GIVEN_UP = `
   SELECT place, attempt, body, "hasKey", 0::float8 AS wait
   FROM taken
   UNION ALL
   SELECT NULL, NULL, NULL, true, 0 FROM (SELECT FROM next LIMIT 1) given_up
-  WHERE NOT EXISTS (SELECT FROM taken)
+  WHERE NOT EXISTS (SELECT FROM taken)`
+
+export const fetchMessages = statement<Fetch, Fetched>(`
+  WITH next AS (${lockNext('@max::bigint')}),
+  ${DELIVER}
+  ${TAKEN_OR_GIVEN_UP}
   ORDER BY place`)
 
 /**
@@ -127,7 +129,7 @@ const afterSettling = (settling: Settling): Statement<Fetch & ClaimColumns, Fetc
   ${DELIVER}
   ${SETTLED_ROW}
   UNION ALL
-  SELECT place, attempt, body, "hasKey", 0 FROM taken
+  ${TAKEN_OR_GIVEN_UP}
   ORDER BY place`)
 
 export const settleAndFetch = {
