@@ -32,6 +32,7 @@ BEGIN
     -- The run is being erased, and that erasure might not find the copy.
     RETURN true;
   END IF;
+  PERFORM set_config('mpreg.kept_id', kept_id, true);
   ${EVENTS.block(KEPT)};
   ${EVENTS.failDependency(KEPT)};
   -- A failure hook that has the run at this moment is not called again.

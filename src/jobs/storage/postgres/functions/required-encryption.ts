@@ -6,7 +6,6 @@ import {
   CANCEL_SIGNAL,
   ENCRYPTED_JSON,
   JOB_RELAY_PREFIX,
-  keptIdStem,
   LENDERS_SIGNAL,
 } from '../../../wire/index.ts'
 import { isEncrypted } from '../older-rows.ts'
@@ -31,11 +30,15 @@ export const checkSignal = (queue: string, name: string, value: string): string 
     `NOT starts_with(${value}, '${ENCRYPTED_JSON}') AND ${name} NOT IN ('"${CANCEL_SIGNAL}"', '"${LENDERS_SIGNAL}"')`,
   )
 
-/** It checks the row `NEW`. A relay or a kept run may belong to older work. */
+/**
+ * It checks the row `NEW`. A relay may belong to older work, and so may the kept run that
+ * `begin_job_and_keep` names.
+ */
 export const CHECK_BLOCKED_JOB: string = refuseIf(
   'NEW.queue',
   `NEW.state = 'blocked' AND NOT starts_with(NEW.name, '${JOB_RELAY_PREFIX}')
-    AND strpos(NEW.name, '${keptIdStem('')}') = 0 AND NOT ${isEncrypted('NEW.message')}`,
+    AND NEW.name IS DISTINCT FROM current_setting('mpreg.kept_id', true)
+    AND NOT ${isEncrypted('NEW.message')}`,
 )
 
 export const REQUIRED_ENCRYPTION_FUNCTIONS = `
