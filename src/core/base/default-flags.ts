@@ -213,7 +213,7 @@ export const DEFAULT_FLAGS = {
   keepsFailedRuns: {
     since: '0.8',
     subject: 'An event or a `startOrSignal` for a [run that has failed](failed-runs.md)',
-    on: 'The run keeps the events of `receives` and `cancelOn` for its retry. If a new run takes its id, it is kept under another.',
+    on: 'The run keeps the events of `receives` and `cancelOn` for its retry, and stays as long as its dead letter. If a new run takes its id, it is kept under another.',
     off: 'It misses those events, and a new run with its id deletes it. The node logs a warning.',
     option: '`queue: { keepFailedRuns }`',
   },

@@ -23,6 +23,7 @@ const METHODS = {
     'jobPartSizes',
     'pruneJobs',
     'countSetAside',
+    'listFailures',
     'groupSuspended',
     'openParts',
   ],

@@ -4,12 +4,15 @@
  */
 export {
   DUE_SOON_MS,
+  type FailureLimits,
   hasEnded,
   INTERRUPTED_NOTE,
+  isFailure,
   JOB_BODY_START,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
   JOB_POSTPONED_SECONDS,
+  JOBS_PRUNED_AT_ONCE,
   type JobChange,
   type JobPart,
   type JobPartSize,
@@ -17,6 +20,7 @@ export {
   type JobScan,
   type JobTable,
   LASTING_KEYS_KEPT,
+  type ListedFailure,
   needsNoInput,
   numberedPart,
   OVERDUE_AGAIN_MS,

@@ -49,6 +49,8 @@ export interface JobTable {
   pruneJobs(queue: string, limits: PruningLimits): PrunedJobs
   /** Counts the jobs that have been set aside. It may take time in proportion to their number. */
   countSetAside(queue: string): number
+  /** Returns all failed and expired jobs, from the one that ended last backwards. */
+  listFailures(queue: string): readonly ListedFailure[]
 }
 
 export interface ScannedJob {
@@ -164,6 +166,21 @@ export interface PruningLimits {
   readonly keptMax: number
   /** The holds of jobs that ended at this time or earlier no longer count. */
   readonly holdsEndedUntilMs: number
+  /** If true, failed and expired jobs are set aside, and the caller applies their limits. */
+  readonly sparesFailures?: boolean
+}
+
+/** The limits on the failed runs of a queue. See jobs/server/front/jobs/failure-limits.ts. */
+export interface FailureLimits {
+  readonly seconds: number
+  /** It counts only the runs that have no dead letter. */
+  readonly countMax: number
+  /** Whether `seconds` also applies to a run with a dead letter, which is then deleted too. */
+  readonly expiresLetters: boolean
+}
+
+export interface ListedFailure extends Pick<ScannedJob, 'id' | 'sinceMs'> {
+  readonly hasHold: boolean
 }
 
 export interface PrunedJobs {
@@ -324,6 +341,14 @@ export const LAST_NAME = '\u{10FFFF}'
 export function hasEnded({ state }: Pick<ScannedJob, 'state'>): boolean {
   return state !== 'blocked' && state !== 'queued' && state !== 'suspended'
 }
+
+/** Returns whether a job in this state has ended without its work being done or called off. */
+export function isFailure(state: string | undefined): boolean {
+  return state === 'failed' || state === 'expired'
+}
+
+/** {@link isFailure} as a condition in SQL. */
+export const IS_FAILURE = "state IN ('failed', 'expired')"
 
 /** Returns what a suspended job waits for, given the text of its part {@link JOB_PARTS.wait}. */
 export function waitOf(job: ScannedJob, text: string | undefined): StoredWait | undefined {

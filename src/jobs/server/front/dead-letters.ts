@@ -35,6 +35,8 @@ interface CauseTally {
 }
 
 export class DeadLetters {
+  /** The ids of the removed letters whose redrive the storage has yet to confirm. */
+  readonly redriving = new Set<string>()
   readonly #queue: string
   readonly #letters = new Map<string, NumberedLetter>()
   readonly #errors: ErrorCounts

@@ -1,5 +1,5 @@
 /** Decides whether a time of a schedule may have had a run, although none is kept under its id. */
-import { JOB_PARTS, type ScannedJob } from '../../storage/index.ts'
+import { isFailure, JOB_PARTS, type ScannedJob } from '../../storage/index.ts'
 import { type JobStore, type OutcomeLimits, outcomeLimitsOf } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { FoundSchedule } from '../registry/queue-catalog.ts'
@@ -24,7 +24,9 @@ export async function doubtAbout(
   const earlier = { states: STORED_STATES, before, sinceMs: dueMs, max: 1 }
   if (dueMs < idsSinceMs && (await jobs.scan(earlier)).length > 0)
     return `may be under another id: the schedule was added, upgraded or merged at ${new Date(idsSinceMs).toISOString()}`
-  if (await keepsJobBefore(jobs, dueMs)) return undefined
+  const hasSpared = config.keep_failed_runs !== undefined
+  const prunedInOrder = ENDED_STATES.filter((state) => !(hasSpared && isFailure(state)))
+  if (await keepsJobBefore(jobs, prunedInOrder, dueMs)) return undefined
   const { countMax, seconds } = outcomeLimitsOf(config, ofNode)
   if (dueMs <= nowMs - 1000 * seconds)
     return `may have been pruned: the queue keeps ended runs for ${seconds} s`
@@ -34,9 +36,13 @@ export async function doubtAbout(
 }
 
 /** Jobs without a hold are pruned in the order of their ends, so the later ones are kept too. */
-async function keepsJobBefore(jobs: JobStore, ms: number): Promise<boolean> {
+async function keepsJobBefore(
+  jobs: JobStore,
+  states: readonly string[],
+  ms: number,
+): Promise<boolean> {
   const before = { ...LATEST, submittedMs: ms }
-  const ended = await jobs.scan({ states: ENDED_STATES, before, sinceMs: 0, max: WITNESSES_MAX })
+  const ended = await jobs.scan({ states, before, sinceMs: 0, max: WITNESSES_MAX })
   for (const { id, sinceMs } of ended)
     if (sinceMs < ms && (await jobs.partSizes(id, JOB_PARTS.hold)).length === 0) return true
   return false

@@ -5,6 +5,7 @@ import {
   firstParts,
   hasEnded,
   type IndexedPart,
+  isFailure,
   JOB_PARTS,
   type JobChange,
   type JobFlag,
@@ -13,6 +14,7 @@ import {
   type JobRow,
   type JobScan,
   type JobTable,
+  type ListedFailure,
   mayEndHold,
   needsNoInput,
   type OpenPart,
@@ -41,7 +43,9 @@ export interface QueueJobs {
   readonly ended: Set<Entry>
   /** The jobs that pruning has moved out of `ended` because of a hold. */
   readonly held: Set<Entry>
-  /** The jobs that have left `held`. They ended before those in `ended`. */
+  /** The jobs that it has moved out because of `sparesFailures`. */
+  readonly failed: Set<Entry>
+  /** The jobs that have left `held` or `failed`. They ended before those in `ended`. */
   readonly released: Set<Entry>
   /** The size of the jobs in `ended` and `released`. */
   endedCharacters: number
@@ -181,9 +185,10 @@ export class MemoryJobs implements JobTable {
         const { id, sinceMs } = entry.row
         const isOld = sinceMs <= endedUntilMs
         if (!isOld && kept() <= keptMax && this.#hasRoomFor(entry, jobs)) break
-        if (sinceMs > holdsEndedUntilMs && hasHold(entry)) {
+        const aside = placeAside(jobs, entry, limits)
+        if (aside !== undefined) {
           list.delete(entry)
-          jobs.held.add(entry)
+          aside.add(entry)
           uncount(jobs, entry)
           spared++
         } else {
@@ -195,7 +200,16 @@ export class MemoryJobs implements JobTable {
   }
 
   countSetAside(queue: string): number {
-    return this.#of(queue).held.size
+    const { failed, held } = this.#of(queue)
+    return failed.size + held.size
+  }
+
+  listFailures(queue: string): ListedFailure[] {
+    const { ended, failed, held, released } = this.#of(queue)
+    return [...failed, ...held, ...released, ...ended]
+      .filter(({ row }) => isFailure(row.state))
+      .map((entry) => ({ id: entry.row.id, sinceMs: entry.row.sinceMs, hasHold: hasHold(entry) }))
+      .sort((a, b) => b.sinceMs - a.sinceMs)
   }
 
   /** Notes that a caller has got the job's result, which may then be dropped sooner. */
@@ -227,7 +241,7 @@ export class MemoryJobs implements JobTable {
     const keepsPlace = row !== null && hasEnded(row) && row.sinceMs === known?.row.sinceMs
     if (known !== undefined) {
       uncount(jobs, known)
-      if (jobs.held.delete(known)) jobs.released.add(known)
+      takeBack(jobs, known)
       if (!keepsPlace && !jobs.ended.delete(known)) jobs.released.delete(known)
     }
     if (row === null) {
@@ -278,12 +292,23 @@ export class MemoryJobs implements JobTable {
       tags: new TagIndex(),
       ended: new Set(),
       held: new Set(),
+      failed: new Set(),
       released: new Set(),
       endedCharacters: 0,
     }
     this.#data.set(queue, jobs)
     return jobs
   }
+}
+
+/** Returns where a job beyond the limits is set aside, or undefined if it is deleted. */
+function placeAside(jobs: QueueJobs, entry: Entry, limits: PruningLimits): Set<Entry> | undefined {
+  if (limits.sparesFailures && isFailure(entry.row.state)) return jobs.failed
+  return entry.row.sinceMs > limits.holdsEndedUntilMs && hasHold(entry) ? jobs.held : undefined
+}
+
+function takeBack(jobs: QueueJobs, entry: Entry): void {
+  if (jobs.held.delete(entry) || jobs.failed.delete(entry)) jobs.released.add(entry)
 }
 
 function uncount(jobs: QueueJobs, entry: Entry): void {

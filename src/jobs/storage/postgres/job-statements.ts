@@ -2,6 +2,7 @@
 
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import {
+  IS_FAILURE,
   JOB_HOLD_SECONDS,
   JOB_PARTS,
   type JobPart,
@@ -12,6 +13,7 @@ import { DELIVERED_AT, IS_START, isClaimed } from './functions/fragments.ts'
 import { APPLIES_EVENTS, EVENTS, WITHOUT_MESSAGE } from './life-cycle.ts'
 import { afterOf, isJob } from './older-rows.ts'
 import type { PostgresClaim } from './queue-store-types.ts'
+import { UNRESERVED } from './statements/dead-letters.ts'
 
 export interface PostgresJob {
   readonly id: string
@@ -496,12 +498,27 @@ export const oldestKept = statement<{ queue: number; keptMax: number }, { ms: nu
     SELECT ended FROM mpreg.job WHERE queue = @queue AND ended IS NOT NULL
     ORDER BY ended DESC OFFSET @keptMax::integer - 1 LIMIT 1) oldest`)
 
+const HAS_NO_HOLD = `(ended <= now() - interval '${JOB_HOLD_SECONDS} s' OR NOT EXISTS (
+          SELECT FROM mpreg.job_part hold
+          WHERE queue = j.queue AND job = j.name AND name >= 'hold/' AND name < 'hold0'
+            AND NOT EXISTS (
+              SELECT FROM mpreg.job_part
+              WHERE queue = j.queue AND job = j.name AND name = hold.value COLLATE "C" OFFSET 0)
+          OFFSET 0))`
+
 /**
  * Deletes a batch of ended jobs, except those with a hold. The next batch starts at `lastMs`, so
  * that one round examines each held job only once.
  */
 export const pruneJobs = statement<
-  { queue: number; seconds: number; fromMs: number; beforeMs: number; max: number },
+  {
+    queue: number
+    seconds: number
+    fromMs: number
+    beforeMs: number
+    max: number
+    sparesFailures: boolean
+  },
   { readonly deleted: number; readonly dropped: number; readonly lastMs: number | null }
 >(`
   WITH gone AS (
@@ -509,15 +526,40 @@ export const pruneJobs = statement<
       SELECT ctid FROM mpreg.job j
       WHERE queue = @queue AND ended >= ${timeAt('@fromMs')}
         AND ended < greatest(now() - @seconds::float8 * interval '1 s', ${timeAt('@beforeMs')})
-        AND (ended <= now() - interval '${JOB_HOLD_SECONDS} s' OR NOT EXISTS (
-          SELECT FROM mpreg.job_part hold
-          WHERE queue = j.queue AND job = j.name AND name >= 'hold/' AND name < 'hold0'
-            AND NOT EXISTS (
-              SELECT FROM mpreg.job_part
-              WHERE queue = j.queue AND job = j.name AND name = hold.value COLLATE "C" OFFSET 0)
-          OFFSET 0))
+        AND NOT (@sparesFailures::boolean AND ${IS_FAILURE}) AND ${HAS_NO_HOLD}
       ORDER BY ended LIMIT @max FOR UPDATE SKIP LOCKED))
     RETURNING ended)
   SELECT count(*) AS deleted, ${milliseconds('max(ended)')} AS "lastMs",
          count(*) FILTER (WHERE ended >= now() - @seconds * interval '1 s') AS dropped
   FROM gone`)
+
+const FAILURES = `mpreg.job j WHERE queue + 0 = @queue AND ${IS_FAILURE}`
+const IS_OLD = "ended < now() - @seconds::float8 * interval '1 s'"
+
+/** Deletes a batch of the dead letters of old failed jobs. */
+export const expireLetters = statement<{ queue: number; seconds: number; max: number }>(`
+  DELETE FROM mpreg.message WHERE ${APPLIES_EVENTS} AND id = ANY (ARRAY(
+    SELECT letter.id
+    FROM (SELECT name FROM ${FAILURES} AND ${IS_OLD} AND ${HAS_NO_HOLD} OFFSET 0) failure, LATERAL (
+      SELECT id FROM mpreg.message
+      WHERE queue = @queue AND name = failure.name AND coalesce(died < now(), false) AND ${UNRESERVED}
+      LIMIT 1 FOR UPDATE SKIP LOCKED) letter
+    LIMIT @max))`)
+
+/** Deletes a batch of the failed jobs beyond their limits that have no dead letter and no hold. */
+export const pruneFailures = statement<
+  { queue: number; seconds: number; countMax: number; max: number },
+  Name
+>(`
+  WITH failure AS MATERIALIZED (
+    SELECT ctid AS tid, ended, row_number() OVER (ORDER BY ended DESC, name DESC) AS place
+    FROM ${FAILURES}
+      AND NOT EXISTS (SELECT FROM mpreg.message WHERE queue = j.queue AND name = j.name OFFSET 0))
+  DELETE FROM mpreg.job WHERE ctid = ANY (ARRAY(
+    SELECT locked.tid FROM failure, LATERAL (
+      SELECT ctid AS tid FROM mpreg.job j
+      WHERE ctid = failure.tid AND ended IS NOT DISTINCT FROM failure.ended AND ${HAS_NO_HOLD}
+      LIMIT 1 FOR UPDATE SKIP LOCKED) locked
+    WHERE place > @countMax::bigint OR ${IS_OLD}
+    LIMIT @max))
+  RETURNING name`)

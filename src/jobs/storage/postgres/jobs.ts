@@ -8,6 +8,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import { termsOf } from '../../wire/index.ts'
 import {
+  type FailureLimits,
   JOBS_PRUNED_AT_ONCE,
   type JobPart,
   type JobPartSize,
@@ -249,6 +250,7 @@ export class PostgresJobTables {
   async prune(
     { kept, oldestSeconds, queue }: sql.PostgresJobCounts,
     { countMax, seconds }: { readonly seconds: number; readonly countMax: number },
+    { sparesFailures = false } = {},
   ): Promise<{ readonly kept: number; readonly dropped: number }> {
     const total = { kept, dropped: 0 }
     if (kept <= countMax && (oldestSeconds ?? 0) < seconds) return total
@@ -256,13 +258,30 @@ export class PostgresJobTables {
       kept > countMax ? await sql.oldestKept(this.#query, { queue, keptMax: countMax }) : []
     const limits = { queue, seconds, beforeMs: oldest?.ms ?? 0, max: JOBS_PRUNED_AT_ONCE }
     for (let fromMs = 0; ; ) {
-      const [batch] = await sql.pruneJobs(this.#query, { ...limits, fromMs })
+      const [batch] = await sql.pruneJobs(this.#query, { ...limits, fromMs, sparesFailures })
       const { deleted = 0, dropped = 0, lastMs } = batch ?? {}
       fromMs = lastMs ?? fromMs
       total.kept = Math.max(0, total.kept - deleted)
       total.dropped += dropped
       if (deleted < JOBS_PRUNED_AT_ONCE) return total
     }
+  }
+
+  /** Deletes the failed jobs that {@link prune} has spared for long enough. Returns their ids. */
+  async pruneFailures(
+    { kept, oldestSeconds, queue }: sql.PostgresJobCounts,
+    { countMax, expiresLetters, seconds }: FailureLimits,
+  ): Promise<string[]> {
+    const ids: string[] = []
+    const hasOld = (oldestSeconds ?? 0) >= seconds
+    const limits = { queue, seconds, countMax, max: JOBS_PRUNED_AT_ONCE }
+    for (let isMore = hasOld || kept > countMax; isMore; ) {
+      if (hasOld && expiresLetters) await sql.expireLetters(this.#query, limits)
+      const deleted = await sql.pruneFailures(this.#query, limits)
+      ids.push(...deleted.map(({ name }) => name))
+      isMore = deleted.length === JOBS_PRUNED_AT_ONCE
+    }
+    return ids
   }
 
   async #readAll(readings: readonly Reading[]): Promise<PostgresJobReading[][]> {

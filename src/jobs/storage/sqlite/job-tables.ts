@@ -12,6 +12,7 @@ import {
   firstParts,
   hasEnded,
   type IndexedPart,
+  IS_FAILURE,
   JOB_PARTS,
   JOBS_PRUNED_AT_ONCE,
   type JobChange,
@@ -22,6 +23,7 @@ import {
   type JobScan,
   type JobTable,
   LAST_NAME,
+  type ListedFailure,
   type MissedWakeUps,
   mayEndHold,
   needsNoInput,
@@ -37,8 +39,8 @@ import { backfillJobTags, jobTagRanges } from './job-tag-backfill.ts'
 import { RowSweep } from './row-sweep.ts'
 
 /**
- * Matches a job that pruning has set aside because of a hold. It is out of the count and of the
- * index of ended jobs.
+ * Matches a job that pruning has set aside because of a hold or a failure. It is out of the count
+ * and of the index of ended jobs.
  */
 const SET_ASIDE = "has_ended = 0 AND state NOT IN ('blocked', 'queued', 'suspended')"
 
@@ -110,6 +112,12 @@ const PARTS = 'job_part WHERE queue = ? AND id = ? AND name >= ? AND name < ?'
 const OLDEST = `SELECT rowid FROM job INDEXED BY job_ended
   WHERE queue = ? AND has_ended = 1 AND since <= ? ORDER BY since LIMIT ?`
 const SET_ASIDE_JOBS = `job INDEXED BY job_held WHERE queue = ? AND ${SET_ASIDE}`
+const HAS_HOLD = `EXISTS (
+  SELECT 1 FROM job_part hold
+  WHERE queue = job.queue AND id = job.id
+    AND name >= '${JOB_PARTS.hold}' AND name < '${JOB_PARTS.hold}${LAST_NAME}'
+    AND NOT EXISTS (
+      SELECT 1 FROM job_part WHERE queue = job.queue AND id = job.id AND name = hold.value))`
 const someSuspended = (order: string) => `SELECT * FROM (
   SELECT queue, id, since FROM job INDEXED BY job_state
   WHERE queue = ? AND state = 'suspended' ORDER BY submitted ${order}, id ${order} LIMIT ?)`
@@ -178,15 +186,14 @@ const STATEMENTS = {
     WHERE rowid IN (SELECT rowid FROM job WHERE queue = ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
   count: 'SELECT ended FROM job_count WHERE queue = ?',
   prune: `DELETE FROM job WHERE rowid IN (${OLDEST})`,
-  setAside: `UPDATE job SET has_ended = 0 WHERE rowid IN (${OLDEST}) AND since > ? AND EXISTS (
-    SELECT 1 FROM job_part hold
-    WHERE queue = job.queue AND id = job.id
-      AND name >= '${JOB_PARTS.hold}' AND name < '${JOB_PARTS.hold}${LAST_NAME}'
-      AND NOT EXISTS (
-        SELECT 1 FROM job_part WHERE queue = job.queue AND id = job.id AND name = hold.value))`,
+  setAside: `UPDATE job SET has_ended = 0
+    WHERE rowid IN (${OLDEST}) AND (? AND ${IS_FAILURE} OR since > ? AND ${HAS_HOLD})`,
+  failures: `SELECT id, since, ${HAS_HOLD} AS hasHold FROM job INDEXED BY job_state
+    WHERE queue = ? AND ${IS_FAILURE} ORDER BY since DESC`,
   takeBack: `UPDATE job SET has_ended = 1 WHERE queue = ? AND id = ? AND ${SET_ASIDE}`,
   takeBackOld: `UPDATE job SET has_ended = 1
-    WHERE rowid IN (SELECT rowid FROM ${SET_ASIDE_JOBS} AND since <= ? LIMIT ${JOBS_PRUNED_AT_ONCE})`,
+    WHERE rowid IN (SELECT rowid FROM ${SET_ASIDE_JOBS} AND since <= ?
+      AND NOT (? AND ${IS_FAILURE}) LIMIT ${JOBS_PRUNED_AT_ONCE})`,
   held: `SELECT count(*) AS jobs FROM ${SET_ASIDE_JOBS}`,
   parts: `SELECT name, value FROM ${PARTS} AND name <> ? ORDER BY name`,
   partSizes: `SELECT name, octet_length(value) AS size FROM ${PARTS} ORDER BY name`,
@@ -332,14 +339,15 @@ export class SqliteJobTables implements JobTable {
     const { endedUntilMs, holdsEndedUntilMs, keptMax } = limits
     const { count, prune, setAside, takeBackOld } = this.#sql
     const number = this.#numberOf(queue)
+    const spares = Number(limits.sparesFailures === true)
     let spared = 0
     /** Returns the number of jobs that it has deleted. */
     function pruneOldest(untilMs: number, max: number): number {
-      const held = Number(setAside.run(number, untilMs, max, holdsEndedUntilMs).changes)
+      const held = Number(setAside.run(number, untilMs, max, spares, holdsEndedUntilMs).changes)
       spared += held
       return Number(prune.run(number, untilMs, max - held).changes)
     }
-    takeBackOld.run(number, holdsEndedUntilMs)
+    takeBackOld.run(number, holdsEndedUntilMs, spares)
     const old = pruneOldest(endedUntilMs, JOBS_PRUNED_AT_ONCE)
     const left = Number(count.get(number)?.ended ?? 0)
     const extra = Math.max(0, Math.min(left - keptMax, JOBS_PRUNED_AT_ONCE - old - spared))
@@ -350,6 +358,14 @@ export class SqliteJobTables implements JobTable {
 
   countSetAside(queue: string): number {
     return Number(this.#sql.held.get(this.#numberOf(queue))?.jobs)
+  }
+
+  listFailures(queue: string): ListedFailure[] {
+    return this.#sql.failures.all(this.#numberOf(queue)).map(({ hasHold, id, since }) => ({
+      id: String(id),
+      sinceMs: Number(since),
+      hasHold: hasHold === 1,
+    }))
   }
 
   change(queue: number, change: JobChange): void {

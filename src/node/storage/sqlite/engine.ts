@@ -111,6 +111,7 @@ const LIGHT: ReadonlySet<string> = new Set([
   'jobParts',
   'jobPartSizes',
   'countSetAside',
+  'listFailures',
   'countDelayed',
   'groupSuspended',
   'openParts',

@@ -378,6 +378,7 @@ export class Enqueuer implements Intake {
     this.#state.jobs.redriving(letter)
     const number = deadLetters.remove(message.message_id) ?? 0
     arrivals.begin(letter)
+    deadLetters.redriving.add(message.message_id)
     try {
       const added = await store.redrive(number, message)
       if (added !== undefined) this.#requeue(message, added)
@@ -386,6 +387,7 @@ export class Enqueuer implements Intake {
       deadLetters.add(letter, number)
       throw error
     } finally {
+      deadLetters.redriving.delete(message.message_id)
       arrivals.end(letter)
     }
   }

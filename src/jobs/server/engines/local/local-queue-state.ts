@@ -53,6 +53,7 @@ export class LocalQueueState extends QueueState {
       env,
       name,
       limits,
+      sparesFailures: () => this.config.keep_failed_runs === true,
       reportsCancelled,
       runs: init.observer?.meters?.runs,
       place,

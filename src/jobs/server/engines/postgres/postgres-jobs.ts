@@ -33,6 +33,7 @@ import { isMessageId } from '../../front/config.ts'
 import { workflowOfRun } from '../../front/counts/run-meters.ts'
 import { errorOf } from '../../front/dead-letters.ts'
 import { descendantPart } from '../../front/jobs/descendant-parts.ts'
+import { failureLimitsOf } from '../../front/jobs/failure-limits.ts'
 import { jobMessageIn, keyOf, traceIdOf, waitsOf } from '../../front/jobs/job-parts.ts'
 import {
   type BlockAnswer,
@@ -399,9 +400,14 @@ export class PostgresJobs implements JobStore, SignalledJobs {
   /** Deletes the ended jobs beyond the limits, and returns the counts that remain. */
   async prune(counts: PostgresJobCounts, ofNode?: OutcomeLimits): Promise<PostgresJobCounts> {
     const limits = outcomeLimitsOf(this.#state.config, ofNode)
-    const { dropped, kept } = await this.#store.prune(counts, limits)
+    const ofFailures = failureLimitsOf(this.#state.config, limits)
+    const sparesFailures = ofFailures !== undefined
+    const { dropped, kept } = await this.#store.prune(counts, limits, { sparesFailures })
     this.#outcomesDropped += dropped
-    return { ...counts, kept }
+    if (!sparesFailures) return { ...counts, kept }
+    const ids = await this.#store.pruneFailures({ ...counts, kept }, ofFailures)
+    this.#state.tally.prunedFailures(ids, ofFailures)
+    return { ...counts, kept: Math.max(0, kept - ids.length) }
   }
 
   /**

@@ -10,6 +10,7 @@ import {
   REDACTED,
 } from '../../../../core/telemetry/index.ts'
 import type { Message, QueueRefusal } from '../../../../core/wire/index.ts'
+import type { FailureLimits } from '../../../storage/index.ts'
 import type {
   DeadLetterReason,
   QueueMessage,
@@ -51,6 +52,7 @@ export class QueueTally {
   readonly #counts = newCounts()
   readonly #startedAt: number
   #lastDeliveryMs: number
+  #prunedFailures = 0
 
   constructor({ clock, log }: Env, name: string, observer: QueueObserver | undefined) {
     this.#forms = log.errors ?? REDACTED
@@ -188,6 +190,15 @@ export class QueueTally {
     this.#warn(
       'letters',
       `drops its oldest dead letters (${this.#counts.dead_letters_dropped} so far), because it keeps only dead_letters_max=${lettersMax}; redrive or delete them to make room`,
+    )
+  }
+
+  prunedFailures(ids: readonly string[], { countMax, seconds }: FailureLimits): void {
+    if (ids.length === 0) return
+    this.#prunedFailures += ids.length
+    this.#warn(
+      'runs',
+      `deletes failed runs that were never retried (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise keepJobsSeconds and keepJobsMax`,
     )
   }
 

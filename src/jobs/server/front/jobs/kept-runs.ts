@@ -9,6 +9,8 @@ import { Rebinding } from '../encryption/rebinding.ts'
 import type { Keeping } from './signal-store.ts'
 import type { StoredJobMessage } from './stored-job.ts'
 
+export { isFailure } from '../../../storage/index.ts'
+
 /** These parts belong to the id, or to a stay in the queue. The engines store the message. */
 const LEFT_BEHIND = [
   JOB_PARTS.answer,
@@ -63,11 +65,6 @@ export class KeptRun {
     const record = JSON.stringify({ name: JOB_RELAY_PREFIX, at, value: null })
     return { name, value: this.#rebinding.signalInPlaceOf(value, record) }
   }
-}
-
-/** Returns whether a job in this state has ended without its work being done or called off. */
-export function isFailure(state: string | undefined): boolean {
-  return state === 'failed' || state === 'expired'
 }
 
 /** An erasure recognises a child by its announced hold. */

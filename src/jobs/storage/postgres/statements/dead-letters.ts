@@ -23,7 +23,7 @@ interface Selection {
 const LETTER_COLUMNS = `body, reason, detail, attempt AS attempts,
     to_json(consumers)::text AS consumers,
     extract(epoch FROM died)::float8 AS "diedAt"`
-const UNRESERVED =
+export const UNRESERVED =
   "NOT (coalesce(starts_with(reporter, '(operator) '), false) AND reported > now())"
 
 export const listLetters = statement<Selection, PostgresLetter>(`

@@ -24,6 +24,7 @@ export interface JobArchiveInit {
    * queue can change.
    */
   limits(): OutcomeLimits
+  sparesFailures(): boolean
   nowMs(): number
   /** `place` and `journal` are set only if the queue is durable. */
   readonly place: QueuePlace | undefined
@@ -46,7 +47,7 @@ export class JobArchive {
   readonly table: JobTable | Promised<JobTable>
   /** The number of ended jobs within the limits. It is exact after each round of pruning. */
   kept = 0
-  /** The number of ended jobs that remain only because of a hold. It is exact after `tidy`. */
+  /** The number of ended jobs that remain only for a hold or a failure. It is exact after `tidy`. */
   #setAside = 0
   /** The number of jobs that were pruned before their time, to make room. */
   dropped = 0
@@ -64,6 +65,14 @@ export class JobArchive {
 
   get endedJobs(): number {
     return this.kept + this.#setAside
+  }
+
+  get hasSetAside(): boolean {
+    return this.#setAside > 0
+  }
+
+  get outcomeLimits(): OutcomeLimits {
+    return this.#init.limits()
   }
 
   get isDurable(): boolean {
@@ -187,7 +196,12 @@ export class JobArchive {
     const { countMax, seconds } = this.#init.limits()
     const nowMs = this.#init.nowMs()
     const holdsEndedUntilMs = nowMs - JOB_HOLD_SECONDS * 1000
-    return { endedUntilMs: nowMs - seconds * 1000, keptMax: countMax, holdsEndedUntilMs }
+    return {
+      endedUntilMs: nowMs - seconds * 1000,
+      keptMax: countMax,
+      holdsEndedUntilMs,
+      sparesFailures: this.#init.sparesFailures(),
+    }
   }
 
   #count({ dropped, kept, spared }: PrunedJobs, endedSince: number): void {

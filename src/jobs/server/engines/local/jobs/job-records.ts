@@ -152,6 +152,8 @@ export class JobRecords {
   readonly queued = new Map<string, JobRow>()
   /** The number of suspended jobs, whose rows are only in the archive. */
   suspended = 0
+  /** When jobs of another queue last arrived. */
+  mergedAtMs = Number.NEGATIVE_INFINITY
   /** The number of signals of each queued job that has been signalled since it was queued. */
   readonly signalCounts = new Map<string, number>()
   /** When the leases of failure handlers end. A restart ends them all. */
@@ -169,7 +171,7 @@ export class JobRecords {
   #onEnded: ((id: string) => void) | undefined
   #blockedListener: BlockedListener | undefined
   #onMerged: MergeListener | undefined
-  #onTidy: (() => void) | undefined
+  readonly #onTidy: (() => void)[] = []
   #onClose: (() => void) | undefined
   #isClosed = false
   /** Set while there are jobs. */
@@ -193,6 +195,10 @@ export class JobRecords {
     this.suspended = this.archive.now.countSuspended(name)
     this.archive.pruneNow()
     if (this.archive.endedJobs > 0) this.#startTidying()
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   /** Returns the current time on the clock that the queue uses for message expiry. */
@@ -226,7 +232,7 @@ export class JobRecords {
 
   /** Calls the listener every few seconds while there are jobs. */
   onTidy(listener: () => void): void {
-    this.#onTidy = listener
+    this.#onTidy.push(listener)
   }
 
   onClose(listener: () => void): void {
@@ -434,6 +440,7 @@ export class JobRecords {
   }
 
   async takeOver(entries: readonly JobEntry[], source: string): Promise<void> {
+    this.mergedAtMs = this.nowMs()
     await this.#onMerged?.(entries, source)
   }
 
@@ -586,7 +593,7 @@ export class JobRecords {
 
   /** Ends jobs whose message is gone, and prunes ended jobs. */
   tidy(): void {
-    this.#onTidy?.()
+    for (const listener of this.#onTidy) listener()
     this.archive.tidy()
     if (this.blocked.size + this.queued.size + this.archive.endedJobs > 0) return
     this.#cancelTidying?.()

@@ -52,6 +52,7 @@ import type { MessageLifecycle } from '../message-lifecycle.ts'
 import type { PendingMessages } from '../pending-messages.ts'
 import type { Backlog } from '../storage/backlog.ts'
 import { ArrivingJobs } from './arriving-jobs.ts'
+import { FailurePruning } from './failure-pruning.ts'
 import type { JobMessages, JobRecords } from './job-records.ts'
 import { JobTurns } from './job-turns.ts'
 import { LocalDeadlines } from './local-deadlines.ts'
@@ -107,6 +108,8 @@ export class LocalJobs implements JobStore, JobMessages {
     this.#deadlines = new LocalDeadlines(state)
     this.#records.deadlines = this.#deadlines
     this.#records.messages = this
+    const failurePruning = new FailurePruning(state)
+    this.#records.onTidy(() => void failurePruning.run())
     this.#records.onClose(() => {
       this.steps.close()
       this.#deadlines.close()

@@ -1,0 +1,83 @@
+/**
+ * Deletes the failed runs that the job table has spared. The queue must decide that itself, because
+ * it alone knows which of them have a dead letter, or are being retried.
+ */
+import {
+  type FailureLimits,
+  isFailure,
+  JOB_HOLD_SECONDS,
+  JOBS_PRUNED_AT_ONCE,
+  type ListedFailure,
+} from '../../../../storage/index.ts'
+import { failureLimitsOf } from '../../../front/jobs/failure-limits.ts'
+import type { LocalQueueState } from '../local-queue-state.ts'
+
+/** In a merge, a failed run arrives before its dead letter. */
+const MERGE_GRACE_MS = 600_000
+
+export class FailurePruning {
+  readonly #state: LocalQueueState
+  #isRunning = false
+
+  constructor(state: LocalQueueState) {
+    this.#state = state
+  }
+
+  async run(): Promise<void> {
+    const { config, jobs, journal, name } = this.#state
+    if (config.keep_failed_runs === undefined || !jobs.archive.hasSetAside) return
+    if (this.#isRunning) return
+    this.#isRunning = true
+    try {
+      do await journal?.flushed()
+      while (this.#prune(await jobs.archive.table.listFailures(name)) === JOBS_PRUNED_AT_ONCE)
+    } catch {
+      // The journal already reports storage failures, and the next round prunes what is left.
+    }
+    this.#isRunning = false
+  }
+
+  /** Deletes one batch, and returns its size. */
+  #prune(failures: readonly ListedFailure[]): number {
+    const { config, jobs, tally } = this.#state
+    if (jobs.isClosed || jobs.nowMs() - jobs.mergedAtMs < MERGE_GRACE_MS) return 0
+    const usual = jobs.archive.outcomeLimits
+    const own = failureLimitsOf(config, usual)
+    // If the option has been turned off, the runs that it has spared get the usual limits.
+    const ids = this.#unchanged(this.#beyond(failures, own ?? { ...usual, expiresLetters: true }))
+    for (const id of ids) {
+      if (own !== undefined) jobs.messages?.dropDeadLetter(id)
+      jobs.remove(id)
+    }
+    if (own !== undefined) tally.prunedFailures(ids, own)
+    return ids.length
+  }
+
+  #beyond(failures: readonly ListedFailure[], limits: FailureLimits): ListedFailure[] {
+    const { deadLetters, jobs } = this.#state
+    const nowMs = jobs.nowMs()
+    let withoutLetter = 0
+    const all = failures.filter(({ hasHold, id, sinceMs }) => {
+      if (deadLetters.redriving.has(id) || deadLetters.isReserved(id)) return false
+      const ageSeconds = (nowMs - sinceMs) / 1000
+      const isOld = ageSeconds >= limits.seconds
+      const isBeyond = deadLetters.get(id)
+        ? isOld && limits.expiresLetters
+        : ++withoutLetter > limits.countMax || isOld
+      return isBeyond && !(hasHold && ageSeconds < JOB_HOLD_SECONDS) && !jobs.archive.isPinned(id)
+    })
+    return all.slice(-JOBS_PRUNED_AT_ONCE)
+  }
+
+  /** A run may have been retried since it was listed. Reading its row again blocks the process. */
+  #unchanged(failures: readonly ListedFailure[]): string[] {
+    if (failures.length === 0) return []
+    const { jobs, name } = this.#state
+    const endsMs = new Map(failures.map(({ id, sinceMs }) => [id, sinceMs]))
+    return jobs.archive.now.readJobs(name, [...endsMs.keys()]).flatMap((stored) => {
+      const unsaved = jobs.peek(stored.id)
+      const row = unsaved === undefined ? stored : unsaved
+      return row && isFailure(row.state) && row.sinceMs === endsMs.get(row.id) ? row.id : []
+    })
+  }
+}
