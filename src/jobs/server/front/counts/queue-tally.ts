@@ -198,7 +198,7 @@ export class QueueTally {
     this.#prunedFailures += ids.length
     this.#warn(
       'runs',
-      `deletes failed runs that were never retried (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise keepJobsSeconds and keepJobsMax`,
+      `deletes failed runs (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise keepJobsSeconds and keepJobsMax`,
     )
   }
 
