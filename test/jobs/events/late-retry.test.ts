@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { fail } from '../workflows/flows.ts'
 import { setUp } from '../workflows/sim-world.ts'
 
-it('a redrive continues a failed run with its event after later runs were pruned', async () => {
+it('a retry continues a failed run with its event after later runs were pruned', async () => {
   const { fabric, node, pause } = await setUp({ defaults: '0.8', jobOutcomesMax: 1 })
   const done: string[] = []
   let isDown = true
@@ -23,7 +23,9 @@ it('a redrive continues a failed run with its event after later runs were pruned
     isDown = false
   }
   expect(done.splice(0)).toEqual(['reserved', 'reserved', 'shipped', 'reserved', 'shipped'])
-  expect(node.queues?.get('workflow.order')?.redrive()).toBe(1)
+  const { runs } = await fabric.settle(node.workflows.list({ workflow: 'order' }))
+  const failed = runs.find(({ state }) => state === 'failed')
+  expect(await fabric.settle(node.workflows.get('order', `${failed?.id}`).retry())).toBe(true)
   await fabric.settle(pause(5_000))
   expect(done).toEqual(['shipped'])
 })
