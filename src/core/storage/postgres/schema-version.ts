@@ -7,7 +7,7 @@ import { StorageError } from '../errors.ts'
  */
 export const FORMAT = 2
 /** The number of the last migration. All missing ones are applied together. */
-export const LAST_MIGRATION = 140
+export const LAST_MIGRATION = 141
 
 /** @throws {StorageError} If a newer release has locked this one out. */
 export function checkFormat(format: number, place: string): void {
