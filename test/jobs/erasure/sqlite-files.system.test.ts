@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -11,7 +11,7 @@ import { verifyDatabase } from '../../../src/node/storage/sqlite/maintenance.ts'
 import { hasMarker, MARKER } from '../../node/storage/scrub-model.ts'
 import { stateOf } from './promises.ts'
 
-function setUp(): { path: string; settings: SettingsInput } {
+function setUp({ sqliteWal = true } = {}): { path: string; settings: SettingsInput } {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-erasure-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true }))
   const path = join(dataDir, 'mpreg.sqlite')
@@ -21,7 +21,7 @@ function setUp(): { path: string; settings: SettingsInput } {
     defaults: '0.7',
     logLevel: 'CRITICAL',
     monitoringEnabled: false,
-    persistenceConfig: { mode: 'sqlite', dataDir },
+    persistenceConfig: { mode: 'sqlite', dataDir, sqliteWal },
   }
   return { path, settings }
 }
@@ -59,20 +59,24 @@ it('finds the work whose tags are not indexed, without reading all of it in one 
     expect(steps.filter((one) => one === table).length).toBeGreaterThan(5)
 })
 
-it('keeps the runs that start during an erasure, and cleans the file after a kill', async () => {
-  const { path, settings } = setUp()
-  const script = join(import.meta.dirname, 'killed-eraser.ts')
-  const child = spawn(process.execPath, [script, JSON.stringify(settings)], { stdio: 'inherit' })
-  onTestFinished(() => void child.kill())
-  expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
-  expect(hasMarker(path)).toBe(true)
+it.each([{ sqliteWal: true }, { sqliteWal: false }])(
+  'keeps the runs that start during an erasure, and cleans the file after a kill, with %j',
+  async (config) => {
+    const { path, settings } = setUp(config)
+    const script = join(import.meta.dirname, 'killed-eraser.ts')
+    const child = spawn(process.execPath, [script, JSON.stringify(settings)], { stdio: 'inherit' })
+    onTestFinished(() => void child.kill())
+    expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
+    expect(hasMarker(path)).toBe(true)
 
-  const node = await createNode(settings)
-  await node.start()
-  onTestFinished(() => node.stop())
-  await node.erase({ tags: { customer: 'c-17' } })
-  expect(hasMarker(path)).toBe(false)
-  expect(verifyDatabase(path)).toEqual([])
-  for (const id of ['order-1', 'order-2', 'order-3'])
-    expect(await stateOf(node.workflows.get('order', id))).toBe('waiting')
-})
+    const node = await createNode(settings)
+    await node.start()
+    onTestFinished(() => node.stop())
+    expect(existsSync(`${path}-shm`)).toBe(config.sqliteWal)
+    await node.erase({ tags: { customer: 'c-17' } })
+    expect(hasMarker(path)).toBe(false)
+    expect(verifyDatabase(path)).toEqual([])
+    for (const id of ['order-1', 'order-2', 'order-3'])
+      expect(await stateOf(node.workflows.get('order', id))).toBe('waiting')
+  },
+)

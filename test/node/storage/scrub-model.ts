@@ -9,6 +9,12 @@ import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
 import { Scrubber } from '../../../src/core/storage/sqlite/scrub/scrubber.ts'
 
 export const MARKER = '#secret'
+export const WITHOUT_LOG = 'PRAGMA journal_mode = DELETE'
+export const OTHER_KINDS: readonly string[] = [
+  WITHOUT_LOG,
+  'PRAGMA auto_vacuum = 1; PRAGMA journal_mode = WAL',
+  'PRAGMA auto_vacuum = 2; PRAGMA journal_mode = WAL',
+]
 const TABLES = ['plain', 'keyed']
 const SCHEMA = `
   CREATE TABLE plain (id INTEGER PRIMARY KEY, body TEXT);
@@ -19,7 +25,7 @@ const SCHEMA = `
 
 /** Another process reads the files, because closing them here would release SQLite's locks. */
 export function hasMarker(path: string): boolean {
-  const files = [path, `${path}-wal`].filter((file) => existsSync(file))
+  const files = [path, `${path}-wal`, `${path}-journal`].filter((file) => existsSync(file))
   return execFileSync('cat', files, { maxBuffer: 2 ** 30 }).includes(MARKER)
 }
 
@@ -79,17 +85,18 @@ export class ErasedDatabase {
   }
 }
 
-export function checkScrub(path: string, seed: number): void {
-  const erased = new ErasedDatabase(path, seed)
+export function checkScrub(path: string, seed: number, pragmas?: string): void {
+  const erased = new ErasedDatabase(path, seed, pragmas)
   const other = new DatabaseSync(path)
   try {
     other.exec('PRAGMA synchronous = OFF')
     assert.ok(hasMarker(path))
     const rarity = 10 + erased.below(100)
+    const writer = pragmas === WITHOUT_LOG ? erased.db : other
     while (erased.scrubber.step(0) !== 'done') {
       if (erased.below(rarity) > 0) continue
-      erased.change(seed % 4 === 0 ? other : erased.db)
-      if (seed % 2 === 0) other.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+      erased.change(seed % 4 === 0 ? writer : erased.db)
+      if (seed % 2 === 0 && writer === other) other.exec('PRAGMA wal_checkpoint(TRUNCATE)')
       erased.change()
     }
     assert.ok(!hasMarker(path), 'a deleted row has stayed')

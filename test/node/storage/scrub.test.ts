@@ -12,9 +12,17 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
-import { pragma } from '../../../src/core/storage/sqlite/database.ts'
+import { pragma, withDatabase } from '../../../src/core/storage/sqlite/database.ts'
 import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
-import { checkScrub, ErasedDatabase, hasMarker, MARKER } from './scrub-model.ts'
+import { LockedPages } from '../../../src/core/storage/sqlite/scrub/locked-pages.ts'
+import {
+  checkScrub,
+  ErasedDatabase,
+  hasMarker,
+  MARKER,
+  OTHER_KINDS,
+  WITHOUT_LOG,
+} from './scrub-model.ts'
 
 let path: string
 beforeEach(() => {
@@ -132,16 +140,53 @@ it('leaves another file at its path alone', () => {
   expect(() => scrubber.step()).toThrow(withCode('storage_unavailable'))
 })
 
-it.each(['PRAGMA journal_mode = DELETE', 'PRAGMA auto_vacuum = 2; PRAGMA journal_mode = WAL'])(
-  'rewrites the file after %s, but only if that keeps the reserve',
-  (pragmas) => {
-    const erased = open(pragmas)
-    {
-      using _ = leaveOnlyTheReserve()
-      expect(() => erased.scrubber.step()).toThrow(withCode('storage_full'))
-    }
-    erased.change()
-    finish(erased)
-    expect(pragma(erased.db, 'freelist_count')).toBe(0)
-  },
-)
+it.each(OTHER_KINDS)('works in steps and without free space after %s', (pragmas) => {
+  const erased = open(pragmas)
+  using _ = leaveOnlyTheReserve()
+  for (let step = 0; step < 20; step++) expect(erased.scrubber.step(0)).toBe('more')
+  erased.change()
+  finish(erased)
+  for (const seed of [1, 54]) checkScrub(`${path}.${seed}`, seed, pragmas)
+})
+
+it('scrubs a file whose pages have reserved bytes, as the SQLite of macOS creates it', () => {
+  withDatabase(path, (db) => db.exec('PRAGMA page_size = 4096; PRAGMA user_version = 1'))
+  const empty = readFileSync(path)
+  empty.writeUInt8(12, 20)
+  empty.writeUInt16BE(4_096 - 12, 105)
+  writeFileSync(path, empty)
+  using _ = leaveOnlyTheReserve()
+  checkScrub(path, 0)
+})
+
+it('needs no shared memory for a file without a log, and gives it back as it was', () => {
+  const erased = open(WITHOUT_LOG)
+  using reader = new DatabaseSync(path)
+  reader.exec('BEGIN; SELECT count(*) FROM plain')
+  expect(erased.scrubber.step(0)).toBe('blocked')
+  withDatabase(path, (second) => erased.checkRows(second))
+  reader.exec('COMMIT')
+  expect(erased.scrubber.step(0)).toBe('more')
+  erased.change()
+  expect(fs.existsSync(`${path}-shm`)).toBe(false)
+  finish(erased)
+  erased.change(reader)
+  expect(reader.prepare('PRAGMA journal_mode').get()).toEqual({ journal_mode: 'delete' })
+  expect(pragma(erased.db, 'wal_autocheckpoint')).toBe(5)
+  erased.checkRows()
+})
+
+it('zeroes the same bytes if it finds the pages from their roots, as in a huge file', () => {
+  const erased = open()
+  const { db } = erased
+  db.exec('PRAGMA wal_checkpoint(TRUNCATE)')
+  copyFileSync(path, `${path}.copy`)
+  const file = fs.openSync(`${path}.copy`, 'r+')
+  onTestFinished(() => fs.closeSync(file))
+  const trees = db.prepare('SELECT rootpage FROM sqlite_schema').all()
+  const size = { pages: pragma(db, 'page_count'), pageBytes: pragma(db, 'page_size') }
+  const pages = new LockedPages(file, size, [1, ...trees.map(({ rootpage }) => Number(rootpage))])
+  for (let number = 1; number <= size.pages; number++) pages.scrub(number)
+  finish(erased)
+  expect(readFileSync(`${path}.copy`).equals(readFileSync(path))).toBe(true)
+})

@@ -41,12 +41,14 @@ export async function keyUsesAt(url: string): Promise<{ place: string; uses: Key
     )
     return { place, uses }
   } catch (error) {
-    if (Object(error).code !== UNDEFINED_TABLE) throw asStorageError(error, place)
-    // biome-ignore lint/style/useErrorCause: The cause is in the third argument.
-    throw new StorageError('storage_missing', `${place} lacks the tables of MPREG. Check the URL`, {
-      cause: error,
-    })
+    throw searchError(error, place)
   } finally {
     await database.close()
   }
+}
+
+function searchError(cause: unknown, place: string): unknown {
+  if (Object(cause).code !== UNDEFINED_TABLE) return asStorageError(cause, place)
+  const text = `${place} lacks the tables of MPREG. Check the URL`
+  return new StorageError('storage_missing', text, { cause })
 }

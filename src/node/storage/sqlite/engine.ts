@@ -18,6 +18,7 @@ import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-tabl
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
 import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
 import { Scrubber } from '../../../core/storage/sqlite/scrub/scrubber.ts'
+import { useRollbackJournal } from '../../../core/storage/sqlite/scrub/temporary-log.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from '../../../core/storage/sqlite/sqlite-error.ts'
 import { keepWal, walDamage } from '../../../core/storage/sqlite/wal-damage.ts'
@@ -372,10 +373,13 @@ function openTables(path: string, options: SqliteOptions, undo: (() => void)[]) 
   const { bytesMax = Number.POSITIVE_INFINITY, synchronous, writeAheadLog } = options
   const db = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS })
   try {
+    // A kill during an erasure leaves a log, which this mode reads without shared memory.
+    if (!writeAheadLog) db.exec('PRAGMA locking_mode = EXCLUSIVE')
     bringUpToDate(db, path)
     if (options.isEncrypted) markEncrypted(db)
-    const journal = writeAheadLog ? 'WAL' : 'DELETE'
-    db.exec(`PRAGMA journal_mode = ${journal}; PRAGMA synchronous = ${synchronous}`)
+    if (writeAheadLog) db.exec('PRAGMA journal_mode = WAL')
+    else useRollbackJournal(db)
+    db.exec(`PRAGMA synchronous = ${synchronous}`)
     const writesBack = writeAheadLog && synchronous === 'NORMAL'
     readIndexes(db)
     const queues = new SqliteQueueTables(db, (step) => undo.push(step))

@@ -28,6 +28,17 @@ export function isBtreeType(type: number): boolean {
   return TYPES.includes(type)
 }
 
+/** Returns the pages to which a B-tree page points. A leaf has none. */
+export function childrenOf(page: Buffer, header: number): number[] {
+  const type = page.readUInt8(header)
+  checkLayout(isBtreeType(type), 'a page has an unknown type')
+  if (type >= INDEX_LEAF) return []
+  const cells = Array.from({ length: page.readUInt16BE(header + 3) }, (_, at) =>
+    page.readUInt16BE(header + 12 + 2 * at),
+  )
+  return [...cells, header + 8].map((offset) => page.readUInt32BE(offset))
+}
+
 /**
  * Zeroes the unallocated space, the freeblocks and the fragments of a page in memory. As in
  * SQLite's integrity check, each byte must be accounted for exactly once.

@@ -3,35 +3,30 @@
  * its caller holds the write lock and the write-ahead log is empty. See README.md.
  */
 import { readSync, writeSync } from 'node:fs'
-import { checkLayout, isBtreeType, type OverflowChain, WORD, zeroUnused } from './btree-page.ts'
+import {
+  checkLayout,
+  childrenOf,
+  isBtreeType,
+  type OverflowChain,
+  WORD,
+  zeroUnused,
+} from './btree-page.ts'
 
 /** Offsets in the file's header: https://www.sqlite.org/fileformat2.html#the_database_header */
-const HEADER = { version: 18, reserved: 20, firstTrunk: 32, freePages: 36, autoVacuum: 52 }
+const HEADER = { reserved: 20, firstTrunk: 32, freePages: 36, autoVacuum: 52 }
 const HEADER_BYTES = 100
-const WAL_VERSION = 2
+const POINTER_MAP_ENTRY_BYTES = 5
 /** The page at this offset holds no data, and on Windows it cannot be read. */
 const LOCK_BYTE = 2 ** 30
 /**
  * An overflow page begins with a page number. Below this number, its first byte is therefore 0 or
  * 1, which is not the type of any B-tree page.
  */
-const PAGES_MAX = 2 ** 25
+export const TYPED_PAGES_MAX = 2 ** 25
 
 export interface FileSize {
   readonly pages: number
   readonly pageBytes: number
-}
-
-/** Whether the file has only the kinds of pages that {@link LockedPages} can tell apart. */
-export function hasKnownLayout(file: number, { pages }: FileSize): boolean {
-  const header = Buffer.alloc(HEADER_BYTES)
-  readSync(file, header, 0, HEADER_BYTES, 0)
-  return (
-    pages < PAGES_MAX &&
-    header.readUInt8(HEADER.version) === WAL_VERSION &&
-    header.readUInt8(HEADER.reserved) === 0 &&
-    header.readUInt32BE(HEADER.autoVacuum) === 0
-  )
 }
 
 /** The constructor and `scrub` throw a `RangeError` instead of writing to a malformed structure. */
@@ -43,16 +38,25 @@ export class LockedPages {
   readonly #size: FileSize
   /** The number of bytes in use in each trunk of the freelist. */
   readonly #trunks = new Map<number, number>()
+  /** It has a 1 at the number of each B-tree page, if the roots were given. */
+  readonly #trees: Uint8Array | undefined
+  readonly #hasPointerMaps: boolean
+  /** Both buffers leave out the bytes that a file can reserve at the end of each page. */
   readonly #page: Buffer
   readonly #original: Buffer
 
-  constructor(file: number, size: FileSize) {
+  /** @param roots The first pages of all trees. A file needs them from {@link TYPED_PAGES_MAX}. */
+  constructor(file: number, size: FileSize, roots?: readonly number[]) {
+    const header = Buffer.alloc(HEADER_BYTES)
+    readSync(file, header, 0, HEADER_BYTES, 0)
+    this.#hasPointerMaps = header.readUInt32BE(HEADER.autoVacuum) !== 0
     this.#file = file
     this.#size = size
-    this.#page = Buffer.alloc(size.pageBytes)
-    this.#original = Buffer.alloc(size.pageBytes)
+    this.#page = Buffer.alloc(size.pageBytes - header.readUInt8(HEADER.reserved))
+    this.#original = Buffer.alloc(this.#page.length)
     this.free = new Uint8Array(size.pages + 1)
     this.#readFreelist()
+    this.#trees = roots && this.#readTrees(roots)
   }
 
   /** The number of pages that it has changed. */
@@ -63,12 +67,13 @@ export class LockedPages {
   /** An overflow page is scrubbed with the page of its cell, which alone knows its length. */
   scrub(number: number): void {
     if (number > this.#size.pages || this.#offsetOf(number) === LOCK_BYTE) return
+    if (this.#isPointerMap(number)) return
     const page = this.#read(number)
-    const header = number === 1 ? HEADER_BYTES : 0
+    const header = headerOf(number)
     if (this.free[number] === 1) {
       page.fill(0, this.#trunks.get(number) ?? 0)
       this.#write(number)
-    } else if (isBtreeType(page.readUInt8(header))) {
+    } else if (this.#trees?.[number] !== 0 && isBtreeType(page.readUInt8(header))) {
       const overflows = zeroUnused(page, header)
       this.#write(number)
       for (const overflow of overflows) this.#scrubTail(overflow)
@@ -76,7 +81,7 @@ export class LockedPages {
   }
 
   #scrubTail({ bytes, firstPage }: OverflowChain): void {
-    const capacity = this.#size.pageBytes - WORD
+    const capacity = this.#page.length - WORD
     if (bytes % capacity === 0) return
     checkLayout(bytes < this.#size.pages * capacity, 'a row is larger than the file')
     let last = firstPage
@@ -89,6 +94,32 @@ export class LockedPages {
     checkLayout(next === 0, 'an overflow chain is too long')
     this.#page.fill(0, WORD + (bytes % capacity))
     this.#write(last)
+  }
+
+  /** See https://www.sqlite.org/fileformat2.html#pointer_map_or_ptrmap_pages */
+  #isPointerMap(number: number): boolean {
+    if (!this.#hasPointerMaps || number < 2) return false
+    const distance = Math.floor(this.#page.length / POINTER_MAP_ENTRY_BYTES) + 1
+    const map = number - ((number - 2) % distance)
+    return number === (this.#offsetOf(map) === LOCK_BYTE ? map + 1 : map)
+  }
+
+  /** All leaves of a tree have the same depth, so the siblings of a leaf need not be read. */
+  #readTrees(roots: readonly number[]): Uint8Array {
+    const trees = new Uint8Array(this.free.length)
+    const visit = (siblings: readonly number[]): void => {
+      for (const number of siblings) {
+        checkLayout(trees[number] === 0 && this.free[number] === 0, 'a tree is malformed')
+        trees[number] = 1
+      }
+      for (const number of siblings) {
+        const children = childrenOf(this.#read(number), headerOf(number))
+        if (children.length === 0) return
+        visit(children)
+      }
+    }
+    for (const root of roots) visit([root])
+    return trees
   }
 
   #readFreelist(): void {
@@ -132,4 +163,8 @@ export class LockedPages {
   #offsetOf(number: number): number {
     return (number - 1) * this.#size.pageBytes
   }
+}
+
+function headerOf(number: number): number {
+  return number === 1 ? HEADER_BYTES : 0
 }

@@ -5,38 +5,28 @@ import { pragma } from '../database.ts'
 import { DatabaseSync } from '../node-sqlite.ts'
 import { FRAME_HEADER_BYTES, HEADER_BYTES } from '../wal-damage.ts'
 import { WORD } from './btree-page.ts'
-import { type FileSize, hasKnownLayout, LockedPages } from './locked-pages.ts'
+import { LockedPages, TYPED_PAGES_MAX } from './locked-pages.ts'
+import { withShortWait } from './temporary-log.ts'
 
 /** `blocked` means that another connection has kept the log from being emptied. */
 export type ScrubProgress = 'more' | 'blocked' | 'done'
 
 /** A step waits for the disk to store the pages that it has changed. */
 const WRITES_PER_STEP = 512
-/** All other calls to the storage wait for a reader as long as the checkpoint does. */
-const READER_WAIT_MS = 100
+/** Each step in a huge file first walks its trees, so it does this many times the usual work. */
+const HUGE_STEP_FACTOR = 100
 const RESTARTS_MAX = 10
-
-export function sizeOf(db: DatabaseSync): FileSize {
-  return { pages: pragma(db, 'page_count'), pageBytes: pragma(db, 'page_size') }
-}
-
-/** Moves the log into the database and truncates it. Returns false if a reader prevents that. */
-export function emptyLog(db: DatabaseSync): boolean {
-  const timeoutMs = pragma(db, 'busy_timeout')
-  db.exec(`PRAGMA busy_timeout = ${READER_WAIT_MS}`)
-  try {
-    return pragma(db, 'wal_checkpoint(TRUNCATE)') === 0
-  } finally {
-    db.exec(`PRAGMA busy_timeout = ${timeoutMs}`)
-  }
-}
+const ROOTS = 'SELECT 1 AS root UNION SELECT rootpage FROM sqlite_schema WHERE rootpage > 0'
 
 export class ScrubPass {
   readonly #db: DatabaseSync
   readonly #path: string
   readonly #file: number
-  /** Its read transaction keeps each change in the log until the next step has seen it. */
-  readonly #pin: DatabaseSync
+  /**
+   * Its read transaction keeps each change in the log until the next step has seen it. A temporary
+   * log needs none, because only the pass checkpoints it.
+   */
+  readonly #pin: DatabaseSync | undefined
   /** The pages before this one were clean at the end of the last step that was not blocked. */
   #cursor = 1
   /** The pages before the cursor that have been written or freed since then. */
@@ -48,7 +38,8 @@ export class ScrubPass {
     this.#db = db
     this.#path = path
     this.#file = file
-    this.#pin = new DatabaseSync(path, { readOnly: true, timeout: pragma(db, 'busy_timeout') })
+    if (db.prepare('PRAGMA main.locking_mode').get()?.locking_mode !== 'exclusive')
+      this.#pin = new DatabaseSync(path, { readOnly: true, timeout: pragma(db, 'busy_timeout') })
   }
 
   /** Scrubs the changed pages, and then at least one more. After an error, the pass is unusable. */
@@ -56,11 +47,11 @@ export class ScrubPass {
     const db = this.#db
     const version = pragma(db, 'data_version')
     if (this.#cursor > 1) this.#readLog()
-    if (this.#pin.isTransaction) this.#pin.exec('ROLLBACK')
-    const isEmptied = emptyLog(db)
+    if (this.#pin?.isTransaction) this.#pin.exec('ROLLBACK')
+    const isEmptied = withShortWait(db, () => pragma(db, 'wal_checkpoint(TRUNCATE)') === 0)
     db.exec('BEGIN IMMEDIATE')
     try {
-      this.#pin.exec('BEGIN; SELECT count(*) FROM sqlite_schema')
+      this.#pin?.exec('BEGIN; SELECT count(*) FROM sqlite_schema')
       if (pragma(db, 'data_version') !== version) this.#restart()
       if (!isEmptied || statSync(`${this.#path}-wal`).size > 0) return 'blocked'
       return this.#scrub(forMs)
@@ -71,20 +62,22 @@ export class ScrubPass {
   }
 
   close(): void {
-    this.#pin.close()
+    this.#pin?.close()
   }
 
   #scrub(forMs: number): ScrubProgress {
-    const size = sizeOf(this.#db)
-    if (!hasKnownLayout(this.#file, size))
-      throw new StorageError('storage_unavailable', `${this.#path} has a new layout: try again`)
-    const pages = new LockedPages(this.#file, size)
+    const db = this.#db
+    const size = { pages: pragma(db, 'page_count'), pageBytes: pragma(db, 'page_size') }
+    const rows = size.pages < TYPED_PAGES_MAX ? undefined : db.prepare(ROOTS).all()
+    const roots = rows?.map(({ root }) => Number(root))
+    const factor = roots === undefined ? 1 : HUGE_STEP_FACTOR
+    const pages = new LockedPages(this.#file, size, roots)
     this.#noteFreed(pages.free)
     for (const number of this.#changed) pages.scrub(number)
     this.#changed.clear()
 
-    const endMs = performance.now() + forMs
-    const writesMax = pages.written + WRITES_PER_STEP
+    const endMs = performance.now() + factor * forMs
+    const writesMax = pages.written + factor * WRITES_PER_STEP
     do pages.scrub(this.#cursor++)
     while (this.#cursor <= size.pages && pages.written < writesMax && performance.now() < endMs)
     const isDone = this.#cursor > size.pages

@@ -2,9 +2,8 @@
 import { closeSync, existsSync, openSync, realpathSync, statSync } from 'node:fs'
 import type { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../../errors.ts'
-import { hasKnownLayout } from './locked-pages.ts'
-import { ScrubPass, type ScrubProgress, sizeOf } from './scrub-pass.ts'
-import { VacuumPass } from './vacuum-pass.ts'
+import { ScrubPass, type ScrubProgress } from './scrub-pass.ts'
+import { beginExclusive, TemporaryLog } from './temporary-log.ts'
 
 const STEP_MS = 20
 /** A reader that stays for this long fails the pass, and each later pass until it has gone. */
@@ -14,12 +13,14 @@ export class Scrubber {
   readonly #db: DatabaseSync
   readonly #path: string
   readonly #inode: bigint
+  /** Set only for a database with a rollback journal. */
+  readonly #log: TemporaryLog | undefined
   /**
    * Closing any descriptor of a file releases all of the process's locks on it, including those of
    * SQLite. This one therefore stays open for as long as any connection does.
    */
   #file: number | undefined
-  #pass: ScrubPass | VacuumPass | undefined
+  #pass: ScrubPass | undefined
   #blockedSinceMs: number | undefined
 
   constructor(db: DatabaseSync, path: string) {
@@ -27,6 +28,7 @@ export class Scrubber {
     // SQLite keeps the log beside the target of a symbolic link.
     this.#path = realpathSync(path)
     this.#inode = statSync(path, { bigint: true }).ino
+    this.#log = hasLog(db) ? undefined : new TemporaryLog(db)
   }
 
   get isRunning(): boolean {
@@ -41,44 +43,45 @@ export class Scrubber {
     try {
       this.#checkSameFile()
       this.#pass ??= this.#begin()
-      const progress = this.#pass.step(forMs)
+      const progress = this.#pass?.step(forMs) ?? 'blocked'
       if (progress === 'blocked') this.#noteBlocked()
       else this.#blockedSinceMs = undefined
       if (progress === 'done') this.#endPass()
       return progress
     } catch (error) {
       this.#endPass()
-      if (!(error instanceof RangeError)) throw error
-      // biome-ignore lint/style/useErrorCause: The cause is in the third argument.
-      throw new StorageError(
-        'storage_damaged',
-        `${this.#path} is damaged (${error.message}): stop its node and run mpreg storage repair`,
-        { cause: error },
-      )
+      throw error instanceof RangeError ? damaged(this.#path, error) : error
     }
   }
 
   /** Closes the database too, which must happen after the pass ends and before the file closes. */
   closeWithDatabase(): void {
-    this.#endPass()
+    const file = this.#file
+    let isAlone = false
+    try {
+      if (file !== undefined) {
+        this.#endPass()
+        isAlone = this.#log === undefined || beginExclusive(this.#db)
+      }
+    } catch {
+      // The next start removes a temporary log that is left.
+    }
     this.#db.close()
     // The last connection deletes the log. Another may be in this process, and need its locks.
-    const mayHoldLocks = process.platform !== 'win32' && existsSync(`${this.#path}-wal`)
-    if (this.#file !== undefined && !mayHoldLocks) closeSync(this.#file)
+    isAlone &&= !existsSync(`${this.#path}-wal`)
+    if (file !== undefined && (isAlone || process.platform === 'win32')) closeSync(file)
   }
 
-  #begin(): ScrubPass | VacuumPass {
-    const db = this.#db
-    if (db.prepare('PRAGMA journal_mode').get()?.journal_mode === 'wal') {
-      this.#file ??= openSync(this.#path, 'r+')
-      if (hasKnownLayout(this.#file, sizeOf(db))) return new ScrubPass(db, this.#path, this.#file)
-    }
-    return new VacuumPass(db, this.#path)
+  /** Returns undefined while another connection keeps the database from getting a log. */
+  #begin(): ScrubPass | undefined {
+    this.#file ??= openSync(this.#path, 'r+')
+    return this.#log?.open() === false ? undefined : new ScrubPass(this.#db, this.#path, this.#file)
   }
 
   #endPass(): void {
     this.#pass?.close()
     this.#pass = undefined
+    this.#log?.close()
   }
 
   /** The locks of the connection would not protect another file at the same path. */
@@ -98,4 +101,13 @@ export class Scrubber {
         `${this.#path} keeps deleted rows while another program reads it; wait for the backup, or close that program. A continuous backup such as Litestream never stops reading: stop it, repeat the erasure, and then start it again`,
       )
   }
+}
+
+function hasLog(db: DatabaseSync): boolean {
+  return db.prepare('PRAGMA journal_mode').get()?.journal_mode === 'wal'
+}
+
+function damaged(path: string, cause: RangeError): StorageError {
+  const text = `${path} is damaged (${cause.message}): stop its node and run mpreg storage repair`
+  return new StorageError('storage_damaged', text, { cause })
 }
