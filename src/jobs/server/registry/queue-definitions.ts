@@ -19,6 +19,11 @@ const ROUTES = 'queue.routes'
 const SHARES = 'queue.shared_routes'
 /** The storage namespace for schedules, keyed by queue name. */
 const SCHEDULES = 'queue.schedules'
+/**
+ * The storage namespace with the names of the queues that require encryption. Release 0.7.0 drops
+ * that option when it changes another, and the requirement must come back after the next upgrade.
+ */
+const ENCRYPTION_REQUIRED = 'queue.encryption_required'
 
 /** The topic routes and schedules that feed a queue. */
 export interface QueueSources {
@@ -29,13 +34,18 @@ export interface QueueSources {
 export class QueueDefinitions {
   readonly #store: LocalQueueStorage['now']
   readonly #log: LogScope
+  readonly #encryptionRequired: Set<string>
 
   constructor(store: LocalQueueStorage['now'], log: LogScope) {
     this.#store = store
     this.#log = log
+    this.#encryptionRequired = new Set(
+      store.keys.list(ENCRYPTION_REQUIRED, '', 0).map(({ key }) => key),
+    )
   }
 
   add(name: string, config: QueueConfig): void {
+    this.#setEncryptionRequired(name, config.require_encryption === true)
     this.#store.queues.define(name, JSON.stringify(config))
   }
 
@@ -45,13 +55,17 @@ export class QueueDefinitions {
     const removals = jobs.map(({ key }) => ['pair', JOBS, key, null] as const)
     if (removals.length > 0) this.#store.queues.change(name, removals)
     this.#store.queues.drop(name)
+    this.#setEncryptionRequired(name, false)
     for (const namespace of [ROUTES, SHARES, SCHEDULES, PAUSED, FIRST_CONFIG])
       this.#store.keys.remove(namespace, name)
   }
 
   /** Returns the options as they are stored, possibly by another release. */
   optionsOf({ config, name }: StoredQueue): Readonly<Record<string, unknown>> {
-    return this.#parsed(`the options of queue ${name}`, config) ?? {}
+    return {
+      ...(this.#encryptionRequired.has(name) && { require_encryption: true }),
+      ...this.#parsed<Record<string, unknown>>(`the options of queue ${name}`, config),
+    }
   }
 
   routesOf(name: string): QueueSources['routes'] {
@@ -90,6 +104,13 @@ export class QueueDefinitions {
 
   setSchedules(name: string, schedules: readonly StoredSchedule[]): void {
     this.#write(SCHEDULES, name, schedules, schedules.length > 0)
+  }
+
+  #setEncryptionRequired(name: string, isRequired: boolean): void {
+    if (isRequired === this.#encryptionRequired.has(name)) return
+    this.#write(ENCRYPTION_REQUIRED, name, true, isRequired)
+    if (isRequired) this.#encryptionRequired.add(name)
+    else this.#encryptionRequired.delete(name)
   }
 
   #read<T>(namespace: string, name: string, what: string): T | undefined {
