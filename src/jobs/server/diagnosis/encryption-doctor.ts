@@ -64,10 +64,14 @@ const keyUnusable = rule({
   causes: ({ by, queue }) => delaysIn(by.cluster_id, [queue]),
   explainsCases: UNSERVED_CASES,
   summary: ({ by, fault, key, queue }) =>
-    `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}.`,
+    fault === 'key_required'
+      ? `Node ${by.node_id} refuses new work for queue '${queue}', because it ${encryptionFaultText(fault, key)}.`
+      : `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}.`,
   evidence: ({ by, example }) => [`${by.node_id}: the latest case is ${example}`],
   remedy: ({ fault }) =>
-    `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`,
+    fault === 'key_required'
+      ? `${ENCRYPTION_REMEDIES[fault]}. Then send the refused work again.`
+      : `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`,
   command: ({ by, queue }) => commands.queueInfo(queue, by.node_id),
 })
 

@@ -17,7 +17,7 @@ export function checkRequiredEncryption(
     if (workflow === undefined && !cipher.isRequired) continue
     const why = workflow === undefined ? 'for all events' : `for workflow '${workflow}'`
     const error = new EncryptionError('key_required', NO_KEY_ID, why)
-    cipher.faults.note(error, `event '${name}'`)
+    cipher.faults.noteRefused(error, `event '${name}'`)
     throw new EventRefusedError(queueRefusal('storage_failed', errorLine(error)))
   }
 }

@@ -114,7 +114,7 @@ export class Admission {
   #refuseWithoutKey(send: Send, error: EncryptionError): QueueSendResult {
     // Any sender can mark a message as encrypted, which is no fault of this node.
     if (!isEncrypted(send) || 'due_at' in send.options.headers)
-      this.#state.cipher.faults.note(error, send.id ?? 'a new message')
+      this.#state.cipher.faults.noteRefused(error, send.id ?? 'a new message')
     return this.#refuse(send, queueRefusal('storage_failed', errorLine(error)))
   }
 

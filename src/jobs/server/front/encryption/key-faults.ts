@@ -33,13 +33,21 @@ export class KeyFaults {
     this.#openedAt = env.clock.wall()
   }
 
-  note({ fault, keyId: key, message }: EncryptionError, example: string): void {
+  /** Notes stored work that waits for a key. */
+  note(error: EncryptionError, example: string): void {
+    this.#note(error, example, `${example} of queue ${this.#queue} cannot go on`)
+  }
+
+  noteRefused(error: EncryptionError, example: string): void {
+    this.#note(error, example, `queue ${this.#queue} has refused ${example}, and has not stored it`)
+  }
+
+  #note({ fault, keyId: key, message }: EncryptionError, example: string, effect: string): void {
     const queue = this.#queue
     const at = this.#env.clock.wall()
     const since = this.list().find((one) => one.key === key)?.since
     if (since === undefined && this.#faults.size >= FAULTS_MAX) return
-    if (since === undefined)
-      this.#env.log.scope('queue').error(`${example} of queue ${queue} cannot go on: ${message}`)
+    if (since === undefined) this.#env.log.scope('queue').error(`${effect}: ${message}`)
     this.#faults.set(key, { fault: { queue, key, fault, example, since: since ?? at }, at })
   }
 
