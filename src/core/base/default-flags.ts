@@ -157,7 +157,7 @@ export const DEFAULT_FLAGS = {
   passesSlowKeyLookups: {
     since: '0.8',
     subject: 'Work whose encryption key is [being looked up](encryption.md#a-key-service)',
-    on: 'Sends and deliveries with other keys pass it, unless they have the same order key.',
+    on: 'Sends and deliveries with other keys pass it, unless they have the same order key. Lists and polls go on without it.',
     off: 'The later work of its queue waits for up to five seconds.',
   },
   choosesEventKeysByWorkflow: {

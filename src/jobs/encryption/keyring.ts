@@ -83,6 +83,10 @@ export class Keyring {
         this.#keys.set(id, { found: this.#keyIn(id, key), untilMs: Number.POSITIVE_INFINITY })
   }
 
+  get hasLookups(): boolean {
+    return this.#find !== undefined
+  }
+
   get hasKeyFor(): boolean {
     return this.#keyFor !== undefined
   }

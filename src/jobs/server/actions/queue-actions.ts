@@ -376,7 +376,7 @@ async function lettersOf(
   isResumed = false,
 ): Promise<string[]> {
   const chosen = wanted && new Set(wanted)
-  const found = (await queue.operations.letters())
+  const found = (await queue.operations.letters({ awaitsKeys: error !== undefined }))
     .filter(
       (letter) =>
         chosen?.has(letter.id) !== false &&

@@ -1,6 +1,6 @@
 /** Estimates whose events are filling the queue of events. No storage counts them by workflow. */
 import type { Clock } from '../../../core/base/index.ts'
-import type { JobStore } from '../front/jobs/job-store.ts'
+import type { Queue } from '../front/queue.ts'
 import { LATEST } from '../jobs/job-inspection.ts'
 import type { EventPayload } from './event-jobs.ts'
 
@@ -29,10 +29,10 @@ export class BacklogSample {
    * Resolves with whether the recipient has at least half as many of the newest waiting events as
    * any other. Rejects with `StorageError`.
    */
-  async isAmongLargest(jobs: JobStore, recipient: Recipient): Promise<boolean> {
+  async isAmongLargest(queue: Queue, recipient: Recipient): Promise<boolean> {
     if (this.#clock.monotonic() >= this.#untilMs) {
       this.#untilMs = Number.POSITIVE_INFINITY
-      this.#sample = draw(jobs).finally(() => {
+      this.#sample = draw(queue).finally(() => {
         this.#untilMs = this.#clock.monotonic() + KEPT_MS
       })
     }
@@ -44,7 +44,7 @@ export class BacklogSample {
   }
 }
 
-async function draw(jobs: JobStore): Promise<Recipient[]> {
+async function draw({ encryption, jobs }: Queue): Promise<Recipient[]> {
   const all = await jobs.scan({ states: ['queued'], sinceMs: 0, before: LATEST, max: SCANNED_MAX })
   const places = new Set(
     Array.from({ length: SAMPLE_SIZE }, (_, n) =>
@@ -52,7 +52,7 @@ async function draw(jobs: JobStore): Promise<Recipient[]> {
     ),
   )
   const chosen = all.filter((_, at) => places.has(at))
-  return (await Promise.all(chosen.map(({ id }) => jobs.stored(id)))).flatMap((job) => {
+  return (await Promise.all(chosen.map(({ id }) => encryption.storedInTime(id)))).flatMap((job) => {
     const { delivery }: EventPayload = Object(JSON.parse(job?.message?.payload ?? 'null'))
     return delivery ? { workflow: delivery.workflow, fairKey: delivery.starts?.fairKey } : []
   })

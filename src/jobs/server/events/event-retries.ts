@@ -47,7 +47,7 @@ export class EventRetries {
     const fairKey = isFull && error.code === 'key_full' ? starts?.fairKey : undefined
     const isFilling =
       2 * queue.statistics().current_queue_size >= queue.config.max_size &&
-      (await this.#backlog.isAmongLargest(queue.jobs, { workflow, fairKey }))
+      (await this.#backlog.isAmongLargest(queue, { workflow, fairKey }))
     if (isFilling)
       this.#warn(workflow, `is ${isFull ? 'full' : 'unreachable'}, ${this.#crowdedText()}`)
     else if (isFull) this.#warn(workflow, 'is full, so its events wait')

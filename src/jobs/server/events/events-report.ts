@@ -18,6 +18,8 @@ import {
   mergedEffects,
   type StoredTrigger,
 } from '../../wire/index.ts'
+import { jobReport } from '../front/jobs/job-store.ts'
+import type { Queue } from '../front/queue.ts'
 import { type EventPayload, idOfEvent, laneOf } from './event-jobs.ts'
 import type { TriggersByEvent } from './trigger-table.ts'
 import type { RunService } from './triggered-runs.ts'
@@ -35,10 +37,12 @@ const EVENTS_SHOWN = 20
 const KEYED_JOBS_MAX = 10
 const COPIES_SHOWN = 100
 
+/** @param queues This node's queues. If the events are among them, late keys are not awaited. */
 export async function reportEvents(
   service: RunService,
   all: TriggersByEvent,
   query: EventsQuery,
+  queues?: { get(name: string): Queue | undefined },
 ): Promise<EventsReport> {
   const latest = await latestEvents(service, query)
   const names =
@@ -55,7 +59,9 @@ export async function reportEvents(
       similar: all.has(name) ? null : (nearestName(name, [...all.keys()]) ?? null),
     })),
     recent: await Promise.all(
-      latest.slice(0, EVENTS_SHOWN).map((job) => describe(service, all, job)),
+      latest
+        .slice(0, EVENTS_SHOWN)
+        .map((job) => describe(service, all, job, queues?.get(EVENTS_QUEUE))),
     ),
   }
 }
@@ -76,25 +82,39 @@ function nameOf({ tags }: ListedJob): string {
   return tags?.[EVENT_NAME_TAG] ?? ''
 }
 
+async function reportsOf(
+  service: RunService,
+  ids: readonly string[],
+  queue: Queue | undefined,
+): Promise<JobReport[]> {
+  const areLate = await Promise.all(ids.map((id) => queue?.encryption.hasLateKey(id)))
+  const late = ids
+    .filter((_, at) => areLate[at])
+    .map((id) => ({ ...jobReport(id, 'waiting'), unreadable: 'its key is late' }))
+  const others = ids.filter((_, at) => !areLate[at])
+  if (others.length === 0) return late
+  // A call about a single job would reject if the key of its result is missing.
+  const kwargs = { queue_name: EVENTS_QUEUE, job_ids: [...others, others[0]] }
+  const reports = (await service.call('queue_job_status', kwargs, CALL)) as JobReport[]
+  return [...reports.slice(0, others.length), ...late]
+}
+
 async function describe(
   service: RunService,
   all: TriggersByEvent,
   job: ListedJob,
+  queue: Queue | undefined,
 ): Promise<EventsReport['recent'][number]> {
-  // A call about a single job would reject if the key of its result is missing.
-  const read = (ids: readonly string[]) =>
-    service.call(
-      'queue_job_status',
-      { queue_name: EVENTS_QUEUE, job_ids: [job.job_id, ...ids] },
-      CALL,
-    ) as Promise<readonly JobReport[]>
+  const read = (ids: readonly string[]) => reportsOf(service, ids, queue)
   const outcomeOf = (report?: JobReport): Partial<EventOutcome> => Object(report?.result)
   const [first] = await read([job.job_id])
   const { others = [], skipped = [] }: EventPayload =
-    first?.state === 'completed' ? outcomeOf(first) : await payloadOf(service, job)
-  const reports = [first as JobReport, ...(others.length > 0 ? (await read(others)).slice(1) : [])]
+    first?.state === 'completed' || first?.unreadable
+      ? outcomeOf(first)
+      : await payloadOf(service, job)
+  const reports = [first as JobReport, ...(await read(others))]
   const copies = reports.slice(1).flatMap((one) => outcomeOf(one).others ?? [])
-  if (copies.length > 0) reports.push(...(await read(copies.slice(0, COPIES_SHOWN))).slice(1))
+  reports.push(...(await read(copies.slice(0, COPIES_SHOWN))))
   const keys = await keysOf(service, all, job, [...others, ...copies])
   const { [EVENT_NAME_TAG]: _, ...tags } = applicationTags(job.tags)
   return {

@@ -12,6 +12,7 @@ import type {
   QueueSendOptions,
   Tags,
 } from '../../wire/index.ts'
+import type { ListOptions } from './jobs/job-store.ts'
 
 /**
  * All methods reject with `StorageError` if the storage fails. For a shared queue, they apply to
@@ -19,7 +20,7 @@ import type {
  */
 export interface MessageOperations {
   /** Lists the dead letters without their messages, oldest first. */
-  letters(): Promise<readonly LetterNote[]>
+  letters(options?: ListOptions): Promise<readonly LetterNote[]>
   /** Returns the ids of the oldest dead letters that have all these tags. */
   taggedLetters(tags: Tags, max: number): Promise<readonly string[]>
   /**

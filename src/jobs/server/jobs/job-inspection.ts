@@ -74,7 +74,10 @@ export async function listJobs(
   const found: ScannedJob[] = []
   // The small first scan fills the page, unless a filter has no index.
   for (const max of [limit + 1, EXAMINED_MAX - limit - 1]) {
-    const jobs = await store.scan({ ...filter, before, max })
+    const jobs = await store.scan(
+      { ...filter, before, max },
+      { awaitsKeys: query.error !== undefined },
+    )
     found.push(...jobs.filter(isWanted))
     const page = found.slice(0, limit)
     const last = found.length > limit ? page.at(-1) : undefined

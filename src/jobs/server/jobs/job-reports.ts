@@ -8,7 +8,7 @@ import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
 import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
 import type { DescribedCopy } from '../front/jobs/job-copies.ts'
-import { type JobStore, jobReport } from '../front/jobs/job-store.ts'
+import { type JobStore, type JobWatcher, jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
@@ -107,15 +107,18 @@ export class JobReports {
     return fitting(all, bytesMax)
   }
 
-  /** Returns the current report for each id. Rejects with `StorageError` if the storage fails. */
-  async now(queue: Queue, ids: readonly string[]): Promise<JobReport[]> {
-    let reports = await queue.jobs.reports(ids)
+  /**
+   * Returns the current report for each id. Rejects with `StorageError` if the storage fails.
+   * @param onLate See {@link JobStore.reports}.
+   */
+  async now(queue: Queue, ids: readonly string[], onLate?: JobWatcher): Promise<JobReport[]> {
+    let reports = await queue.jobs.reports(ids, onLate)
     const unknown = reports.filter(({ state }) => state === 'unknown').map(({ job_id }) => job_id)
     if (unknown.length === 0) return reports
     const asking = this.#access.jobsSetAside(queue.name, unknown)
     const aside = asking && (await asking)
     // A merge may have brought the jobs here while the other node was being asked.
-    if (aside !== undefined) reports = await queue.jobs.reports(ids)
+    if (aside !== undefined) reports = await queue.jobs.reports(ids, onLate)
     // During a merge, an unknown job may be in transit between the two nodes.
     const isMerging = this.#access.isMerging(queue)
     return reports.map((report) =>
@@ -138,11 +141,12 @@ export class JobReports {
     }
     /** Reports that the store passed to the watcher, which need not be read again. */
     const passed = new Map<string, JobReport>()
-    const unwatch = queue.jobs.watch(request.ids, (report) => {
+    const onReport: JobWatcher = (report) => {
       if (report !== undefined && !endsWait(report, request)) return
       if (report !== undefined) passed.set(report.job_id, report)
       changed.resolve()
-    })
+    }
+    const unwatch = queue.jobs.watch(request.ids, onReport)
     const cancelTimer = this.#timers.after(request.waitMs, end)
     signal.addEventListener('abort', end)
     const wantsChanges = Object.keys(request.versions).length > 0
@@ -150,7 +154,7 @@ export class JobReports {
     try {
       while (!this.isStopping) {
         changed = Promise.withResolvers()
-        const reports = known ?? (await this.now(queue, request.ids))
+        const reports = known ?? (await this.now(queue, request.ids, onReport))
         known = undefined
         const isGone = this.#queues.get(queue.name) !== queue
         if (isGone && (this.isStopping || queue.moves?.isLeaving === true)) break

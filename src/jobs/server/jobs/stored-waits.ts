@@ -85,7 +85,7 @@ export class StoredWaits implements WaitSource {
   async #reportJob(report: WaitReport, id: string): Promise<void> {
     const job = jobOfWaitId(id)
     const queue = job && this.#deps.queues.get(job.queue)
-    const stored = job && (await queue?.jobs.stored(job.id))
+    const stored = job && (await queue?.encryption.storedInTime(job.id))
     if (job === undefined || queue === undefined || stored === undefined) return
     if (!isOpenJob(stored.state as JobState)) return
     const attempt = stored.attemptLog.at(-1)
@@ -124,7 +124,7 @@ async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
       report.add({ ...group, id: waitIds.consumers(queue.name), waits: [], state })
       continue
     }
-    const stored = id === undefined ? undefined : await queue.jobs.stored(id)
+    const stored = id === undefined ? undefined : await queue.encryption.storedInTime(id)
     const ofGroup = waitsForConsumer(reason) ? consumersOf(queue) : withoutHolder(reason)
     const isHeldBack = stored?.state === 'suspended' || stored?.state === 'blocked'
     const awaited = isHeldBack ? await awaitedBy(report, queue, stored) : [ofGroup]

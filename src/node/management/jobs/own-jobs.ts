@@ -171,13 +171,13 @@ function clusterAnswers({ settings, systems }: RunningFabric['host']) {
 }
 
 async function explainEvents(
-  { isInDevelopment, service }: QueueApi,
+  { isInDevelopment, registry, service }: QueueApi,
   query: EventsQuery,
 ): Promise<
   (EventsReport & { readonly is_in_development: boolean }) | { readonly problem: string }
 > {
   try {
-    const report = await reportEvents(service, await service.triggers.read(), query)
+    const report = await reportEvents(service, await service.triggers.read(), query, registry)
     return { ...report, is_in_development: isInDevelopment }
   } catch (error) {
     return { problem: errorLine(error) }

@@ -67,7 +67,7 @@ async function deadLetterPage(
   queue: Queue,
   { after, error, limit, tags }: MessagesQuestion,
 ): Promise<DeadLetterPage> {
-  const notes = await queue.operations.letters()
+  const notes = await queue.operations.letters({ awaitsKeys: error !== null })
   const tagged = tags && new Set(await queue.operations.taggedLetters(tags, notes.length))
   const all = notes.filter(({ id }) => tagged?.has(id) ?? true)
   const kinds = Map.groupBy(

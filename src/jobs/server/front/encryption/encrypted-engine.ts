@@ -5,6 +5,7 @@
 import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
+import type { ListOptions } from '../jobs/job-store.ts'
 import type { MessageOperations } from '../message-operations.ts'
 import type { BlockingEngine, QueueEngine, Settlements } from '../queue-engine.ts'
 import type { QueueState } from '../queue-state.ts'
@@ -20,10 +21,14 @@ import { encryptedFollowers } from './encrypted-followers.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
 import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
+import { decryptList } from './late-keys.ts'
 import { OrderedLines } from './ordered-lines.ts'
 import { overriding } from './overriding.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 import type { Unwrapped } from './readable.ts'
+
+/** Messages that are reserved are about to be moved, so none may stay encrypted needlessly. */
+const TO_MOVE: ListOptions = { awaitsKeys: true }
 
 export function encryptedEngine(
   engine: QueueEngine,
@@ -91,17 +96,23 @@ function encryptedBlocking(inner: BlockingEngine, cipher: QueueCipher): Blocking
 
 function encryptedOperations(inner: MessageOperations, cipher: QueueCipher): MessageOperations {
   return overriding<MessageOperations, Unwrapped['operations']>(inner, {
-    letters: async () =>
-      decryptAll(cipher, inner.letters(), (_, note) => ({
-        ...note,
-        error: cipher.decryptText(note.id, 'error', note.error),
-      })),
+    letters: async (options) =>
+      decryptAll(
+        cipher,
+        inner.letters(),
+        (_, note) => ({
+          ...note,
+          error: cipher.decryptText(note.id, 'error', note.error),
+        }),
+        options,
+      ),
     lettersOf: async (ids) => decryptAll(cipher, inner.lettersOf(ids), decryptLetter),
     taggedMessages: async (...filter) =>
       decryptAll(cipher, inner.taggedMessages(...filter), decryptListed),
-    reserve: async (...choice) => decryptAll(cipher, inner.reserve(...choice), decryptMessage),
+    reserve: async (...choice) =>
+      decryptAll(cipher, inner.reserve(...choice), decryptMessage, TO_MOVE),
     reserveLetters: async (...choice) =>
-      decryptAll(cipher, inner.reserveLetters(...choice), decryptLetter),
+      decryptAll(cipher, inner.reserveLetters(...choice), decryptLetter, TO_MOVE),
     async addLetter(sent, death) {
       const { id, options } = sent
       if (isEncrypted(sent)) throw cipher.refusal(id, ciphertextOf(sent))
@@ -125,12 +136,13 @@ function encryptRejection(job: JobEncrypter, given: Rejection): Rejection {
   }
 }
 
-function decryptAll<T>(
+function decryptAll<T extends object>(
   cipher: QueueCipher,
   stored: MaybePromise<readonly T[]>,
   decrypt: (cipher: QueueCipher, one: T) => T,
+  options?: ListOptions,
 ): MaybePromise<T[]> {
-  return andThen(stored, (all) => cipher.withKeys(() => all.map((one) => decrypt(cipher, one))))
+  return andThen(stored, (all) => decryptList(cipher, all, (one) => decrypt(cipher, one), options))
 }
 
 function decryptMessage<T extends QueueMessage>(cipher: QueueCipher, message: T): T {

@@ -3,7 +3,7 @@
  * gets only values. Each method needs a case here, unless readable.ts lists it.
  */
 import { isThenable } from '../../../../core/base/index.ts'
-import { RawJson } from '../../../../core/wire/index.ts'
+import { ciphertextIn, RawJson } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal, needsNoInput, numberedPart } from '../../../storage/index.ts'
 import {
   ENCRYPTED_JSON,
@@ -14,7 +14,13 @@ import {
 } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
-import type { BlockedJob, JobCompletion, JobStore, StoredJob } from '../jobs/job-store.ts'
+import type {
+  BlockedJob,
+  JobCompletion,
+  JobStore,
+  JobWatcher,
+  StoredJob,
+} from '../jobs/job-store.ts'
 import type { Signalled, SignalStore } from '../jobs/signal-store.ts'
 import type { StepStore } from '../jobs/step-store.ts'
 import type { QueueState } from '../queue-state.ts'
@@ -27,6 +33,7 @@ import {
 } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, JobEncrypter, needsNoKey } from './encrypted-parts.ts'
 import { type JobKeys, storedToken, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { decryptInTime, decryptList } from './late-keys.ts'
 import { OrderedLines } from './ordered-lines.ts'
 import { overriding, type Wrappers } from './overriding.ts'
 import { PlainRecords } from './plain-records.ts'
@@ -41,19 +48,23 @@ type Writes = Wrappers<JobStore, Unwrapped['jobs'] | Read | 'signals' | 'steps'>
 export function encryptedJobs(jobs: JobStore, state: QueueState, keys: JobKeys): JobStore {
   const { cipher } = state
   return overriding<JobStore, Unwrapped['jobs']>(jobs, {
-    ...reads(jobs, cipher),
+    ...reads(jobs, cipher, keys),
     ...writes(jobs, cipher, keys),
     steps: encryptedSteps(jobs, state, keys),
     signals: encryptedSignals(jobs, cipher, keys),
   })
 }
 
-function reads(jobs: JobStore, cipher: QueueCipher): Reads {
+function reads(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Reads {
   const plain = new PlainRecords(cipher, jobs)
   const decryptAll = (reports: JobReport[]) =>
     cipher.withKeys(() => reports.map((report) => decryptReport(cipher, report)))
   return {
-    reports: async (ids) => decryptAll(await plain.checkReports(await jobs.reports(ids))),
+    async reports(ids, onLate) {
+      const stored = await plain.checkReports(await jobs.reports(ids))
+      if (onLate === undefined || !cipher.readsPastLateKeys) return decryptAll(stored)
+      return reportsInTime(cipher, keys, stored, onLate)
+    },
     recentlyEnded(ids) {
       const ended = jobs.recentlyEnded?.(ids)
       const reports = ended && decryptAll(ended)
@@ -67,9 +78,9 @@ function reads(jobs: JobStore, cipher: QueueCipher): Reads {
       const job = await jobs.blockedJob(id)
       return job && cipher.withKeys(() => decryptContent(cipher, id, job, { keepsKey: true }))
     },
-    async scan(scan) {
+    async scan(scan, options) {
       const found = await jobs.scan(scan)
-      return cipher.withKeys(() => found.map((job) => decryptError(cipher, job.id, job)))
+      return decryptList(cipher, found, (job) => decryptError(cipher, job.id, job), options)
     },
     async stored(id) {
       const job = await jobs.stored(id)
@@ -82,6 +93,31 @@ function reads(jobs: JobStore, cipher: QueueCipher): Reads {
       )
     },
   }
+}
+
+async function reportsInTime(
+  cipher: QueueCipher,
+  keys: JobKeys,
+  stored: readonly JobReport[],
+  onLate: JobWatcher,
+): Promise<JobReport[]> {
+  // A poll goes on to read the details of a failure, which need a key even if its text does not.
+  const keyIds = new Map<string, string | undefined>()
+  for (const { error, job_id: id, state } of stored)
+    if (state === 'failed' && ciphertextIn(error ?? '') === undefined)
+      keyIds.set(id, await keys.lookUp(id))
+  function decrypt(report: JobReport): JobReport {
+    const keyId = keyIds.get(report.job_id)
+    if (keyId !== undefined) cipher.need(keyId)
+    return decryptReport(cipher, report)
+  }
+  const reports = await decryptInTime(cipher, stored, decrypt)
+  for (const late of stored.filter((_, at) => reports[at] === undefined))
+    void andThen(
+      cipher.withKeys(() => decrypt(late)),
+      onLate,
+    )
+  return reports.filter((report) => report !== undefined)
 }
 
 function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Writes {

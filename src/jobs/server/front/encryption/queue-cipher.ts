@@ -35,6 +35,8 @@ interface Configured {
   readonly config: QueueConfig
 }
 
+type Lookups = Map<string, Promise<void>>
+
 export class QueueCipher {
   readonly keyring: Keyring | undefined
   readonly faults: KeyFaults
@@ -44,8 +46,8 @@ export class QueueCipher {
   #recentKeys = new Map<string, string>()
   /** The previous generation of those keys. Some of that work is still going on. */
   #olderKeys = new Map<string, string>()
-  /** The lookups that the present call of {@link withKeys} has begun. */
-  #lookups: Set<Promise<void>> | undefined
+  /** The lookups that the present call of {@link attempt} has needed, by their keys. */
+  #lookups: Lookups | undefined
 
   constructor(
     env: Pick<Env, 'clock' | 'log'>,
@@ -71,6 +73,11 @@ export class QueueCipher {
   /** Whether work may pass other work whose key is being looked up. Events have no other order. */
   get passesLookups(): boolean {
     return this.queue === EVENTS_QUEUE || this.keyring?.flags.passesSlowKeyLookups === true
+  }
+
+  /** Whether a list or a poll goes on without a key whose lookup is late. */
+  get readsPastLateKeys(): boolean {
+    return this.keyring?.hasLookups === true && this.keyring.flags.passesSlowKeyLookups
   }
 
   /**
@@ -123,24 +130,37 @@ export class QueueCipher {
    * that must be looked up, it is called again after that.
    */
   withKeys<T>(use: () => T, roundsLeft = 2): MaybePromise<T> {
-    const lookups = new Set<Promise<void>>()
-    this.#lookups = roundsLeft > 0 ? lookups : undefined
+    if (roundsLeft === 0) return use()
+    const { lookups, value } = this.attempt(use)
+    if (lookups.size === 0) return value as T
+    return Promise.all(lookups.values()).then(() => this.withKeys(use, roundsLeft - 1))
+  }
+
+  /** One round of {@link withKeys}. It has no value if the function has needed a lookup. */
+  attempt<T>(use: () => T): { readonly lookups: Lookups; readonly value?: T } {
+    const lookups: Lookups = new Map()
+    this.#lookups = lookups
     try {
-      const result = use()
-      if (lookups.size === 0) return result
+      const value = use()
+      if (lookups.size === 0) return { lookups, value }
     } catch (error) {
       if (lookups.size === 0) throw error
     } finally {
       this.#lookups = undefined
     }
-    return Promise.all(lookups).then(() => this.withKeys(use, roundsLeft - 1))
+    return { lookups }
+  }
+
+  /** Begins the lookup of a key if one is due, and makes the present attempt depend on it. */
+  need(id: string): void {
+    const lookup = this.keyring?.load(id)
+    if (lookup !== undefined) this.#lookups?.set(id, lookup)
   }
 
   /** @throws {EncryptionError} */
   key(id: string): DataKey {
     if (this.keyring === undefined) throw new EncryptionError('key_missing', id)
-    const lookup = this.keyring.load(id)
-    if (lookup !== undefined) this.#lookups?.add(lookup)
+    this.need(id)
     return this.keyring.get(id)
   }
 

@@ -153,6 +153,21 @@ export class QueueEncryption {
     }
   }
 
+  /** Whether a read of this job would wait for a late key. A survey of jobs leaves it out then. */
+  async hasLateKey(id: string): Promise<boolean> {
+    const { keyring, readsPastLateKeys } = this.cipher
+    if (keyring === undefined || !readsPastLateKeys) return false
+    const { message } = (await this.#inner.jobs.stored(id)) ?? {}
+    if (message === undefined) return (await this.engine.jobs.reports([id], () => {})).length === 0
+    const keyId = keyIdOf(message)
+    return keyId !== undefined && !(await keyring.loadInTime(keyId))
+  }
+
+  /** Like `jobs.stored`, but the values of a job whose key is late stay encrypted. */
+  async storedInTime(id: string): Promise<StoredJob | undefined> {
+    return ((await this.hasLateKey(id)) ? this.#inner : this.engine).jobs.stored(id)
+  }
+
   /** Returns why what was read of a job is still encrypted, if it is. */
   refusalOf(
     id: string,

@@ -36,13 +36,22 @@ export type {
   StoredJobMessage,
 } from './stored-job.ts'
 
+export interface ListOptions {
+  /** Set by a caller that selects by the text of errors, and so needs even the late keys. */
+  readonly awaitsKeys?: boolean
+}
+
 /** The asynchronous methods reject with `StorageError` if the storage fails. */
 export interface JobStore {
   readonly steps: StepStore
   readonly signals: SignalStore
   readonly slots: SlotStore
-  /** Returns one report for each id, in the same order. */
-  reports(ids: readonly string[]): Promise<JobReport[]>
+  /**
+   * Returns one report for each id, in the same order.
+   * @param onLate If given, a report whose encryption key is late may be left out. This function
+   *   then gets it when the lookup has ended.
+   */
+  reports(ids: readonly string[], onLate?: JobWatcher): Promise<JobReport[]>
   /** Notes that a caller gets a job's result. Only a store in memory makes use of that. */
   readonly noteRead?: ((id: string) => void) | undefined
   /**
@@ -133,7 +142,7 @@ export interface JobStore {
   followOverdue(listener: (id: string) => Promise<void>): Cancel
 
   /** Scans jobs. Unlike the storage, this reports a queued job as `waiting` or `running`. */
-  scan(scan: JobScan): Promise<readonly ScannedJob[]>
+  scan(scan: JobScan, options?: ListOptions): Promise<readonly ScannedJob[]>
   runningIds(): Promise<readonly string[]>
   stored(id: string): Promise<StoredJob | undefined>
 
