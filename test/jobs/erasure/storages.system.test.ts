@@ -109,7 +109,11 @@ describe('an erasure in SQLite, by a client of another node', () => {
     using ask = vi.spyOn(GroupCommit.prototype, 'ask')
     await Promise.all([...'abcdefghij'].map((customer) => node.erase({ tags: { customer } })))
     // The last step of each pass over the file has this answer.
-    const passes = ask.mock.settledResults.filter(({ value }) => value === 'done')
+    const steps = ask.mock.settledResults.filter((_, at) => ask.mock.calls[at]?.[0] === 'scrub')
+    const passes = steps.filter(({ value }) => value === 'done')
+    // A pass that has failed or is still running would be missing from the count.
+    expect(steps.filter(({ type }) => type !== 'fulfilled')).toEqual([])
+    expect(steps.at(-1)?.value).toBe('done')
     expect(passes.length).toBeOneOf([1, 2, 3])
   })
 
