@@ -77,11 +77,13 @@ describe.runIf(isPostgresNeeded)('retiring a key', () => {
       const { node } = await deploy(settings, withKeys(old))
       await node.workflows.start('count', 0, { id: 'endless' })
       for (const queue of ['mails', 'ticks']) await node.declareQueue(queue)
-      await node.send('mails', 1)
+      await node.send('mails', 1, { messageId: 'm-1' })
       await node.anywhere.queues.schedule('ticks', 'yearly', { cron: '0 0 1 1 *', payload: 1 })
       await node.stop()
       await (await deploy(settings, withKeys(current, old))).next(0)
-      expect((await check(old)).stdout).toMatch(/mails.*message.*ticks.*schedule.*workflow.count/s)
+      expect((await check(old)).stdout).toMatch(
+        /mails.*message m-1.*ticks.*schedule.*workflow.count/s,
+      )
       expect((await check(current)).code).toBe(0)
     })
   })

@@ -5,11 +5,15 @@ const rowsOf = (table: string, example: string): string =>
   `SELECT t.*, q.name AS queue_name, ${example} AS example FROM ${table} t
   JOIN queue q ON q.number = t.queue WHERE q.name IS NOT NULL`
 
+/** A body's first line is a list that begins with the id. Other forms have no ciphertexts. */
+const HEAD = 'substr(t.body, 1, instr(t.body, char(10)))'
+const MESSAGE_ID = `CASE WHEN json_valid(${HEAD}) THEN ${HEAD} ->> 0 ELSE '(unknown id)' END`
+
 const SEARCHES = {
   job: rowsOf('job', "'job ' || t.id"),
   job_part: rowsOf('job_part', "'job ' || t.id"),
-  message: rowsOf('message', "'a message'"),
-  letter: rowsOf('letter', "'a dead letter'"),
+  message: rowsOf('message', `'message ' || ${MESSAGE_ID}`),
+  letter: rowsOf('letter', `'dead letter ' || ${MESSAGE_ID}`),
   pair: `SELECT value, key AS queue_name, 'a schedule' AS example FROM pair
     WHERE namespace = 'queue.schedules'`,
 }
