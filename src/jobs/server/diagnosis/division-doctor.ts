@@ -91,7 +91,7 @@ const about = {
 } as const
 
 export function adviceForClone(name: string, node: string): string {
-  return `Delete the copy with ${commands.queueDiscard(name, node)}. If the clone has accepted work of its own, run ${commands.queueMerge(name, node)} instead, which can repeat the messages of the snapshot`
+  return `First check which machine was started from a snapshot. Keep the copy's work with ${commands.queueMerge(name, node)}, which can repeat the messages of the snapshot. Only if this node is the clone, and has accepted no work of its own, delete the copy with ${commands.queueDiscard(name, node)}`
 }
 
 export const divisionRules = [
@@ -168,7 +168,7 @@ export const divisionRules = [
       reported(exam, ({ set_aside_queues: queues }) => queues),
     subjects: ({ cluster, name, node }) => [subjects.queue(cluster, name), subjects.node(node)],
     summary: ({ is_clone, name, node, owner }) =>
-      `Node ${node} has set aside its copy of queue '${name}', because ${is_clone ? `its disk is a stale clone of the disk of ${owner}` : `${owner} owns that name`}. The copy takes and delivers nothing.`,
+      `Node ${node} has set aside its copy of queue '${name}', because ${is_clone ? `its disk seems to be a stale clone of the disk of ${owner}` : `${owner} owns that name`}. The copy takes and delivers nothing.`,
     evidence: ({ has_open_jobs, node, waiting }) => [
       `${node}: ${waiting} messages wait in the copy, and it has ${has_open_jobs ? '' : 'no '}unfinished jobs`,
     ],

@@ -53,6 +53,12 @@ export class ClusterQueues {
     ]
   }
 
+  /** The clone of a deleted queue is in no list of queues, but still has its data. */
+  async noteClones(isAffected: (name: string) => boolean): Promise<void> {
+    for (const [name, problem] of await this.#access.ownerlessClones())
+      if (isAffected(name)) this.problems.set(name, problem)
+  }
+
   hasFailed({ name, node }: QueueLocation): boolean {
     return this.#failed.has(`${node} ${name}`)
   }

@@ -22,11 +22,14 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
         | SetAsideRequest
         | MovingQuestion
         | { readonly kind: 'absent' }
-        | { readonly kind: 'storage_history' }
-      if (request.kind === 'storage_history') return claims?.history.uses ?? 'no_queue'
+        | { readonly kind: 'ownerless_clones' }
+        | { readonly kind: 'storage_history'; readonly claims?: readonly string[] }
+      if (request.kind === 'storage_history')
+        return claims?.historyFor(request.claims) ?? 'no_queue'
       if (request.kind === 'absent')
         return { ...access.joined?.absent.report(), storage_id: claims?.storageId }
       const merging = access.joined?.merging
+      if (request.kind === 'ownerless_clones') return merging?.ownerlessClones()
       if (request.kind === 'is_moving') return merging?.isMoving(request) ?? 'busy'
       if (request.kind === 'set_aside_jobs')
         return merging?.aside.jobsAmong(request.name, request.source, request.ids) ?? 'busy'

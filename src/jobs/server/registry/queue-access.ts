@@ -238,6 +238,11 @@ export class QueueAccess {
     return undefined
   }
 
+  /** Like {@link whyIncomplete}, by name, for the cloned queues whose name no queue serves. */
+  async ownerlessClones(): Promise<[name: string, problem: string][]> {
+    return []
+  }
+
   /** Returns whether another node has set aside a queue of this name, whose jobs still count. */
   hasCopySetAside(_name: string): boolean {
     return false

@@ -346,8 +346,22 @@ export class FabricAccess extends QueueAccess {
   override async whyIncomplete(queue: Queue): Promise<string | undefined> {
     const node = await this.joined?.merging?.asideJobs.findCopy(queue.name)
     if (this.isMerging(queue)) return BEING_MERGED
-    if (node === undefined) return undefined
-    return `${node} has set aside a copy of it. Use ${commands.queueMerge(queue.name, node)} or ${commands.queueDiscard(queue.name, node)}`
+    return node && setAsideText(queue.name, node)
+  }
+
+  override async ownerlessClones(): Promise<[name: string, problem: string][]> {
+    const { joined } = this
+    if (joined === undefined || this.#deps.claims?.mergesOnRequest !== true) return []
+    const nodes = joined.fabric.siblings()
+    const answers = await Promise.all(
+      nodes.map((id) => joined.ask(id, { kind: 'ownerless_clones' })),
+    )
+    answers.push(joined.merging?.ownerlessClones())
+    return [...nodes, joined.fabric.nodeId].flatMap((node, at) => {
+      const names = answers[at]
+      if (!Array.isArray(names)) return []
+      return names.map((name): [string, string] => [name, setAsideText(name, node)])
+    })
   }
 
   override hasCopySetAside(name: string): boolean {
@@ -477,4 +491,8 @@ function routeFailure(answer: unknown): string | undefined {
   if (typeof value !== 'object' || value === null) return undefined
   const { error } = value as { error?: unknown }
   return error === 'fabric_route_not_found' || error === 'fabric_forward_failed' ? error : undefined
+}
+
+function setAsideText(name: string, node: string): string {
+  return `${node} has set aside a copy of it. Use ${commands.queueMerge(name, node)} or ${commands.queueDiscard(name, node)}`
 }

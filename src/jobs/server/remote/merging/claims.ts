@@ -4,6 +4,7 @@
  */
 import type { Env } from '../../../../core/base/index.ts'
 import { intactEntries, type NodeStorage } from '../../../../core/storage/index.ts'
+import { DroppedClaims } from './dropped-claims.ts'
 import {
   type Announced,
   APART,
@@ -52,6 +53,7 @@ export class MergeClaims {
   /** The flag `mergesQueuesOnRequest` of this node. */
   readonly mergesOnRequest: boolean
   readonly history = new StorageHistory()
+  readonly dropped = new DroppedClaims()
   /** When this process has made each claim, in monotonic milliseconds. */
   readonly #claimedMs = new Map<string, number>()
   readonly #env: Pick<Env, 'clock' | 'log' | 'random'>
@@ -86,6 +88,7 @@ export class MergeClaims {
     // A node whose disk is full still starts. It is then recognised by its claims alone.
     this.#storageId = await this.#storageIdIn(keys).catch(() => undefined)
     await this.history.open(keys, clock)
+    if (this.mergesOnRequest) await this.dropped.open(keys)
   }
 
   async #storageIdIn(keys: NodeStorage['keys']): Promise<string> {
@@ -151,6 +154,11 @@ export class MergeClaims {
   isNew(queue: string): boolean {
     const claimedMs = this.#claimedMs.get(queue)
     return claimedMs !== undefined && this.#env.clock.monotonic() - claimedMs < NEW_MS
+  }
+
+  /** Whether the claim comes from the storage, and not from this process. */
+  isRestored(queue: string): boolean {
+    return !this.#claimedMs.has(queue)
   }
 
   /** Returns the node for whose queue this one was set aside. */
@@ -230,8 +238,16 @@ export class MergeClaims {
 
   /** Removes the claim of a queue that no longer exists. */
   async drop(queue: string): Promise<void> {
+    const id = this.idOf(queue)
+    if (id !== undefined) this.dropped.add(id)
     this.#claimedMs.delete(queue)
     if (this.#claims.delete(queue)) await this.#storage()?.keys.remove(CLAIMS, queue)
+  }
+
+  /** Answers a node that has these claims, and may be a twin (see cloned-storage.ts). */
+  historyFor(claims: readonly string[] = []): object | undefined {
+    if (!this.mergesOnRequest) return undefined
+    return { uses: this.history.uses, dropped: claims.filter((id) => this.dropped.has(id)) }
   }
 
   announced(queue: string): OwnershipMetadata {

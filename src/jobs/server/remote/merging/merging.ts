@@ -76,6 +76,7 @@ export class QueueMerging {
     this.#copies = new QueueCopies(deps, clusterId, absent)
     this.#clones = new ClonedStorage({
       ...deps,
+      clusterId,
       copies: this.#copies,
       stopping: this.#stopping.signal,
       setAside: (queue, owner) => this.#setAside(queue, owner),
@@ -235,6 +236,13 @@ export class QueueMerging {
     return `this node has set aside a queue of that name. ${this.aside.adviceFor(name)}`
   }
 
+  /** Returns the names of this node's cloned queues that no owner can report. */
+  ownerlessClones(): string[] {
+    return [...this.aside.names()].filter(
+      (name) => this.#deps.claims.of(name)?.isClone && !this.#copies.reachableOwner(name),
+    )
+  }
+
   /** Whether the node has restarted, and has yet to learn if its queues were replaced. */
   get mayBeReplaced(): boolean {
     const { claims } = this.#deps
@@ -271,7 +279,9 @@ export class QueueMerging {
 
   /** Runs {@link review} for all queues of this node. */
   reviewAll(): void {
-    const { env, queues } = this.#deps
+    const { claims, env, queues } = this.#deps
+    if (claims.mergesOnRequest) claims.history.noteRunning(env.clock)
+    this.#clones.search()
     const names = new Set(queues.open.list().map(({ name }) => name))
     for (const [name, { atMs }] of this.#moved)
       if (env.clock.monotonic() - atMs > FORWARDED_MS) this.#moved.delete(name)

@@ -61,7 +61,7 @@ export class SetAsideQueues {
   adviceFor(name: string): string {
     const { nodeId } = this.#deps.fabric
     if (this.#deps.claims.of(name)?.isClone)
-      return `It comes from a stale clone of the owner's disk. ${adviceForClone(name, nodeId)}`
+      return `It seems to come from a stale clone of the owner's disk. ${adviceForClone(name, nodeId)}`
     return `Keep its contents with ${commands.queueMerge(name, nodeId)}, or delete them with ${commands.queueDiscard(name, nodeId)}. If the owner is lost for good, let it serve again with ${commands.queueForce(name, nodeId)}`
   }
 
@@ -81,7 +81,7 @@ export class SetAsideQueues {
     env.log
       .scope('queue.manager')
       .warn(
-        `queue ${name} of this node is set aside, because ${owner} owns that name. ${this.adviceFor(name)}`,
+        `queue ${name} of this node is set aside, because ${owner} ${claims.of(name)?.isClone ? 'has, or has deleted, the same queue' : 'owns that name'}. ${this.adviceFor(name)}`,
       )
   }
 

@@ -11,12 +11,15 @@ export interface StorageUse {
   readonly number: number
   /** The time in Unix milliseconds. */
   readonly openedMs: number
+  /** When the node was last known to be running, which is all that a kill leaves. */
+  readonly seenMs?: number
   /** Set if the node has stopped gracefully. */
   readonly closedMs?: number
 }
 
 const HISTORY = ['queue.storage', 'history'] as const
 const USES_MAX = 32
+const SEEN_EVERY_MS = 60_000
 /** A copy that has served this long while the original was stopped has replaced it. */
 const TAKEOVER_MS = 10 * 60_000
 
@@ -39,6 +42,14 @@ export class StorageHistory {
     this.#store(this.#uses)
   }
 
+  noteRunning(clock: Clock): void {
+    const seenMs = Math.round(clock.wall() * 1000)
+    const present = this.#uses.at(-1)
+    if (present === undefined || seenMs - endOf(present) < SEEN_EVERY_MS) return
+    this.#uses = this.#uses.with(-1, { ...present, seenMs })
+    this.#store(this.#uses)
+  }
+
   close(clock: Clock): void {
     const closedMs = Math.round(clock.wall() * 1000)
     const present = this.#uses.at(-1)
@@ -56,35 +67,70 @@ async function usesIn(keys: NodeStorage['keys'], nowMs: number): Promise<Storage
   return stored.slice(1 - USES_MAX)
 }
 
+type History = readonly StorageUse[]
+type Span = readonly [fromMs: number, toMs: number]
+
 /**
  * Compares the histories of two copies of a storage that are both in use. The result is negative if
- * `a` is the original, and the first difference decides:
+ * `a` is the original. The first rule that tells them apart decides, and only the first is certain:
  *
- * - A use is still going on for one copy, or only one has seen its end. The other copy was made
- *   during that use, and loses unless it has replaced a stopped original.
- * - Both were opened separately. The later one lacks what the earlier one has done meanwhile.
+ * 1. Its present use is the one during which the other copy was made.
+ * 2. It was the last to serve for a long time while the other was stopped.
+ * 3. It has served for longer.
+ * 4. Only it has seen the end of a shared use, or it was opened first after that use.
  */
-export function compareHistories(a: readonly StorageUse[], b: readonly StorageUse[]): number {
+export function compareHistories(a: History, b: History): number {
+  // The two nodes must agree, so the time after the later of their starts does not count.
+  const openedMs = (at: number) => Math.max(a.at(at)?.openedMs ?? 0, b.at(at)?.openedMs ?? 0)
+  const known: Span = [openedMs(0), openedMs(-1)]
+  const [ofA, ofB] = [spansOf(a, known), spansOf(b, known)]
+  return (
+    Number(isRunningIn(b, a)) - Number(isRunningIn(a, b)) ||
+    lastAloneMs(ofB, ofA) - lastAloneMs(ofA, ofB) ||
+    Math.trunc((totalMs(ofB) - totalMs(ofA)) / SEEN_EVERY_MS) ||
+    firstDifference(a, b)
+  )
+}
+
+function endOf({ closedMs, openedMs, seenMs }: StorageUse): number {
+  return closedMs ?? seenMs ?? openedMs
+}
+
+function isRunningIn(own: History, other: History): boolean {
+  const present = own.at(-1)
+  return other.some((use) => use.number === present?.number && use.openedMs === present.openedMs)
+}
+
+/** Returns when a copy was in use, within the time that both histories cover. */
+function spansOf(uses: History, [fromMs, toMs]: Span): Span[] {
+  return uses.map((use) => [
+    Math.max(fromMs, use.openedMs),
+    Math.max(fromMs, use === uses.at(-1) ? toMs : endOf(use)),
+  ])
+}
+
+function totalMs(spans: readonly Span[]): number {
+  return spans.reduce((sum, [fromMs, toMs]) => sum + Math.max(0, toMs - fromMs), 0)
+}
+
+/** Returns until when a copy has last served in the place of the stopped other one, or else 0. */
+function lastAloneMs(own: readonly Span[], other: readonly Span[]): number {
+  const stops = other.map(([fromMs], at): Span => [other[at - 1]?.[1] ?? fromMs, fromMs])
+  const alone = stops.flatMap(([fromMs, toMs]) =>
+    own.map((span): Span => [Math.max(fromMs, span[0]), Math.min(toMs, span[1])]),
+  )
+  return alone.findLast(([fromMs, toMs]) => toMs - fromMs >= TAKEOVER_MS)?.[1] ?? 0
+}
+
+function firstDifference(a: History, b: History): number {
   for (const ofA of a) {
     const ofB = b.find(({ number }) => number === ofA.number)
     if (ofB === undefined) continue
     const order =
       ofA.openedMs - ofB.openedMs ||
-      Number(ofB === b.at(-1)) - Number(ofA === a.at(-1)) ||
-      Number(hasRestarted(b, ofB, a)) - Number(hasRestarted(a, ofA, b))
+      Number(ofB.closedMs !== undefined) - Number(ofA.closedMs !== undefined)
     if (order !== 0) return order
   }
   // The snapshot is older than all the uses that the original remembers.
   return (b.at(-1)?.number ?? 0) - (a.at(-1)?.number ?? 0)
-}
-
-/** Whether a copy was closed after this use, and opened again before the other one replaced it. */
-function hasRestarted(
-  own: readonly StorageUse[],
-  { closedMs, number }: StorageUse,
-  other: readonly StorageUse[],
-): boolean {
-  const nextMs = (uses: readonly StorageUse[]): number =>
-    uses.find((use) => use.number > number)?.openedMs ?? Number.POSITIVE_INFINITY
-  return closedMs !== undefined && nextMs(own) - Math.max(closedMs, nextMs(other)) < TAKEOVER_MS
 }

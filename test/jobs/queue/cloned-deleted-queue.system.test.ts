@@ -1,0 +1,75 @@
+/** A clone of a node's disk has a queue that was deleted after the snapshot. */
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { createNode, type Node, type SettingsInput } from '../../../src/index.ts'
+
+const WAIT = { timeout: 60_000 }
+const SETTINGS = { host: '127.0.0.1', port: 0, defaults: '0.7', enableDefaultQueue: true } as const
+const tags = { customer: 'c-17' }
+
+async function takeSnapshot(queues: readonly string[]) {
+  const folder = mkdtempSync(join(tmpdir(), 'mpreg-cloned-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const lines: string[] = []
+  async function start(disk: string, more?: SettingsInput) {
+    const persistenceConfig = { mode: 'sqlite', dataDir: join(folder, disk) } as const
+    const logSink = (line: string) => void lines.push(`${disk}: ${line}`)
+    const node = await createNode({ ...SETTINGS, persistenceConfig, ...more }, { logSink })
+    onTestFinished(() => node.stop())
+    await node.start()
+    return node
+  }
+  const front = await start('front')
+  const machine = (disk: string) => start(disk, { peers: [front.url] })
+  const earlier = await machine('original')
+  for (const name of queues) {
+    await earlier.call('queue_create', name)
+    await earlier.send(name, 'old', { tags })
+  }
+  await earlier.stop()
+  cpSync(join(folder, 'original'), join(folder, 'clone'), { recursive: true })
+  const original = await machine('original')
+  await original.declareQueue('gone')
+  await original.call('queue_delete', 'gone')
+  const setAside = () =>
+    lines.flatMap(
+      (line) => /^(\w+): .*queue (\w+) of this node is set aside/.exec(line)?.slice(1).join() ?? [],
+    )
+  return { front, machine, original, setAside }
+}
+
+const waitingAt = async (node: Node) =>
+  (await node.anywhere.queues.peek('gone')).map(({ payload }) => payload)
+
+it.each([[['gone', 'kept']], [['gone']]])('sets aside all of %j', async (queues) => {
+  const { front, machine, original, setAside } = await takeSnapshot(queues)
+  await original.stop()
+  await machine('original')
+  const clone = await machine('clone')
+  await expect.poll(setAside, WAIT).toEqual(queues.map((name) => `clone,${name}`))
+  await expect(waitingAt(clone)).rejects.toThrow()
+  if (queues.includes('kept')) await clone.call('queue_discard', 'kept')
+
+  // No queue has this name, but an erasure must not overlook the copy.
+  for (const node of [front, clone]) await expect(node.erase({ tags })).rejects.toThrow('set aside')
+  await clone.call('queue_merge', 'gone')
+  expect(await waitingAt(clone)).toEqual(['old'])
+  expect(await clone.erase({ tags })).toMatchObject({ messages: 1 })
+})
+
+it.each([
+  ['original', ['gone']],
+  ['front', ['gone', 'kept']],
+] as const)('leaves the name to the new queue of the %s', async (creator, queues) => {
+  const site = await takeSnapshot(queues)
+  await expect
+    .poll(() => site[creator].call('queue_create', 'gone'), WAIT)
+    .toMatchObject({ created: true })
+  await site[creator].send('gone', 'new')
+  const clone = await site.machine('clone')
+  await expect.poll(site.setAside, WAIT).toEqual(queues.map((name) => `clone,${name}`))
+  for (const node of [clone, site.front, site.original])
+    await expect.poll(() => waitingAt(node), WAIT).toEqual(['new'])
+})
