@@ -1,6 +1,6 @@
 /**
- * Release 0.7.0 ignores `require_encryption`, so the database refuses its unencrypted work. Jobs
- * that exist already can still be released and resumed.
+ * Release 0.7.0 ignores `require_encryption`, and a replica may not have read it yet, so the
+ * database refuses unencrypted work. Jobs that exist already can still be released and resumed.
  */
 import {
   CANCEL_SIGNAL,
@@ -14,8 +14,19 @@ import { isEncrypted } from '../older-rows.ts'
 export const CHECKS_ENCRYPTION =
   "(SELECT set_config('mpreg.checks_encryption', 'on', true)) IS NOT NULL"
 
+const HAS_OPTION = `strpos(config, '"require_encryption":true') > 0`
+
+/**
+ * Like {@link CHECKS_ENCRYPTION}, for new work. It looks once for the whole statement whether one
+ * of the queues in this array requires encryption, and leaves the trigger on in that case.
+ */
+export const checksEncryptionOf = (queues: string): string => `(
+    SELECT set_config('mpreg.checks_encryption', CASE WHEN EXISTS (
+      SELECT FROM mpreg.queue WHERE number = ANY (${queues}) AND ${HAS_OPTION})
+    THEN 'off' ELSE 'on' END, true)) IS NOT NULL`
+
 const isRequired = (queue: string): string =>
-  `(SELECT strpos(config, '"require_encryption":true') > 0 FROM mpreg.queue WHERE number = ${queue})`
+  `(SELECT ${HAS_OPTION} FROM mpreg.queue WHERE number = ${queue})`
 
 const refuseIf = (queue: string, isPlain: string): string => `IF ${isPlain} THEN
     IF ${isRequired(queue)} THEN

@@ -1,6 +1,6 @@
 /** The fetch that also inserts new messages, and delivers those for which it still has room. */
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
-import { CHECKS_ENCRYPTION } from '../functions/required-encryption.ts'
+import { checksEncryptionOf } from '../functions/required-encryption.ts'
 import { APPLIES_EVENTS, ENTERING_COLUMNS, enqueueAdded } from '../life-cycle.ts'
 import { SETTLING, type Settling } from './acknowledge.ts'
 import { batchOf } from './batches.ts'
@@ -75,7 +75,7 @@ const build = (
       CASE WHEN turn <= places THEN ${consumerAt('found + turn')} END,
       CASE WHEN turn <= places THEN now() + pulled_for * interval '1 s' END
     FROM room, sent
-    WHERE is_free AND ${APPLIES_EVENTS} AND ${CHECKS_ENCRYPTION}
+    WHERE is_free AND ${APPLIES_EVENTS} AND ${checksEncryptionOf('ARRAY[@queue::integer]')}
     ORDER BY place
     ${contents === 'jobs' ? `RETURNING ${ENTERING_COLUMNS}), ${enqueueAdded('added', 'new')}` : ')'}
   ${settling === undefined ? '' : `${SETTLED_ROW} WHERE ${LIMIT_WAITS} UNION ALL`}

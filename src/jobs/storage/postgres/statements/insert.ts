@@ -1,7 +1,7 @@
 /** Statements that add messages in bulk. */
 
 import { statement } from '../../../../core/storage/postgres/statement.ts'
-import { CHECKS_ENCRYPTION } from '../functions/required-encryption.ts'
+import { checksEncryptionOf } from '../functions/required-encryption.ts'
 import { REPLACEABLE, UNDELIVERED } from '../key-schema.ts'
 import {
   APPLIES_EVENTS,
@@ -68,6 +68,7 @@ export const contentsOf = (messages: readonly PostgresMessage[]): BatchContents 
 const STORED = { ...NEW_MESSAGES, queue: '@queue integer', key: '@key text' }
 const SENT = { ...STORED, delay: '@delaySeconds float8' }
 const NAMES = Object.keys(STORED).join(', ')
+const CHECKS_ENCRYPTION = checksEncryptionOf('@queue::integer[]')
 const DUE = "CASE WHEN delay > 0 THEN now() + delay * interval '1 s' END"
 
 const INSERT_PLAIN = `
