@@ -51,7 +51,7 @@ export class ErasureAttempt {
     // Even if nothing was found, the files may still have the rows of pruned jobs.
     for (const queue of this.#queues.all)
       if ('tags' in target || order.touches(queue.name)) await this.#rewrite(queue, attempt)
-    await this.#queues.noteClones((name) => 'tags' in target || name === target.queue)
+    await this.#queues.noteClones((name) => 'tags' in target || name === target.queue_name)
   }
 
   /** A large file takes longer than a call to another node may, so the question is repeated. */
