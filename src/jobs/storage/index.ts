@@ -3,6 +3,7 @@
  * queue-storage.ts.
  */
 export {
+  CANCELLATION_NOTE,
   DUE_SOON_MS,
   type FailureLimits,
   hasEnded,

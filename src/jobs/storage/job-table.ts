@@ -212,6 +212,8 @@ export const JOB_PARTS = {
    * queues need it, because their row keeps the time of its first submission.
    */
   replaced: 'replaced',
+  /** An earlier run with this id was kept under another. See `NewJobSignal.sent`. */
+  followsKept: 'follows-kept',
   /**
    * The `SCHEDULED_HEADER` of a tick or an event's run in a local queue. Unlike the message, it
    * outlasts the job's end.
@@ -323,6 +325,16 @@ export const INTERRUPTED_NOTE = {
   members:
     '"name":"(interrupted)","note":"interrupted","kind":"step","state":"completed","after":-1',
   generation: /^\[\{("generation":[0-9]+,)/,
+} as const
+
+/** The record with which a node notes the cancellation of a failed run. It holds no data. */
+export const CANCELLATION_NOTE = {
+  name: '(cancellation)',
+  note: 'cancellation',
+  kind: 'step',
+  state: 'completed',
+  after: -1,
+  result: 'an event has arrived',
 } as const
 
 /** A run that is still open this long after it was reported as overdue is reported again. */

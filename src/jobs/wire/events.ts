@@ -43,6 +43,16 @@ export interface EventChain {
   readonly workflows: readonly string[]
 }
 
+/** What an event with `match` demands of the starting event of a run. */
+export interface RunMatch {
+  /** The digest of the value that it must have. */
+  readonly seeks?: string | undefined
+  /** Set if later events have passed the match. Its `stamp` then tells them from earlier ones. */
+  readonly isLate?: boolean | undefined
+  readonly stamp?: string | undefined
+  readonly signals?: boolean | undefined
+}
+
 export interface EventOrigin {
   readonly name: string
   readonly id: string
@@ -75,7 +85,7 @@ export interface EventEffect {
   /** `collected` means that a debounce or a batch keeps the event for a run that starts later. */
   readonly effect: 'started' | 'signalled' | 'cancelled' | 'collected' | 'none'
   readonly runId: string | null
-  /** Why the effect is `none`. */
+  /** Why the effect is `none`, or that the run has failed and keeps the event for its retry. */
   readonly reason?: string
 }
 

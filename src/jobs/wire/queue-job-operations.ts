@@ -1,6 +1,7 @@
 /** The entries of `QUEUE_OPERATIONS` for jobs, and for the steps of workflows. */
 
 import type { RawJson } from '../../core/wire/codec/json.ts'
+import type { RunMatch } from './events.ts'
 import type { OutputBatch, OutputChange, OutputPage, OutputPosition } from './job-output.ts'
 import type { CheckpointAnswer, Closing, JobHistoryPage } from './job-steps.ts'
 import {
@@ -59,6 +60,10 @@ const atLimits = {
   local_only,
 }
 const parentToken = nullable<string>('str', 'the delivery of the parent run that asks, as JSON')
+const match = nullable<RawArgument<RunMatch>>(
+  'dict',
+  'what the event of `token` demands of the run',
+)
 const signal = {
   queue_name,
   job_id,
@@ -146,6 +151,7 @@ export const JOB_OPERATIONS = {
         false,
       ),
       token: parentToken,
+      match,
     },
     output: output<object>(),
   },
@@ -451,8 +457,11 @@ export const JOB_OPERATIONS = {
       is_starting: optional<boolean>('bool', 'treat it as a signal of startOrSignal', false),
       token: nullable<string>('str', 'the delivery of the event that sends it, as JSON'),
       as_of_ms: asOfMs,
+      match,
+      age_ms: nullable<number>('int', 'how long ago the application sent it'),
+      seen_ms: nullable<number>('int', 'the now_ms of the answer to its first request'),
     },
-    output: output<{ readonly state: string }>(),
+    output: output<{ readonly state: string; readonly now_ms?: number }>(),
   },
   queue_job_request: {
     summary:

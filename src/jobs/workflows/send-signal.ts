@@ -14,6 +14,11 @@ interface SignalArguments {
   readonly value: unknown
 }
 
+interface SignalAnswer {
+  readonly state: JobState
+  readonly now_ms?: number
+}
+
 /** Resolves with the state that the run had. A failed run that refuses the signal is `removed`. */
 export async function sendSignal(
   env: Env,
@@ -21,17 +26,33 @@ export async function sendSignal(
   signal: SignalArguments,
   transaction: Parameters<typeof insertPrepared>[0] | undefined,
 ): Promise<JobState | 'full'> {
+  const sentMs = env.clock.monotonic()
+  function call(fun: string, more: object): Promise<unknown> {
+    const kwargs = { ...signal, ...more }
+    const request = { kwargs, idempotent: true, [PREPARED_FOR]: transaction }
+    return client.callWith(request, fun)
+  }
+
+  const ask = (more: object) =>
+    onceMoved(env, () => call('queue_job_signal', more)) as Promise<SignalAnswer>
+
+  /** A run that has taken the id of a kept one asks for the signal's age. See `NewJobSignal.sent`. */
+  async function askWithAge(more: object): Promise<SignalAnswer> {
+    try {
+      const answer = await ask({ ...more, age_ms: 0 })
+      if (answer.now_ms === undefined) return answer
+      const ageMs = Math.floor(env.clock.monotonic() - sentMs)
+      return await ask({ ...more, age_ms: ageMs, seen_ms: answer.now_ms })
+    } catch (error) {
+      if (lacksArgument(error, 'age_ms')) return ask(more)
+      throw error
+    }
+  }
+
   async function send(more: object): Promise<JobState | 'full'> {
-    const request = {
-      kwargs: { ...signal, ...more },
-      idempotent: true,
-      [PREPARED_FOR]: transaction,
-    }
-    if (transaction === undefined) {
-      const answer = await onceMoved(env, () => client.callWith(request, 'queue_job_signal'))
-      return (answer as { readonly state: JobState }).state
-    }
-    const prepared = await client.callWith(request, 'queue_job_prepare_signal')
+    if (transaction === undefined)
+      return (await (client.flags.keepsFailedRuns ? askWithAge(more) : ask(more))).state
+    const prepared = await call('queue_job_prepare_signal', more)
     return (await insertPrepared(transaction, 'signal_prepared', signal.queue_name, prepared)) as
       | JobState
       | 'full'

@@ -64,7 +64,8 @@ function recentText({ recent }: EventsReport): string {
   const rows = recent.map(({ effects, job_id, keys = [], name, sent_at, tags, unfinished }) => {
     const lines = [
       ...effects.map(
-        ({ effect, reason, run_id, workflow }) => `${workflow}: ${reason ?? `${effect} ${run_id}`}`,
+        ({ effect, reason, run_id, workflow }) =>
+          `${workflow}: ${[run_id && `${effect} ${run_id}`, reason].filter(Boolean).join('; ')}`,
       ),
       ...unfinished.map((job) => `${job.state}: see ${commands.jobShow(EVENTS_QUEUE, job.job_id)}`),
     ]

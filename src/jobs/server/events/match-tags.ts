@@ -3,15 +3,13 @@
  * field and what that field holds.
  */
 import { MATCH_TAG_PREFIX, RUN_MATCH_TAG_PREFIX } from '../../../core/wire/index.ts'
-import type { Tags } from '../../wire/index.ts'
+import type { RunMatch, Tags } from '../../wire/index.ts'
+import type { MatchCondition } from '../jobs/parent-delivery.ts'
 
-/** The members of a `Delivery` that decide whether a match reaches a run. */
+/** The members of a `Delivery` from which a run gets its stamp. */
 interface StampedEvent {
   readonly stamp?: string | undefined
   readonly values?: readonly string[] | undefined
-  readonly seeks?: string | undefined
-  readonly signals?: boolean | undefined
-  readonly isLate?: boolean | undefined
 }
 
 export const MATCH_TAGS = {
@@ -58,11 +56,15 @@ export function stampTag(which: 'first' | 'last', event: StampedEvent | undefine
  * Returns whether an event is meant for a run of its key that has these tags. A late cancellation
  * spares a batch that has any later event. A late signal reaches one that has any earlier event.
  */
-export function isMeantFor(event: StampedEvent, tags: Tags = {}): boolean {
+export function isMeantFor(event: RunMatch, tags: Tags = {}): boolean {
   const { isLate, seeks, signals, stamp = '' } = event
   if (seeks === undefined) return true
   const began = (signals && tags[MATCH_TAGS.first]) || tags[MATCH_TAGS.last]
   return valuesIn(tags).includes(seeks) && (!isLate || (began !== undefined && began < stamp))
+}
+
+export function conditionOf(match: RunMatch | null): MatchCondition | undefined {
+  return match === null ? undefined : { match, holds: (tags) => isMeantFor(match, tags) }
 }
 
 /** Returns the values of a run or a collector. */

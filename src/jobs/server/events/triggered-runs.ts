@@ -18,6 +18,7 @@ import {
   type QueueKwargs,
   type QueueOperationName,
   type QueueOutput,
+  type RunMatch,
   type Tags,
 } from '../../wire/index.ts'
 import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
@@ -82,6 +83,10 @@ const ENDING_POLLS = { initialMs: 5, maxMs: 500 }
 const ENDING_TRIES = 30
 const REPLACED_TRIES = 3
 const ROUNDING_MS = 2
+const KEPT = {
+  signal: { reason: 'the run has failed, so the event is kept for its retry' },
+  cancellation: { reason: 'the run has failed, so the cancellation is kept for its retry' },
+}
 
 export class TriggeredRuns {
   readonly #env: Env
@@ -210,10 +215,18 @@ export class TriggeredRuns {
       is_starting: event.starts !== undefined,
       keep_for_retry: !event.starts && this.#failed.areKept(event),
       token: claim && !event.starts && runId === event.key ? tokenOfEvent(claim) : null,
+      match: matchOf(event, runId),
     }
     const { state } = await this.#service.call('queue_job_signal', kwargs, CALL)
     return isOpenJob(state as JobState) || isFailure(state)
-      ? [{ workflow: event.workflow, effect: 'signalled', runId }]
+      ? [
+          {
+            workflow: event.workflow,
+            effect: 'signalled',
+            runId,
+            ...(isFailure(state) && KEPT.signal),
+          },
+        ]
       : []
   }
 
@@ -258,14 +271,26 @@ export class TriggeredRuns {
    */
   async #cancel(event: DeliveredEvent, runId: string, claim: StepClaim): Promise<EventEffect[]> {
     const token = runId === event.key || this.#failed.areKept(event) ? tokenOfEvent(claim) : null
-    const kwargs = { ...address(event, runId), reason: cancellationReason(event), token }
+    const kwargs = {
+      ...address(event, runId),
+      reason: cancellationReason(event),
+      token,
+      match: matchOf(event, runId),
+    }
     const { cancelled, state } = (await this.#service.call(
       'queue_job_cancel',
       kwargs,
       CALL,
     )) as CancelAnswer
     return cancelled || state === 'cancelled'
-      ? [{ workflow: event.workflow, effect: 'cancelled', runId }]
+      ? [
+          {
+            workflow: event.workflow,
+            effect: 'cancelled',
+            runId,
+            ...(isFailure(state) && KEPT.cancellation),
+          },
+        ]
       : []
   }
 }
@@ -281,6 +306,14 @@ export function signalIdOf({ origin }: DeliveredEvent): string {
 
 function address({ workflow }: DeliveredEvent, runId: string) {
   return { queue_name: workflowQueue(workflow), job_id: runId }
+}
+
+/** Later runs reuse the key as their id, so the queue checks the match again as it writes. */
+function matchOf(
+  { isLate, key, seeks, signals, stamp }: DeliveredEvent,
+  runId: string,
+): RunMatch | null {
+  return seeks !== undefined && runId === key ? { seeks, isLate, stamp, signals } : null
 }
 
 function signalOf(event: DeliveredEvent) {

@@ -2,7 +2,7 @@
  * An ordinary cancellation misses a failed run, and a retry forgets it. In a queue with
  * `keep_failed_runs`, that of an event applies to every later retry of its run.
  */
-import { JOB_PARTS, numberedPart } from '../../storage/index.ts'
+import { CANCELLATION_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
   type CancelRequest,
@@ -17,23 +17,39 @@ import {
 import { isEncrypted } from '../front/encryption/encrypted-content.ts'
 import type { JobInstance } from '../front/erasure-store.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
-import type { JobStore } from '../front/jobs/job-store.ts'
+import type { CancellingStore, JobStore } from '../front/jobs/job-store.ts'
 import { isFailure } from '../front/jobs/kept-runs.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
 import { changePresentRun } from './parent-delivery.ts'
 
-const NOTE = {
-  name: '(cancellation)',
-  note: 'cancellation',
-  kind: 'step',
-  state: 'completed',
-  after: -1,
-} as const satisfies Partial<StepRecord>
+/**
+ * Cancels a run for an event. It tries the note twice, as the run may be retried or fail meanwhile.
+ * @param jobs Its changes reach only this instance of the run.
+ */
+export async function cancelForEvent(
+  queue: Queue,
+  jobs: CancellingStore,
+  run: JobInstance,
+  reason: string,
+): Promise<boolean> {
+  await noteCancellation(queue, run, reason)
+  const isCancelled = await requestCancellation({ config: queue.config, jobs }, run.id, reason)
+  await noteCancellation(queue, run, reason)
+  return isCancelled
+}
+
+/** Call it when a run has ended with a request that its worker may not have seen. */
+export async function noteMissedCancellation(queue: Queue, id: string): Promise<void> {
+  const run = queue.config.keep_failed_runs ? await queue.erasure.current(id) : undefined
+  if (run === undefined || !isFailure(run.state)) return
+  const request = await lastingCancellationOf(queue.jobs, id)
+  if (request !== undefined) await noteCancellation(queue, run, request.reason)
+}
 
 /** Like `cancelJob`. An open run gets the lasting request too, because it may be about to fail. */
-export async function cancelForEvent(
+async function requestCancellation(
   queue: Parameters<typeof cancelJob>[0],
   id: string,
   reason: string,
@@ -56,15 +72,13 @@ export async function cancelForEvent(
  * Notes the cancellation in the history of a failed run, as its worker would have done. Release
  * 0.7.0 forgets a request at a retry, but it follows such a note.
  */
-export async function noteCancellation(
+async function noteCancellation(
   { config, encryption, erasure, jobs }: Queue,
   { beganMs, id }: JobInstance,
   reason: string,
 ): Promise<void> {
   const job = config.keep_failed_runs ? await erasure.current(id) : undefined
   if (job?.beganMs !== beganMs || !isFailure(job.state)) return
-  // A cancellation must work without the key. It then has only its request.
-  if (encryption.cipher.keyring === undefined && job.message && isEncrypted(job.message)) return
   const lists: StepRecord[][] = []
   for await (const text of numberedParts(erasure.jobs, id, JOB_PARTS.step))
     lists.push(JSON.parse(text))
@@ -72,11 +86,21 @@ export async function noteCancellation(
   // A last record with `followed_by` forbids any retry, and must stay the last.
   if (records.at(-1)?.followed_by || records.some(({ note }) => note === 'cancellation')) return
   const at = job.sinceMs / 1000
-  const note = { generation: records[0]?.generation, ...NOTE, result: reason, started_at: at, at }
-  const list = { name: numberedPart(JOB_PARTS.step, lists.length), value: JSON.stringify([note]) }
-  await jobs.steps.appendToEnded(id, job.sinceMs, list).catch((error: unknown) => {
-    if (!(error instanceof EncryptionError)) throw error
+  const note = { generation: records[0]?.generation, ...CANCELLATION_NOTE, started_at: at, at }
+  const listOf = (record: StepRecord): JobPart => ({
+    name: numberedPart(JOB_PARTS.step, lists.length),
+    value: JSON.stringify([record]),
   })
+  // A cancellation must work without the key. Its note then leaves out the reason.
+  const addPlain = () => erasure.jobs.steps.appendToEnded(id, job.sinceMs, listOf(note))
+  if (encryption.cipher.keyring === undefined && job.message && isEncrypted(job.message))
+    return addPlain()
+  try {
+    await jobs.steps.appendToEnded(id, job.sinceMs, listOf({ ...note, result: reason }))
+  } catch (error) {
+    if (!(error instanceof EncryptionError)) throw error
+    await addPlain()
+  }
 }
 
 /**

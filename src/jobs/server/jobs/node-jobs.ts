@@ -49,12 +49,17 @@ import { createOwnFinder, type JobAddress, type JobFinder } from './job-finder.t
 import { JobHolds, type Waiter } from './job-holds.ts'
 import { parentsOf } from './job-inspection.ts'
 import { JobReports } from './job-reports.ts'
-import { cancelForEvent, noteCancellation, renewCancellation } from './lasting-cancellations.ts'
+import {
+  cancelForEvent,
+  noteMissedCancellation,
+  renewCancellation,
+} from './lasting-cancellations.ts'
 import {
   changePresentRun,
   checkParentDelivery,
   isFromEvent,
   type JobRequest,
+  type MatchCondition,
 } from './parent-delivery.ts'
 import { type AbandonedJob, fencePlannedJob, withPossibleIds } from './planned-jobs.ts'
 import { replaceRun } from './replace-run.ts'
@@ -199,7 +204,7 @@ export class NodeJobs {
     this.#deadlockFinders.set(queue, deadlocks)
     this.#slotKeepers.set(queue, new SlotKeeper(this.#env, queue, this.#access, deadlocks))
     this.#deadlineWatches.set(queue, cancelOverdueRuns(this.#env, queue))
-    reportUnusedSignals(this.#env, queue)
+    reportUnusedSignals(this.#env, queue, (id) => noteMissedCancellation(queue, id))
     followStarts(this.#env, queue)
   }
 
@@ -301,10 +306,11 @@ export class NodeJobs {
     call: Call,
     reason: string,
     force: boolean,
+    condition?: MatchCondition,
   ): Promise<unknown> {
     const { job_id: id, queue_name: queueName, token } = address
     const check = () => checkParentDelivery(this.#env, this.#access, address)
-    const fence = isFromEvent(address) && { token }
+    const fence = isFromEvent(address) && { token, ...(condition && { match: condition.match }) }
     if (!fence) await check()
     // Earlier releases refuse an argument that they do not know.
     return this.change(
@@ -313,14 +319,16 @@ export class NodeJobs {
       { reason, ...(force && { force }), ...fence },
       async (queue) => {
         const cancelled = await (fence
-          ? changePresentRun(queue, id, check, async (jobs, beganMs) => {
-              await noteCancellation(queue, { beganMs, id }, reason)
-              return cancelForEvent({ config: queue.config, jobs }, id, reason)
-            }).then(Boolean)
+          ? changePresentRun(queue, id, check, async (jobs, run) =>
+              condition?.holds(run.tags) === false
+                ? 'spared'
+                : cancelForEvent(queue, jobs, run, reason),
+            )
           : cancelJob(queue, id, reason, { force }))
+        if (cancelled === 'spared') return { cancelled: false, state: 'unknown' }
         const [{ state }] = (await this.#reports.now(queue, [id])) as [JobReport]
         if (!cancelled && isOpenJob(state)) throw new JobMovingError(queueName, id)
-        return { cancelled, state }
+        return { cancelled: Boolean(cancelled), state }
       },
     )
   }

@@ -6,7 +6,14 @@
 import type { Env } from '../../../core/base/index.ts'
 import { ownCall, ownCaller } from '../../../core/rpc/calls.ts'
 import { MpregError, RawJson } from '../../../core/wire/index.ts'
-import { EVENTS_QUEUE, JOB_PLACE_MAX, type JobHistoryPage } from '../../wire/index.ts'
+import {
+  EVENTS_QUEUE,
+  JOB_PLACE_MAX,
+  type JobHistoryPage,
+  type RunMatch,
+  type Tags,
+} from '../../wire/index.ts'
+import type { CurrentJob } from '../front/erasure-store.ts'
 import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import type { CancellingStore } from '../front/jobs/job-store.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
@@ -19,6 +26,12 @@ export interface JobRequest {
   readonly queue_name: string
   readonly job_id: string
   readonly token: string | null
+}
+
+/** The run that has an id when the request of a match arrives may not be the one that it found. */
+export interface MatchCondition {
+  readonly match: RunMatch
+  holds(tagsOfRun: Tags | undefined): boolean
 }
 
 const TYPES = 'string,string,string,number,string'
@@ -63,20 +76,21 @@ export async function checkParentDelivery(
  * Changes the run that had this id before `check` passed, or else resolves with undefined. Even if
  * this process freezes, the change never reaches a run that takes the id later.
  * @param change Its store does not encrypt. A signal with data goes to the queue's own store, and
- *   must name `beganMs`.
+ *   must name the run's `beganMs`.
  */
 export async function changePresentRun<T>(
   { erasure }: Queue,
   id: string,
   check: () => Promise<void>,
-  change: (jobs: CancellingStore, beganMs: number) => Promise<T>,
+  change: (jobs: CancellingStore, run: CurrentJob) => Promise<T>,
 ): Promise<T | undefined> {
   const run = await erasure.current(id)
   await check()
   if (run === undefined) return undefined
-  return erasure.withInstance(run, async (jobs) =>
-    (await erasure.current(id))?.beganMs === run.beganMs ? change(jobs, run.beganMs) : undefined,
-  )
+  return erasure.withInstance(run, async (jobs) => {
+    const present = await erasure.current(id)
+    return present?.beganMs === run.beganMs ? change(jobs, present) : undefined
+  })
 }
 
 export function tokenOfEvent({ attempt, consumer, id, token = '' }: StepClaim): string {

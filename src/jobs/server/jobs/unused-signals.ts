@@ -4,6 +4,7 @@ import { logOncePer } from '../../../core/telemetry/index.ts'
 import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
+  CANCEL_SIGNAL,
   isOpenJob,
   JOB_RELAY_PREFIX,
   type JobState,
@@ -30,13 +31,19 @@ const REMEDIES: Partial<Record<JobState, string>> = {
   failed: '. A retry of the run would get them',
 }
 
-export function reportUnusedSignals(env: Pick<Env, 'clock' | 'log'>, { jobs, name }: Queue): void {
+/** @param onCancelRequest It is called for each ended run that was asked to cancel itself. */
+export function reportUnusedSignals(
+  env: Pick<Env, 'clock' | 'log'>,
+  { jobs, name }: Queue,
+  onCancelRequest: (id: string) => Promise<void>,
+): void {
   const workflow = workflowOfQueue(name)
   if (workflow === undefined) return
   const log = env.log.scope('queue')
   const warnings = logOncePer({ clock: env.clock, intervalMs: LOG_INTERVAL_MS })
   const report = async (id: string): Promise<void> => {
-    const unused = await unusedSignalsOf(jobs, id)
+    const { hasCancelRequest, unused } = await readSignals(jobs, id)
+    if (hasCancelRequest) await onCancelRequest(id)
     const [{ state } = { state: 'unknown' as const }] =
       unused.length > 0 ? await jobs.reports([id]) : []
     // A retry or a new run under the same id may have begun meanwhile.
@@ -62,10 +69,19 @@ export function withoutUsing(unused: readonly UnusedSignal[]): string {
 
 /** Returns the signals of senders that no step has used, oldest first. */
 export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<UnusedSignal[]> {
+  return (await readSignals(jobs, id)).unused
+}
+
+async function readSignals(
+  jobs: JobStore,
+  id: string,
+): Promise<{ hasCancelRequest: boolean; unused: UnusedSignal[] }> {
+  let hasCancelRequest = false
   const unused = new Map<number | undefined, UnusedSignal>()
   let place = 0
   for await (const text of numberedParts(jobs, id, JOB_PARTS.signal, 0)) {
     const { name, start } = JSON.parse(text) as SignalRecord
+    hasCancelRequest ||= name === CANCEL_SIGNAL
     if (!name.startsWith(JOB_RELAY_PREFIX))
       unused.set(place, { name, place, isStarting: start !== undefined, characters: text.length })
     place++
@@ -73,5 +89,5 @@ export async function unusedSignalsOf(jobs: JobStore, id: string): Promise<Unuse
   if (unused.size > 0)
     for await (const list of numberedParts(jobs, id, JOB_PARTS.step, 0))
       for (const { signal } of JSON.parse(list) as StepRecord[]) unused.delete(signal)
-  return [...unused.values()]
+  return { hasCancelRequest, unused: [...unused.values()] }
 }

@@ -13,6 +13,7 @@ import {
   type QueueInput,
   ReportedEncryptionError,
 } from '../../wire/index.ts'
+import { conditionOf } from '../events/match-tags.ts'
 import { checkMessageId, isMessageId } from '../front/config.ts'
 import { measuredSend } from '../front/counts/measured-sends.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
@@ -74,7 +75,7 @@ export function jobOperations(
     forkOperation(access, jobs, deps),
     operation('queue_job_cancel', (input, call) => {
       const reason = (input.reason || 'no reason was given').slice(0, REASON_CHARACTERS_MAX)
-      return jobs.cancel(input, call, reason, input.force)
+      return jobs.cancel(input, call, reason, input.force, conditionOf(parsed(input.match)))
     }),
     operationAtQueue(
       access,

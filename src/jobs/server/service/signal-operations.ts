@@ -14,9 +14,11 @@ import {
   REQUEST_NAME_CHARACTERS_MAX,
   REQUEST_SIGNAL_PREFIX,
 } from '../../wire/index.ts'
+import { conditionOf } from '../events/match-tags.ts'
 import { isMessageId } from '../front/config.ts'
 import { JobArgumentError, JobMovingError, RunClosingError } from '../front/jobs/job-errors.ts'
 import type { SignalOutcome } from '../front/jobs/job-life-cycle.ts'
+import type { Signalled } from '../front/jobs/signal-store.ts'
 import { rawOf } from '../front/message-format.ts'
 import type { Queue } from '../front/queue.ts'
 import { applyStarts, prepareStart } from '../jobs/committed-starts.ts'
@@ -35,7 +37,7 @@ const NAME_CHARACTERS_MAX = 255
 /** How long a signal waits for the delivery of a closed run to end. */
 const CLOSED_MS_MAX = 10_000
 const CLOSED_POLLS = { initialMs: 5, maxMs: 250 }
-const NO_RUN = { outcome: 'refused', state: 'unknown' } as const
+const NO_RUN: Signalled = { outcome: 'refused', state: 'unknown' }
 
 export function signalOperations(
   access: QueueAccess,
@@ -93,6 +95,9 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
       const keeping = input.keep_for_retry && { keep_for_retry: true }
       const starting = input.is_starting && { is_starting: true }
       const asOfMs = input.as_of_ms ?? undefined
+      const condition = conditionOf(parsed(input.match))
+      const [ageMs, seenMs] = [input.age_ms ?? undefined, input.seen_ms ?? undefined]
+      const sentMs = clock.monotonic() - (ageMs ?? 0)
       const fence = input.token !== null && { token: input.token }
       const kwargs = {
         name,
@@ -101,10 +106,14 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
         ...keeping,
         ...starting,
         ...fence,
-        ...defined({ as_of_ms: asOfMs }),
+        ...defined({ as_of_ms: asOfMs, match: condition?.match, age_ms: ageMs, seen_ms: seenMs }),
       }
       const add = async (queue: Queue) => {
-        const signal = { key, name: name.toWellFormed(), value, asOfMs }
+        // The copies of a run must all give the same answer, and have no clock in common.
+        const isTimed =
+          ageMs !== undefined && queue.config.keep_failed_runs && !access.isDivided(queue)
+        const sent = isTimed ? { ageMs: clock.monotonic() - sentMs, seenMs } : undefined
+        const signal = { key, name: name.toWellFormed(), value, asOfMs, sent }
         const store = (one: NewJobSignal & { readonly beganMs?: number }) =>
           queue.jobs.signals.add(
             id,
@@ -117,10 +126,12 @@ function signalOperation(access: QueueAccess, jobs: NodeJobs, env: Env): Operati
               queue,
               id,
               () => checkParentDelivery(env, access, input),
-              (_, beganMs) => store({ ...signal, beganMs }),
+              async (_, { beganMs, tags }) =>
+                condition?.holds(tags) === false ? NO_RUN : store({ ...signal, beganMs }),
             )
           : store(signal)
-        const { outcome, state } = (await adding) ?? NO_RUN
+        const { nowMs, outcome, state } = (await adding) ?? NO_RUN
+        if (nowMs !== undefined) return { state, now_ms: nowMs }
         if (state === 'unknown' && access.isMerging(queue)) throw new JobMovingError(queueName, id)
         return outcome === 'ending' ? outcome : { state: stateForSender(queueName, outcome, state) }
       }
@@ -242,10 +253,7 @@ function stateForSender(
  * @throws JobArgumentError
  */
 function checkedSignal(
-  input: Omit<
-    QueueInput<'queue_job_signal'>,
-    'as_of_ms' | 'is_starting' | 'keep_for_retry' | 'token'
-  >,
+  input: Pick<QueueInput<'queue_job_signal'>, 'name' | 'queue_name' | 'signal_id' | 'value'>,
   inputCharacters = 0,
 ): string {
   const { name: signalName, queue_name: queueName, signal_id: key } = input

@@ -7,7 +7,13 @@ import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { Tags } from '../../wire/index.ts'
 import { JOB_PARTS } from '../job-table.ts'
 import { isReused, wasErasedSince } from './functions/erasure.ts'
-import { IS_INSTANCE, type OneInstance, type PostgresBlockedJob, timeAt } from './job-statements.ts'
+import {
+  IS_INSTANCE,
+  milliseconds,
+  type OneInstance,
+  type PostgresBlockedJob,
+  timeAt,
+} from './job-statements.ts'
 import { APPLIES_EVENTS } from './life-cycle.ts'
 import { PostgresPendingStarts } from './pending-starts.ts'
 
@@ -26,6 +32,20 @@ export interface NewJobSignal {
    * later, the event may have been erased with it, and the signal is refused.
    */
   readonly asOfMs?: number | undefined
+  /** Keeps the signal of a handle from a run that has replaced a kept one since it was sent. */
+  readonly sent?: SignalAge | undefined
+}
+
+/**
+ * Nothing tells how long a request was under way, and the sender's clock may be wrong. So a run that
+ * follows a kept one refuses the first request, and answers with the time of the storage. A sender
+ * that still waits asks again. The signal was then sent no later than that time, and at least
+ * `ageMs` ago, and a run that began afterwards refuses it for good.
+ */
+interface SignalAge {
+  readonly ageMs: number
+  /** The time in the first answer, in Unix milliseconds. */
+  readonly seenMs: number | undefined
 }
 
 interface Signalling extends NewJobSignal, OneInstance {
@@ -45,6 +65,7 @@ interface Signalled {
   readonly state: string
   /** The `StoredWait` of a suspended job, as JSON text. */
   readonly wait: string | null
+  readonly nowMs?: number | null
 }
 
 interface NewRun extends Pick<PostgresBlockedJob, 'message'> {
@@ -84,6 +105,29 @@ const signalInstance = statement<Signalling & Rules, Signalled>(`
     SELECT name FROM mpreg.job WHERE queue = @queue AND name = @id AND ${IS_INSTANCE} FOR NO KEY UPDATE)
   SELECT added.*
   FROM locked, mpreg.add_signal(@queue, locked.name COLLATE "default", @key, @name, @value, @start, @origin, @max) added`)
+
+const BEGAN = 'SELECT submitted FROM mpreg.job WHERE queue = @queue AND name = @id'
+const hasPart = (name: string): string =>
+  `EXISTS (SELECT FROM mpreg.job_part WHERE queue = @queue AND job = @id AND name = ${name})`
+
+/**
+ * See {@link SignalAge}. If the locked row differs from that of the snapshot, the run has just been
+ * replaced, and the snapshot lacks its parts. A run began in the future if the clock was set back.
+ */
+const signalWithAge = statement<Signalling & Rules & SignalAge, Signalled>(`
+  WITH added AS MATERIALIZED (
+    SELECT * FROM mpreg.add_signal(@queue, @id, @key, @name, @value, @start, @origin, @max)
+    WHERE CASE WHEN @seenMs::numeric IS NULL
+      THEN ${hasPart(`'${JOB_PARTS.followsKept}'`)} OR (${BEGAN} FOR NO KEY UPDATE) <> (${BEGAN})
+      ELSE (
+        SELECT submitted <= clock_timestamp() AND submitted >
+          least(${timeAt('@seenMs')}, statement_timestamp() - @ageMs::float8 * interval '1 ms')
+        FROM (${BEGAN} FOR NO KEY UPDATE) locked)
+      END IS NOT TRUE OR ${hasPart('@key')})
+  SELECT *, NULL::float8 AS "nowMs" FROM added
+  UNION ALL
+  SELECT 'refused', 'removed', NULL, ceil(${milliseconds('clock_timestamp()')})::float8
+  WHERE NOT EXISTS (SELECT FROM added)`)
 
 const OUTBOX_ROW =
   'mpreg.pending_signal WHERE queue = @queue AND job = @id AND id = @outboxPlace::bigint'
@@ -142,7 +186,10 @@ export class PostgresJobSignals {
   async add(signal: Signalling, rules: Rules): Promise<Signalled> {
     const toAnyInstance = (signal.asOfMs ?? signal.start) === undefined ? addSignal : signalAsOf
     const add = signal.beganMs === undefined ? toAnyInstance : signalInstance
-    const [row] = await add(this.#query, { ...stored(signal), ...rules })
+    const input = { ...stored(signal), ...rules }
+    const [row] = await (signal.sent && add === addSignal
+      ? signalWithAge(this.#query, { ...input, ...signal.sent })
+      : add(this.#query, input))
     return row ?? { outcome: 'refused', state: 'unknown', wait: null }
   }
 

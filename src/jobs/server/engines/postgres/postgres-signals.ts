@@ -65,7 +65,7 @@ export class PostgresSignals implements SignalStore {
     caller?: string,
   ): Promise<Signalled> {
     const { name, observer } = this.#state
-    const { outcome, state, wait } = await this.#store.signals.add(
+    const { nowMs, outcome, state, wait } = await this.#store.signals.add(
       { ...signal, queue: this.#queue.number, id },
       { origin, max: SIGNALS_MAX[origin] },
     )
@@ -83,6 +83,7 @@ export class PostgresSignals implements SignalStore {
     return {
       outcome: outcome as SignalOutcome,
       state: (state === 'queued' ? 'waiting' : state) as JobState,
+      ...(nowMs ? { nowMs } : {}),
     }
   }
 

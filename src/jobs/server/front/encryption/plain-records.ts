@@ -9,7 +9,12 @@
  * out already refuses those, and the job can still be listed, cancelled and erased.
  */
 import { CIPHERTEXT_START, RawJson } from '../../../../core/wire/index.ts'
-import { INTERRUPTED_NOTE, JOB_PARTS, type JobPart } from '../../../storage/index.ts'
+import {
+  CANCELLATION_NOTE,
+  INTERRUPTED_NOTE,
+  JOB_PARTS,
+  type JobPart,
+} from '../../../storage/index.ts'
 import {
   ENCRYPTED_JSON,
   ENCRYPTED_PART,
@@ -31,6 +36,7 @@ const REFUSER = new JobEncrypter(
   NO_KEY_ID,
   '',
 )
+const KEYLESS_NOTES = [`[{${INTERRUPTED_NOTE.members}}]`, JSON.stringify([CANCELLATION_NOTE])]
 const NOTE_NUMBERS = /"generation":\d+,|,"(?:started_at|at)":[\d.]+/g
 
 export class PlainRecords {
@@ -112,13 +118,10 @@ export class PlainRecords {
   }
 }
 
-/** The note of a redrive and the last mark of an output are written without a key. */
+/** The notes of a redrive and a cancellation, and the last mark of an output, need no key. */
 function isPlain({ name, value }: JobPart): boolean {
   if (name.startsWith(JOB_PARTS.step))
-    return (
-      !isEncryptedList(value) &&
-      value.replace(NOTE_NUMBERS, '') !== `[{${INTERRUPTED_NOTE.members}}]`
-    )
+    return !isEncryptedList(value) && !KEYLESS_NOTES.includes(value.replace(NOTE_NUMBERS, ''))
   if (name.startsWith(JOB_PARTS.signal))
     return !isEncryptedSignal(value) && !needsNoKey(JSON.parse(value))
   if (value.startsWith(ENCRYPTED_PART) || name.startsWith(JOB_PARTS.outputMark)) return false

@@ -23,6 +23,7 @@ const EXPOSURES: Exposures = {
     parent: 'readable',
     descendant: 'readable',
     replaced: 'readable',
+    followsKept: 'readable',
     scheduled: 'readable',
     tag: 'readable',
     hold: 'readable',

@@ -16,6 +16,7 @@ const LEFT_BEHIND = [
   JOB_PARTS.answer,
   JOB_PARTS.deadline,
   JOB_PARTS.delivery,
+  JOB_PARTS.followsKept,
   JOB_PARTS.hold,
   JOB_PARTS.loans,
   JOB_PARTS.merged,

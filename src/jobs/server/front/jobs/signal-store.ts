@@ -12,6 +12,8 @@ export interface Signalled {
   readonly outcome: SignalOutcome
   /** The state that the job had. A running job counts as waiting. */
   readonly state: JobState
+  /** The time of the storage, if the signal was refused because of `NewJobSignal.sent`. */
+  readonly nowMs?: number | undefined
 }
 
 /** The ended job that a new run replaces. */

@@ -21,7 +21,13 @@ DECLARE
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(${TOMBSTONE_LOCK}, of_queue);
   PERFORM FROM mpreg.message WHERE queue = of_queue AND name = job_id FOR UPDATE;
-  SELECT * INTO run FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR NO KEY UPDATE;
+  -- A transaction that has signalled the run holds a weak lock on it, and its signal belongs to that run.
+  PERFORM FROM mpreg.job WHERE queue = of_queue AND name = job_id FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM mpreg.deliver_signals_of(of_queue, job_id);
+  SELECT * INTO run FROM mpreg.job WHERE queue = of_queue AND name = job_id;
   IF run.signals > (SELECT count(*) FROM unnest(part_names) one WHERE starts_with(one, '${JOB_PARTS.signal}')) THEN
     RETURN false;
   ELSIF NOT mpreg.begin_job(of_queue, job_id, ended_at, job_message, job_key, job_trace,
@@ -45,6 +51,8 @@ BEGIN
   WHERE queue = of_queue AND job = job_id AND starts_with(name, '${JOB_PARTS.descendant}');
   INSERT INTO mpreg.job_part (queue, job, name, value)
   SELECT of_queue, kept_id, name, value FROM unnest(part_names, part_values) AS part (name, value)
+  UNION ALL
+  SELECT of_queue, job_id, '${JOB_PARTS.followsKept}', ''
   ON CONFLICT DO NOTHING;
   RETURN true;
 END $$;

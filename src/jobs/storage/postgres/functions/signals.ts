@@ -148,7 +148,7 @@ BEGIN
     DELETE FROM mpreg.message WHERE queue = of_queue AND name = job_id AND ${APPLIES_EVENTS};
     DELETE FROM mpreg.job_part
     WHERE queue = of_queue AND job = job_id AND NOT starts_with(name, 'signalled/')
-      AND NOT starts_with(name, '${JOB_PARTS.answer}')
+      AND NOT starts_with(name, '${JOB_PARTS.answer}') AND name <> '${JOB_PARTS.followsKept}'
       AND NOT starts_with(name, '${JOB_PARTS.descendant}');
     PERFORM mpreg.age_signal_keys(of_queue, job_id);
   END IF;

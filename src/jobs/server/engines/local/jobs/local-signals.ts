@@ -38,7 +38,13 @@ import type { JobTurns } from './job-turns.ts'
 import { copyToKeep, storeKept } from './local-kept-runs.ts'
 
 /** The parts that a new run takes over from the ended run with the same id. */
-const KEPT_BY_NEW_RUN = [JOB_PARTS.signalKey, JOB_PARTS.answer, JOB_PARTS.merged]
+const KEPT_BY_NEW_RUN = [
+  JOB_PARTS.signalKey,
+  JOB_PARTS.answer,
+  JOB_PARTS.merged,
+  JOB_PARTS.followsKept,
+]
+const ROUNDING_MS = 1
 
 export class LocalSignals implements SignalStore {
   readonly #state: LocalQueueState
@@ -56,17 +62,19 @@ export class LocalSignals implements SignalStore {
     const [records, turns] = [this.#records, this.#turns]
     const runs = origin !== 'node' ? observer?.meters?.runs : undefined
     return turns.inTurn(id, async () => {
-      const [count, [repeated], waits, isMeant] = await Promise.all([
+      const [count, [repeated], waits, isMeant, isLate] = await Promise.all([
         turns.signalCount(id),
         turns.parts(id, keyPart(signal)),
         runs && turns.parts(id, JOB_PARTS.wait),
         origin !== 'node' || this.#isMeantFor(id, signal),
+        signal.sent && this.#mayBeLate(id, signal.sent),
       ])
       const job = await turns.row(id)
       if (turns.isMoving(job)) throw new JobMovingError(name, id)
       const stage = records.stageOf(job)
       const state: JobState = stage === 'running' || stage === 'closed' ? 'waiting' : stage
       if (repeated !== undefined) return { outcome: 'repeated', state }
+      if (isLate) return { outcome: 'refused', state: 'removed', nowMs: records.nowMs() }
       const outcome = SIGNAL_OUTCOMES[stage][origin]
       if (job === undefined || outcome !== 'stored') return { outcome, state }
       if (!isMeant || this.#state.tombstones.refusesSignal(id, signal))
@@ -90,6 +98,17 @@ export class LocalSignals implements SignalStore {
     if (relayIn(name) !== name) return true
     const [link] = await this.#turns.parts(id, JOB_PARTS.descendant + name)
     return link !== undefined || this.#turns.isInSteps(id, JSON.stringify(name))
+  }
+
+  /** See `NewJobSignal.sent`. A run began in the future if the clock was set back. */
+  async #mayBeLate(
+    id: string,
+    { ageMs, seenMs }: NonNullable<NewJobSignal['sent']>,
+  ): Promise<boolean> {
+    if (seenMs === undefined) return (await this.#turns.parts(id, JOB_PARTS.followsKept)).length > 0
+    const [replaced] = await this.#turns.parts(id, JOB_PARTS.replaced)
+    const [beganMs, nowMs] = [Number(replaced?.value ?? 0), this.#records.nowMs()]
+    return beganMs > Math.min(seenMs, nowMs - ageMs + ROUNDING_MS) && beganMs <= nowMs
   }
 
   close(claim: StepClaim, signalsSeen: number): Promise<Closing> {
@@ -141,6 +160,7 @@ export class LocalSignals implements SignalStore {
           ...blockedParts(job),
           ...tagParts(options),
           ...(known ? [{ name: JOB_PARTS.replaced, value: String(fresh.submittedMs) }] : []),
+          ...(isKept ? [{ name: JOB_PARTS.followsKept, value: '' }] : []),
           ...inherited,
           ...this.partsOf(signal, inherited.length),
         ],
