@@ -1,7 +1,12 @@
 /** Signals the open run of an id, or begins a new run under that id with the signal. */
 
 import type { Env } from '../../../core/base/index.ts'
-import { type QueueRefusalCode, type RawJson, withoutMatchTags } from '../../../core/wire/index.ts'
+import {
+  ownerOfJob,
+  type QueueRefusalCode,
+  type RawJson,
+  withoutMatchTags,
+} from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   ERASED_REFUSAL,
@@ -187,8 +192,12 @@ function logReplaced(
 ): void {
   const log = env.log.scope('queue')
   if (keeping !== undefined) {
+    const isOwnerLost = ownerOfJob(id)?.id !== ownerOfJob(keeping.id)?.id
+    const note = isOwnerLost
+      ? ". Its user's id is too long for the new id, so that user cannot see it; use ids of up to 98 characters"
+      : ''
     log.warn(
-      `a new run has taken the id of the ${state} run ${id} of queue ${queue}, which is kept as ${keeping.id}. Retry that run to finish its work`,
+      `a new run has taken the id of the ${state} run ${id} of queue ${queue}, which is kept as ${keeping.id}. Retry that run to finish its work${note}`,
     )
     return
   }

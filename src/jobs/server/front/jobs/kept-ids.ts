@@ -5,16 +5,17 @@
 import { createHash } from 'node:crypto'
 import { keptIdStem } from '../../../wire/index.ts'
 
+const ID_CHARACTERS_MAX = 128
 const DIGEST_CHARACTERS = 12
 const SUFFIX_CHARACTERS = keptIdStem('').length + 2 * DIGEST_CHARACTERS
 
 /** @param occasion Tells this run from the others that have lost the id. */
 export function keptIdOf(id: string, occasion: string): string {
-  return keptIdPrefix(id) + digestOf(occasion)
+  return keptIdPrefix(id) + digestOf(occasion, id)
 }
 
 export function keptIdPrefix(id: string): string {
-  return keptIdStem(id) + digestOf(id)
+  return keptIdStem(id) + digestOf(id, id)
 }
 
 export function wasKeptFrom(id: string, formerId: string): boolean {
@@ -27,6 +28,11 @@ export function formerIdIn(id: string): string | undefined {
   return wasKeptFrom(id, formerId) ? formerId : undefined
 }
 
-function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, DIGEST_CHARACTERS)
+/** A long owner leaves less room for the two digests, which then use a denser encoding. */
+function digestOf(text: string, formerId: string): string {
+  const room = Math.floor((ID_CHARACTERS_MAX - keptIdStem(formerId).length) / 2)
+  const hash = createHash('sha256').update(text)
+  return room < DIGEST_CHARACTERS
+    ? hash.digest('base64url').slice(0, room)
+    : hash.digest('hex').slice(0, DIGEST_CHARACTERS)
 }
