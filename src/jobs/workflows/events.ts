@@ -4,6 +4,7 @@ import { type Env, optionRules as is, type OptionRules } from '../../core/base/i
 import { checkByRules, checkName } from '../../core/client/check-options.ts'
 import { copyValue, InvalidOptionError } from '../../core/wire/browser.ts'
 import { tags, transaction } from '../client/check-job-options.ts'
+import { JobNotFoundError } from '../client/job-errors.ts'
 import { refusedSend } from '../client/refused-send.ts'
 import {
   insertPrepared,
@@ -159,8 +160,15 @@ export class ClientEvents implements Events {
   ): Promise<EventEffect[]> {
     const { effects, others = [] } = (await this.#client
       .job(EVENTS_QUEUE, jobId)
-      .result(options)) as EventOutcome
+      .result(options)
+      .catch(explainMissing)) as EventOutcome
     const more = await Promise.all(others.map((id) => this.#effects(id, options)))
     return mergedEffects([...effects, ...more.flat()])
   }
+}
+
+function explainMissing(error: unknown): never {
+  if (error instanceof JobNotFoundError)
+    error.message = `job ${error.jobId} of queue ${EVENTS_QUEUE} is unknown: its event has been erased, is no longer kept, or was not committed. To send it again, use another id, or wait ten minutes`
+  throw error
 }

@@ -405,7 +405,10 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
       for (let isOver = false; !isOver; ) {
         await time.advance(SKIP_STOP_MS)
         const queues = this.live.flatMap((index) => this.node(index).queues ?? [])
-        time.shiftWall(Math.max(0, Math.min(endAt, stops.nextAt(queues)) - time.clock.wall()))
+        const seconds = Math.max(0, Math.min(endAt, stops.nextAt(queues)) - time.clock.wall())
+        time.shiftWall(seconds)
+        for (const queue of queues.flatMap((ofNode) => ofNode.list()))
+          queue.skipTime(1000 * seconds)
         isOver = time.clock.wall() >= endAt || this.#hasNewFault()
       }
       await time.advance(SKIP_STOP_MS)

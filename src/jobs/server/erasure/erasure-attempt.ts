@@ -1,14 +1,20 @@
 /** One attempt to erase a target from all queues. It keeps no state that a later attempt needs. */
 import { type Env, pause } from '../../../core/base/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
-import { type Erased, forkFence, JOB_RELAY_PREFIX, type Tags } from '../../wire/index.ts'
+import {
+  type Erased,
+  forkFence,
+  JOB_RELAY_PREFIX,
+  type JobReference,
+  type Tags,
+} from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
 import type { QueueLocation } from '../registry/queue-access.ts'
 import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
 import type { ErasureHost } from './erasure-host.ts'
 import type { ErasureOrder } from './erasure-order.ts'
 import type { StepInput } from './erasure-steps.ts'
-import type { Candidate } from './inspect-job.ts'
+import { type Candidate, collectorOf } from './inspect-job.ts'
 import { batchesOf, type FamilyMember, JobFamily } from './job-family.ts'
 
 /** Cleanups and steps that were running may add work with the tags, which a further pass finds. */
@@ -44,7 +50,7 @@ export class ErasureAttempt {
     await this.#queues.refresh()
     await this.#checkOutside()
     if ('tags' in target) await this.#eraseTagged(target.tags)
-    else await this.#eraseFamily([{ ...target, untilMs: order.untilMs }])
+    else await this.#eraseOne(target)
     if (isDryRun) return
     await this.#checkOutside()
     const attempt = this.#deps.env.clock.monotonic()
@@ -71,6 +77,14 @@ export class ErasureAttempt {
     for (const name of order.outside)
       if ('tags' in order.request.target || order.touches(name))
         this.#queues.problems.set(name, NEEDS_NODE)
+  }
+
+  /** A debounce or a batch may have yet to start this run. It must not do so after the search. */
+  async #eraseOne(job: JobReference): Promise<void> {
+    const { request, untilMs } = this.#order
+    const collectors = workflowOfQueue(job.queue_name) === undefined ? [] : collectorOf(job.job_id)
+    if (collectors.length > 0 && !request.isDryRun) await this.#fenceExpected([job])
+    await this.#eraseFamily([job, ...collectors].map((one) => ({ ...one, untilMs })))
   }
 
   async #eraseTagged(tags: Tags): Promise<void> {
@@ -145,7 +159,7 @@ export class ErasureAttempt {
       family.members.flatMap(({ candidate, descendants }) => [candidate, ...descendants]),
     )
     await this.#checkOutside()
-    await this.#fenceExpected(family)
+    await this.#fenceExpected(family.members.flatMap(({ expected = [] }) => expected))
     // A ticket that stays is dropped when its turn comes, because its run is then unknown.
     await Promise.allSettled(
       family.members.flatMap(({ tickets }) =>
@@ -171,8 +185,7 @@ export class ErasureAttempt {
    * No job began at the time 0, so this deletes nothing, and leaves a tombstone where an id is
    * free. The next pass finds the jobs that have been added before that.
    */
-  async #fenceExpected({ members }: JobFamily): Promise<void> {
-    const all = members.flatMap(({ expected = [] }) => expected)
+  async #fenceExpected(all: readonly JobReference[]): Promise<void> {
     for (const [name, jobs] of Map.groupBy(all, ({ queue_name }) => queue_name))
       for (const queue of await this.#queues.named(name))
         for (const instances of batchesOf(jobs.map(({ job_id: id }) => ({ id, beganMs: 0 }))))

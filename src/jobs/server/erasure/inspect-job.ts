@@ -113,7 +113,7 @@ function isMeantFork({ original }: Candidate, named: string | undefined): boolea
 }
 
 /** The collector of a debounce or a batch keeps a copy of its run's input. */
-function collectorOf(runId: string): JobReference[] {
+export function collectorOf(runId: string): JobReference[] {
   return COLLECTOR_ID.test(runId) ? [{ queue_name: EVENTS_QUEUE, job_id: runId }] : []
 }
 

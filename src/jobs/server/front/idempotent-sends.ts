@@ -24,6 +24,8 @@ export class IdempotentSends {
   /** The pending results of messages that are being stored, by key. */
   readonly #arriving = new Map<string, Promise<QueueSendResult>>()
   #cancelAging: Cancel | undefined
+  /** The skipped time that has not yet aged a generation. */
+  #skippedMs = 0
   /**
    * The keys of messages that another node's queue has accepted, and that may still be transferred
    * from there.
@@ -100,6 +102,14 @@ export class IdempotentSends {
     return [...this.#elder, ...this.#younger, ...this.#acceptedElsewhere]
   }
 
+  /** See `Queue.skipTime`. */
+  skipTime(ms: number): void {
+    let leftMs = this.#skippedMs + ms
+    if (ms >= REPEAT_WINDOW_MS) this.#acceptedElsewhere.clear()
+    for (; leftMs >= REPEAT_WINDOW_MS && this.#cancelAging; leftMs -= REPEAT_WINDOW_MS) this.#age()
+    this.#skippedMs = this.#cancelAging ? leftMs : 0
+  }
+
   close(): void {
     this.#cancelForgetting?.()
     this.#cancelAging?.()
@@ -107,6 +117,7 @@ export class IdempotentSends {
 
   #age(): void {
     this.#cancelAging?.()
+    this.#skippedMs = 0
     this.#elder = this.#younger
     this.#younger = new Set()
     this.#cancelAging =

@@ -222,6 +222,11 @@ export class QueueFront<Engine extends QueueEngine> implements Queue {
 
   // --- observe ---
 
+  skipTime(ms: number): void {
+    this.#state.sends.skipTime(ms)
+    this.#state.tombstones.skipTime(ms)
+  }
+
   isRepeated(repeatKey: string): boolean {
     return this.#state.sends.has(repeatKey)
   }

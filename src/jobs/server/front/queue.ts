@@ -74,6 +74,11 @@ export interface Queue {
    */
   isRepeated(repeatKey: string): boolean
   /**
+   * Ages the ids that the queue remembers, for a test that moves only the wall clock.
+   * @internal
+   */
+  skipTime(ms: number): void
+  /**
    * Adds a subscription.
    * @returns The subscription's id.
    * @throws {TooManySubscriptionsError} If the queue has reached its limit.

@@ -50,6 +50,11 @@ export class Tombstones {
     return erasedMs < beforeMs && this.#endsMs.delete(id) ? Math.ceil(leftMs) : undefined
   }
 
+  /** See `Queue.skipTime`. */
+  skipTime(ms: number): void {
+    for (const [id, endsMs] of this.#endsMs) this.#endsMs.set(id, endsMs - ms)
+  }
+
   /** A merge carries them among the repeat keys, where they mean nothing to an earlier release. */
   asKeys(): string[] {
     const nowMs = this.#clock.monotonic()
