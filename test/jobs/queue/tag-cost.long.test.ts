@@ -49,8 +49,6 @@ it.runIf(existsSync('/proc/thread-self/io'))(
       () => 1,
       () => {},
     )
-    // The pages that only the first search reads are not counted.
-    table.tagBackfill?.advance()
     const reads = () =>
       Number(/syscr: (\d+)/.exec(readFileSync('/proc/thread-self/io', 'utf8'))?.[1])
     await compare(
