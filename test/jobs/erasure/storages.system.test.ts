@@ -312,23 +312,19 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   })
 
   it('is continued by a later replica, which also has the records of processes that have ended', async () => {
-    // In the shared cluster, each attempt would search the queues of all earlier tests, and the
-    // node of those tests could continue the erasure instead.
-    const options = { databaseUrl: server.url, clusterId: 'continued' }
-    const earlier = await start(options)
-    await using eraser = await connectToDatabase(options)
+    const earlier = await start({ databaseUrl: server.url })
     const worker = earlier.workflow('left', (run) => run.waitFor('go'), { cancellation: 'unwind' })
     const run = await earlier.workflows.start('left', null, { tags: { left: 'a' } })
     await expect.poll(() => stateOf(run), WAIT).toBe('suspended')
     await worker.stop()
-    await eraser.erase({ tags: { left: 'b' } }, { by: 'Grace' })
+    await site.eraser.erase({ tags: { left: 'b' } }, { by: 'Grace' })
     await earlier.erase({ tags: { left: 'c' } })
     earlier.erase({ tags: { left: 'a' } }, { cleanupMs: 60_000 }).catch(() => {})
     await expect.poll(() => stateOf(run), WAIT).toBe('waiting')
     await earlier.stop()
-    await ageOrders(openPool(), options.clusterId)
+    await ageOrders(openPool(), 'shop')
 
-    const later = await startManaged('', { ...options, name: undefined })
+    const later = await startManaged('', { databaseUrl: server.url, name: undefined })
     onTestFinished(() => later.stop())
     later.node.workflow('left', (one) => one.waitFor('go'), { cancellation: 'unwind' })
     const records = async () => {
@@ -339,9 +335,8 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
         ({ outcome, text }) => outcome === 'done' && text?.includes('left='),
       )
     }
-    // If the attempt at the start fails, the next one begins 30 seconds later.
     await expect
-      .poll(records, { timeout: 2 * WAIT.timeout + 30_000, interval: 200 })
+      .poll(records, { ...WAIT, interval: 200 })
       .toMatchObject([
         { actor: 'this node', text: 'the data with the tags left=a was erased: 1 run' },
         { node_id: earlier.url },
