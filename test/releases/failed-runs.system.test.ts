@@ -2,6 +2,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { History } from '../../src/jobs/workflows/history.ts'
+import { startWithKeys } from '../jobs/encryption/encrypted-node.ts'
 import { withKeys } from '../jobs/encryption/keys.ts'
 import { tested } from '../support/matrix.ts'
 import { STORAGES, startNode } from './nodes.ts'
@@ -22,7 +23,7 @@ class Shop {
   async deploy(release: typeof present, encryption = withKeys('k', 'other')): Promise<void> {
     await this.node?.stop()
     const defaults = release === present ? '0.8' : '0.7'
-    this.node = await startNode(release, { ...this.#storage, defaults, encryption })
+    this.node = await startWithKeys(release, { ...this.#storage, defaults }, encryption)
     const charge = ({ idempotencyKey }: { readonly idempotencyKey: string }) => {
       this.stepKeys.push(idempotencyKey)
       return this.work()

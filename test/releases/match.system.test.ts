@@ -43,6 +43,23 @@ it('a rollback keeps the triggers and a stored match, and cancels no wrong run',
   expect(runs.map(({ eventKey }) => eventKey).sort()).toEqual(['10', '7', '9'])
 })
 
+it('a match that was sent through such a node fails with advice', async () => {
+  const storage = await inSqlite()
+  const first = await startNode(current, storage)
+  await first.workflow('order', () => {}, {
+    on: { event: 'placed', key: 'order' },
+    receives: { event: 'paid', match: 'user' },
+  }).ready
+  await first.queues?.pause('mpreg.events')
+  await first.stop()
+  const old = await startNode(release, storage)
+  await old.events.send('paid', { user: 7 }, { id: 'e' })
+  await old.stop()
+  const last = await startNode(current, storage)
+  await last.queues?.resume('mpreg.events')
+  await expect(last.job('mpreg.events', 'paid~e').result()).rejects.toThrow('send it again')
+})
+
 it('such a node still takes an event that its schema changes', async () => {
   const old = await startNode(release)
   await old.workflow('welcome', () => {}, { on: 'joined' }).ready

@@ -1,27 +1,29 @@
 /** Late requests for replaced runs, with real storages and encryption. */
 import { Client } from 'pg'
 import { describe, expect, it, vi } from 'vitest'
-import * as mpreg from '../../../src/index.ts'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import * as mpreg from '../../../src/index.ts'
 import { PostgresJobSignals } from '../../../src/jobs/storage/postgres/job-signals.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inSqlite, startNode } from '../../releases/nodes.ts'
+import { inSqlite } from '../../releases/nodes.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
+import { startWithKeys } from '../encryption/encrypted-node.ts'
 import { withKeys } from '../encryption/keys.ts'
 import type { World } from '../workflows/generated/worlds.ts'
 import { Outage } from './failed-runs.ts'
 import { beginFragile, failRun, MEANT_RUNS, signalsOf } from './meant-runs.ts'
 
 async function open(storage: mpreg.SettingsInput): Promise<[Outage, World]> {
-  const node = await startNode(mpreg, { ...storage, defaults: '0.8', encryption: withKeys('k') })
+  const node = await startWithKeys(mpreg, { ...storage, defaults: '0.8' }, withKeys('k'))
   const world = { env: createRealEnv({ log: silentLog }), node: () => node } as unknown as World
   return [new Outage(world), world]
 }
 
 describe('in SQLite', () => {
-  it.each(Object.entries(MEANT_RUNS))('%s', async (_, work) =>
-    work(...(await open(await inSqlite()))),
-  )
+  it('each request reaches the run that it was meant for', async () => {
+    const [, world] = await open(await inSqlite())
+    for (const work of Object.values(MEANT_RUNS)) await work(new Outage(world), world)
+  })
 })
 
 describe.runIf(isPostgresNeeded)('in PostgreSQL', () => {

@@ -1,8 +1,8 @@
 /** What reaches which run while runs fail and are replaced. It holds on every storage. */
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { freeze } from '../erasure/events.ts'
 import { fail } from '../workflows/flows.ts'
-import { pause, type World } from '../workflows/generated/worlds.ts'
+import type { World } from '../workflows/generated/worlds.ts'
 import type { Outage } from './failed-runs.ts'
 
 type Scenario = (outage: Outage, world: World) => Promise<void>
@@ -22,7 +22,10 @@ export async function beginFragile(o: Outage): Promise<void> {
     // With a hook, the next run need not wait for one.
     onFailed() {},
   }
-  await o.define(options, (run) => run.waitFor('fail').then(() => fail('broken')))
+  await o.define(options, async (run) => {
+    for (const name of [say, 'fail']) await run.waitFor(name)
+    fail('broken')
+  })
   await o.send('say', 'ada')
 }
 
@@ -65,10 +68,13 @@ export const MEANT_RUNS: Readonly<Record<string, Scenario>> = {
     await beginFragile(o)
     await o.run('c').signal('early', null, { id: 'early' })
     const freezing = freeze(o.node(0), 'queue_job_signal')
+    // The call counts as a minute old, which is more than its second request takes on any machine.
+    const calledMs = env.clock.monotonic() - 60_000
+    const clock = vi.spyOn(env.clock, 'monotonic').mockReturnValueOnce(calledMs)
     const late = o.run('c').signal('late', null)
+    clock.mockRestore()
     const thaw = await freezing
     await failRun(o)
-    await pause(env, 1_000)
     await o.say('bob')
     expect(await o.run('c').signal('new', null)).toBe(true)
     await thaw()
