@@ -80,6 +80,14 @@ export class BranchRun {
     this.user = ownerOfJob(this.id)
   }
 
+  get currentId(): string {
+    return this.#execution.store.message.messageId
+  }
+
+  set currentId(value: string) {
+    shadowAccessor(this, 'currentId', value)
+  }
+
   get tags(): Tags | undefined {
     return this.#execution.store.message.tags
   }

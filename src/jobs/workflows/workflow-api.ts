@@ -325,6 +325,11 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
 /** What the function of a workflow receives. A test double of {@link RunContext} can do less. */
 export interface EventRunContext<A = unknown, W = string, Exact extends boolean = false>
   extends RunContext<A, W, Exact> {
+  /**
+   * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once the
+   * run is kept under another id, so read it only inside a step. Only a test double lacks it.
+   */
+  readonly currentId?: string
   /** The event that has started the run. For a debounce or a batch, it is the last one. */
   readonly event: { readonly name: EventName<A>; readonly id: string } | undefined
   /** Sends an event once, as a step. It inherits the run's tags. Resolves with the event's id. */

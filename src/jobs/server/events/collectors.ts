@@ -21,7 +21,7 @@ import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
-import { listJobs } from '../jobs/job-inspection.ts'
+import { listAllJobs } from '../jobs/job-inspection.ts'
 import { type DebounceOrder, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
 import type { EventRetries } from './event-retries.ts'
@@ -51,7 +51,6 @@ export interface CollectorParts {
 }
 
 const ROUNDING_SECONDS = 0.001
-const LISTED_AT_ONCE = 500
 /** A collector that has to make room tries again for as long as an event is retried. */
 const POSTPONED_SECONDS = { min: 10, max: 86_400 }
 /** The reasons with which a collector is cancelled if another job starts its run. */
@@ -243,13 +242,8 @@ export class Collectors {
   async list(event: DeliveredEvent, more?: Tags): Promise<StoredTally[]> {
     const { jobs } = this.#queue
     const tags = { ...more, [EVENT_KEY_TAG]: laneOf(event) }
-    const found: StoredTally[] = []
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const page = await listJobs(jobs, { tags, open: true, limit: LISTED_AT_ONCE, cursor })
-      found.push(...(await Promise.all(page.jobs.map(({ job_id }) => readTally(jobs, job_id)))))
-      cursor = page.cursor
-    }
-    return found
+    const open = await listAllJobs(jobs, { tags, open: true })
+    return Promise.all(open.map(({ job_id }) => readTally(jobs, job_id)))
   }
 
   async #create(event: DeliveredEvent, id: string): Promise<void> {

@@ -8,7 +8,7 @@ import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import { Burst, type BurstParts } from './bursts.ts'
 import { idOfEvent, noEffect } from './event-jobs.ts'
 import { roomIn, type Tally } from './tallies.ts'
-import type { DeliveredEvent } from './triggered-runs.ts'
+import { type DeliveredEvent, UndeliverableEventError } from './triggered-runs.ts'
 
 export type DeliveryParts = BurstParts
 
@@ -36,6 +36,11 @@ export async function deliverEvent(
   const { runs } = parts
   const { event } = attempt
   const { signals, starts, workflow } = event
+  // Release 0.7.0 copies this form from the trigger, and drops the data. See `matchedFieldOf`.
+  if ((signals ?? event.cancels) === false)
+    throw new UndeliverableEventError(
+      `event '${event.origin.name}' was sent through release 0.7.0, which does not know the match of workflow '${workflow}'; upgrade all nodes and clients of mpreg/postgres, and then send it again with another id`,
+    )
   const plan = await planOf(parts, attempt)
   const effects = await reachAll(parts, attempt, plan)
   if (plan.place !== undefined) effects.push(await collect(parts, attempt, plan.place))

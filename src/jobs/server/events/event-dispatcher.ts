@@ -210,9 +210,9 @@ export class EventDispatcher {
     const complete = (outcome: EventOutcome) =>
       queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
     const shared = { queue, runs, order: this.#order, retries: this.#retries, watch: this.watch }
-    const { env, service } = this.#deps
+    const { env } = this.#deps
     const collectors = new Collectors(shared, claim)
-    const matches = new Matches({ env, service, queue, runs, collectors })
+    const matches = new Matches({ env, queue, runs, collectors })
     const parts = { ...shared, collectors, matches }
     const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {

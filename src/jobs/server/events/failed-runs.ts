@@ -23,7 +23,7 @@ export class FailedRuns {
     this.#warnings = logOncePer({ clock, intervalMs: LOG_INTERVAL_MS })
   }
 
-  areKept({ workflow }: Delivery): boolean {
+  areKept({ workflow }: Pick<Delivery, 'workflow'>): boolean {
     return this.#access.keepsFailedRuns(workflowQueue(workflow))
   }
 

@@ -47,11 +47,10 @@ import { classOf } from './event-retries.ts'
 import { isMeantFor, MATCH_TAGS, valuesIn, valueTag } from './match-tags.ts'
 import { matchTargets } from './match-targets.ts'
 import { storeEvents } from './store-events.ts'
-import { type DeliveredEvent, type RunService, UndeliverableEventError } from './triggered-runs.ts'
+import { type DeliveredEvent, UndeliverableEventError } from './triggered-runs.ts'
 
 export interface MatchesDeps extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs'> {
   readonly env: Env
-  readonly service: RunService
 }
 
 /** Says when an event was stored. The stamp decides between events of the same instant. */

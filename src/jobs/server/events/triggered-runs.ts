@@ -25,7 +25,7 @@ import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
 import { isFailure } from '../front/jobs/kept-runs.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
-import type { ListQuery } from '../jobs/job-inspection.ts'
+import { isUnfinished, jobsOfPages, type ListQuery } from '../jobs/job-inspection.ts'
 import type { SubmitAnswer } from '../jobs/node-jobs.ts'
 import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
@@ -74,6 +74,7 @@ interface CancelAnswer {
 
 const CALL = { timeoutMs: 15_000 }
 const RUNS_PER_KEY_MAX = 500
+const FIRST_PAGE_SIZE = 50
 const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode>([
   'duplicate_message',
   'message_too_large',
@@ -123,19 +124,31 @@ export class TriggeredRuns {
   async #unfinished(event: DeliveredEvent, filter: ListQuery): Promise<ListedJob[]> {
     const { workflow } = event
     const runs: ListedJob[] = []
-    for (let cursor: string | null | undefined; cursor !== null; ) {
-      const query: ListQuery = { ...filter, cursor, limit: RUNS_PER_KEY_MAX }
-      const kwargs = { queue_name: workflowQueue(workflow), query }
-      const page = (await this.#service.call('queue_job_list', kwargs, CALL)) as JobPage
-      const jobs = page.jobs.filter(({ tags }) => isMeantFor(event, tags))
-      runs.push(...jobs.filter(({ state }) => isOpenJob(state) || isFailure(state)))
-      if (runs.filter(({ state }) => isOpenJob(state)).length > RUNS_PER_KEY_MAX)
+    let open = 0
+    for await (const run of this.list(workflow, filter)) {
+      if (!isMeantFor(event, run.tags)) continue
+      runs.push(run)
+      if (isOpenJob(run.state) && ++open > RUNS_PER_KEY_MAX)
         throw new UndeliverableEventError(
           `workflow '${workflow}' has more than ${RUNS_PER_KEY_MAX} open runs of this key; cancel some, and then retry this job, or choose a narrower key`,
         )
-      cursor = page.cursor
     }
     return runs
+  }
+
+  /**
+   * Yields the open and the failed runs. Release 0.7.0 refuses the filter `unfinished`, and this
+   * process may learn of `keep_failed_runs` only through its first request. So a short first page has
+   * all states. Without that option, its failed runs are enough for a warning.
+   */
+  async *list(workflow: string, filter: ListQuery): AsyncGenerator<ListedJob> {
+    const all = jobsOfPages((page) => {
+      const states = this.#failed.areKept({ workflow }) ? { unfinished: true } : { open: true }
+      const more = page.cursor === undefined ? { limit: FIRST_PAGE_SIZE } : { ...page, ...states }
+      const kwargs = { queue_name: workflowQueue(workflow), query: { ...filter, ...more } }
+      return this.#service.call('queue_job_list', kwargs, CALL) as Promise<JobPage>
+    })
+    for await (const run of all) if (isUnfinished(run)) yield run
   }
 
   async start(event: DeliveredEvent, runId: string): Promise<EventEffect> {

@@ -26,6 +26,7 @@ import {
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
 import { keptIdPrefix } from '../front/jobs/kept-ids.ts'
+import { isFailure } from '../front/jobs/kept-runs.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 import { RunOrigin } from './run-origin.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'
@@ -33,6 +34,7 @@ import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-hist
 /** The number of jobs that one request examines. It bounds the time of a search for a text. */
 const EXAMINED_MAX = 5_000
 const PAGE_SIZE = 50
+const LISTED_AT_ONCE = 500
 const PARENTS_LISTED = 1_000
 const FAILED_STATES = ['failed', 'cancelled', 'expired', 'removed']
 const OPEN_STATES = ['blocked', 'queued', 'suspended']
@@ -45,6 +47,8 @@ export const LATEST: JobScan['before'] = { submittedMs: 253_402_300_800_000, id:
 export interface ListQuery extends JobQuery {
   /** Only the kept runs that have had this id are listed. */
   readonly kept_from?: string | undefined
+  /** Only the jobs that are open, have failed or have expired are listed. */
+  readonly unfinished?: boolean | undefined
 }
 
 /**
@@ -90,14 +94,25 @@ export async function listJobs(
 
 /** Returns the ids of the kept runs that have had this id. */
 export async function keptRunsOf(store: JobStore, id: string): Promise<string[]> {
-  const scan = { idPrefix: keptIdPrefix(id), states: STORED_STATES, sinceMs: 0, max: EXAMINED_MAX }
-  const ids: string[] = []
-  for (let before: JobScan['before'] | undefined = LATEST; before !== undefined; ) {
-    const page: readonly ScannedJob[] = await store.scan({ ...scan, before })
-    ids.push(...page.map((job) => job.id))
-    before = page[EXAMINED_MAX - 1]
+  return (await listAllJobs(store, { kept_from: id })).map(({ job_id }) => job_id)
+}
+
+export async function listAllJobs(store: JobStore, query: ListQuery): Promise<ListedJob[]> {
+  const all: ListedJob[] = []
+  for await (const job of jobsOfPages((page) => listJobs(store, { ...query, ...page })))
+    all.push(job)
+  return all
+}
+
+/** Yields the jobs of all pages of a list, newest first. */
+export async function* jobsOfPages(
+  list: (page: Pick<JobQuery, 'cursor' | 'limit'>) => Promise<JobPage>,
+): AsyncGenerator<ListedJob> {
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const page: JobPage = await list({ cursor, limit: LISTED_AT_ONCE })
+    yield* page.jobs
+    cursor = page.cursor
   }
-  return ids
 }
 
 /** Returns the newest jobs that ended without a result, as many as one search examines. */
@@ -263,7 +278,7 @@ function statesOf({ error, open, state }: JobQuery): readonly string[] {
 }
 
 function matcherOf(
-  { error, key, open, state, tags, user }: JobQuery,
+  { error, key, open, state, tags, unfinished, user }: ListQuery,
   forms?: ErrorForms,
 ): (job: ScannedJob) => boolean {
   const text = error?.toLowerCase()
@@ -274,10 +289,15 @@ function matcherOf(
     !job.id.startsWith(JOB_RELAY_PREFIX) &&
     (state === undefined || job.state === state) &&
     (open !== true || isOpenJob(job.state as JobState)) &&
+    (unfinished !== true || isUnfinished(job)) &&
     (key === undefined || job.key === key) &&
     (user === undefined || ownerOfJob(job.id)?.id === user) &&
     (tags === undefined || hasTags(job.tags, tags)) &&
     (text === undefined || isSought(formOf(listedError(job))))
+}
+
+export function isUnfinished({ state }: { readonly state: string }): boolean {
+  return isOpenJob(state as JobState) || isFailure(state)
 }
 
 function listedError({ error, state }: ScannedJob): string | null {

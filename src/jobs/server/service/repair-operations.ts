@@ -52,6 +52,7 @@ const FILTERS: Readonly<Record<keyof ListQuery, Rule>> = {
   ],
   cursor: [isJobCursor, 'the cursor of an earlier page'],
   kept_from: [isMessageId, 'the id of a run'],
+  unfinished: [(value) => typeof value === 'boolean', 'true or false'],
 }
 
 export function repairOperations(access: QueueAccess, jobs: NodeJobs, env: Env): Operation[] {
