@@ -23,6 +23,8 @@ import { ErasureSteps } from './erasure-steps.ts'
 /** A running order is saved this often. After three times as long, any process may continue it. */
 const RENEWAL_MS = 5_000
 const SWEEP_MS = 30_000
+/** By then, a new replica may continue the orders that were too recent or failed at its start. */
+const SECOND_SWEEP_MS = 3 * RENEWAL_MS + 1_000
 /** An audit record may be this much older than it should be, if the clock was set back. */
 const CLOCK_SLACK_SECONDS = 60
 const ORDERS_AT_ONCE = 1_000
@@ -58,7 +60,8 @@ export class Erasures {
   start(): void {
     this.#stage = 'started'
     // A node with a storage of its own must first learn of the other nodes' queues.
-    void this.sweep({ resumes: this.host.isShared })
+    const { isShared } = this.host
+    void this.sweep({ resumes: isShared }, isShared ? SECOND_SWEEP_MS : SWEEP_MS)
   }
 
   get isResuming(): boolean {
@@ -169,16 +172,16 @@ export class Erasures {
     return this.host.audit({ actor, address, ...record })
   }
 
-  #sweepLater(): void {
+  #sweepLater(delayMs = SWEEP_MS): void {
     if (this.#stage !== 'started') return
-    this.#cancelSweep ??= this.#deps.env.timers.after(SWEEP_MS, () => {
+    this.#cancelSweep ??= this.#deps.env.timers.after(delayMs, () => {
       this.#cancelSweep = undefined
       void this.sweep({ resumes: true })
     })
   }
 
   /** It never rejects. Two processes may continue the same order, which does no harm. */
-  async sweep({ resumes }: { readonly resumes: boolean }): Promise<void> {
+  async sweep({ resumes }: { readonly resumes: boolean }, nextInMs = SWEEP_MS): Promise<void> {
     try {
       const keys = this.host.keys()
       const next = async (after: string) => (await keys.page(ORDERS, after, 1, 0))[0]
@@ -190,7 +193,7 @@ export class Erasures {
       // An outage of the storage is reported elsewhere.
       this.#deps.env.log.scope('queue').debug(`erasures not continued ${errorLine(error)}`)
     }
-    this.#sweepLater()
+    this.#sweepLater(nextInMs)
   }
 
   async #resume(keys: Promised<KeyValueStore>, id: string, stored: StoredOrder): Promise<void> {
