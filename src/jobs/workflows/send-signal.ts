@@ -36,7 +36,7 @@ export async function sendSignal(
   const ask = (more: object) =>
     onceMoved(env, () => call('queue_job_signal', more)) as Promise<SignalAnswer>
 
-  /** A run that has taken the id of a kept one asks for the signal's age. See `NewJobSignal.sent`. */
+  /** The successor of a kept run asks for the signal's age. See `NewJobSignal.sent`. */
   async function askWithAge(more: object): Promise<SignalAnswer> {
     try {
       const answer = await ask({ ...more, age_ms: 0 })

@@ -326,8 +326,8 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
 export interface EventRunContext<A = unknown, W = string, Exact extends boolean = false>
   extends RunContext<A, W, Exact> {
   /**
-   * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once the
-   * run is kept under another id, so read it only inside a step. Only a test double lacks it.
+   * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once
+   * the run is kept under another id, so read it only in a step. Only a test double lacks it.
    */
   readonly currentId?: string
   /** The event that has started the run. For a debounce or a batch, it is the last one. */

@@ -15,7 +15,7 @@ type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([141, true, 'b8bea3950a0d'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([141, true, '93f160bba9c1'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {

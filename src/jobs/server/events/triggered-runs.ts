@@ -138,8 +138,8 @@ export class TriggeredRuns {
 
   /**
    * Yields the open and the failed runs. Release 0.7.0 refuses the filter `unfinished`, and this
-   * process may learn of `keep_failed_runs` only through its first request. So a short first page has
-   * all states. Without that option, its failed runs are enough for a warning.
+   * process may learn of `keep_failed_runs` only through its first request. So a short first page
+   * has all states. Without that option, its failed runs are enough for a warning.
    */
   async *list(workflow: string, filter: ListQuery): AsyncGenerator<ListedJob> {
     const all = jobsOfPages((page) => {

@@ -37,7 +37,7 @@ export interface NewJobSignal {
 }
 
 /**
- * Nothing tells how long a request was under way, and the sender's clock may be wrong. So a run that
+ * Nothing tells how long a request was under way, and the sender's clock may be wrong. A run that
  * follows a kept one refuses the first request, and answers with the time of the storage. A sender
  * that still waits asks again. The signal was then sent no later than that time, and at least
  * `ageMs` ago, and a run that began afterwards refuses it for good.

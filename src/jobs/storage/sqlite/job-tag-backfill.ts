@@ -57,8 +57,8 @@ export function backfillJobTags(db: DatabaseSync): void {
 
 /**
  * Does the same in ranges, for a node that is serving other calls. The index of states spares it
- * the completed jobs. But jobs move within that index, so it must be read in one step, and a backlog
- * that is too large for that is found by rowid instead.
+ * the completed jobs. But jobs move within that index, so it must be read in one step, and a
+ * backlog that is too large for that is found by rowid instead.
  */
 export function jobTagRanges(db: DatabaseSync): SweptTable {
   let ranges: SweptTable | undefined
