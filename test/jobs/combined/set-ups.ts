@@ -7,7 +7,6 @@ import * as index from '../../../src/index.ts'
 import * as postgres from '../../../src/postgres.ts'
 import * as testing from '../../../src/testing.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { pause } from '../workflows/generated/worlds.ts'
 
 export interface Product {
   readonly defaults: '0.7' | '0.8'
@@ -83,8 +82,6 @@ export const inMemory: SetUp = async ({ encryption, group, product }) => {
     processes,
     isDurable,
     async start(at, deploy) {
-      // As on a real host, the clock moves on between a process and its successor.
-      await pause(fabric.env(processes), 1)
       await fabric.starting(at)
       const host = fabric.node(at) as unknown as Host
       await deploy(host)

@@ -90,7 +90,7 @@ export class Burst {
       const { event, group, submittedMs } = one
       if (!this.#open.has(group)) this.#open.set(group, await this.#find(one, ofHead))
       const open = latest.get(group) ?? this.#open.get(group)
-      const own = this.#parts.collectors.nextPlaceFor(event, submittedMs)
+      const own = await this.#parts.collectors.nextPlaceFor(event, submittedMs)
       const tally = open && joinedTally(open, event, own)
       if (tally === undefined) break
       latest.set(group, tally)

@@ -22,11 +22,12 @@ import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
 import { listAllJobs } from '../jobs/job-inspection.ts'
-import { type DebounceOrder, olderThan } from './debounce-order.ts'
+import { type DebounceOrder, latestMoment, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
 import type { EventRetries } from './event-retries.ts'
 import { stampTag } from './match-tags.ts'
 import {
+  type EventMoment,
   firstTally,
   joinedTally,
   readTally,
@@ -66,6 +67,8 @@ export class Collectors {
   readonly #claim: StepClaim
   /** When the delivery began, in Unix seconds. {@link ownPlaceFor} reads it. */
   #deliveredAt = 0
+  /** No event in the lane's open debounces is later than this, apart from this delivery's own. */
+  #latest: EventMoment | undefined
 
   constructor({ order, queue, retries, runs }: CollectorParts, claim: StepClaim) {
     this.#queue = queue
@@ -106,8 +109,12 @@ export class Collectors {
   }
 
   /** Like {@link ownPlaceFor}, which must come first, for a further event of this delivery. */
-  nextPlaceFor(event: DeliveredEvent, submittedMs: number): Tally {
-    return firstTally(event, submittedMs, this.#order.nextMoment(this.#deliveredAt))
+  async nextPlaceFor(event: DeliveredEvent, submittedMs: number): Promise<Tally> {
+    const now = { at: this.#deliveredAt, turn: 0 }
+    // A clock can stand still or go back, so the stored moments decide.
+    if (this.#order.isEnforced && event.starts?.debounce)
+      this.#latest ??= await latestMoment(this.#queue.jobs, now, await this.list(event))
+    return firstTally(event, submittedMs, this.#order.momentAfter(this.#latest ?? now))
   }
 
   /**

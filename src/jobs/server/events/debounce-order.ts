@@ -26,8 +26,10 @@ export class DebounceOrder {
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
   }
 
-  nextMoment(at: number): EventMoment {
-    return { at, turn: ++this.#turns }
+  /** As with a Lamport clock, the result is later than the given moment, whoever has made that. */
+  momentAfter({ at, turn }: EventMoment): EventMoment {
+    this.#turns = Math.max(this.#turns, turn) + 1
+    return { at, turn: this.#turns }
   }
 
   noteStarted(event: DeliveredEvent, { count, last }: Tally): void {
@@ -57,6 +59,16 @@ export async function olderThan(
     .filter(({ moment }) => compare(moment, end) < 0)
     .sort((a, b) => compare(a.moment, b.moment))
     .map(({ tally }) => tally)
+}
+
+/** Returns the latest among `now` and the last events of these collectors. */
+export async function latestMoment(
+  jobs: JobStore,
+  now: EventMoment,
+  tallies: readonly Tally[],
+): Promise<EventMoment> {
+  const moments = await Promise.all(tallies.map((tally) => lastMomentOf(jobs, tally)))
+  return moments.reduce((a, b) => (compare(a, b) < 0 ? b : a), now)
 }
 
 /** If release 0.7.0 has collected the last event, only its signal has a time. */

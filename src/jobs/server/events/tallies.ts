@@ -8,9 +8,9 @@ import type { DeliveredEvent } from './triggered-runs.ts'
 
 /** When an event was collected. This orders the events of one lane. */
 export interface EventMoment {
-  /** When the delivery began, in Unix seconds on the clock of the storage. */
+  /** When the delivery began, in Unix seconds on the clock of the storage, or a later time. */
   readonly at: number
-  /** Counts the events that a process has collected, and so orders those with the same time. */
+  /** Orders the events that have the same time. */
   readonly turn: number
 }
 
