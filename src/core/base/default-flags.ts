@@ -182,7 +182,7 @@ export const DEFAULT_FLAGS = {
   defersBulkEvents: {
     since: '0.8',
     subject: 'A [flood of events](events.md#a-flood-of-events), such as an import',
-    on: 'Occasional events pass it, and the last tenth of `mpreg.events` is reserved for them.',
+    on: 'Other workflows and tenants pass it, and the last tenth of `mpreg.events` is reserved for occasional events.',
     off: 'Later events wait behind it, and are refused if it fills `mpreg.events`.',
   },
   shedsRefusedEvents: {

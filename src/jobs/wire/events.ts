@@ -14,6 +14,11 @@ export const ANCESTOR_EVENT_HEADER = 'x-mpreg-ancestor-event'
  * read the payload, and must keep a slow process from starting that run afterwards.
  */
 export const EVENT_RUN_HEADER = 'x-mpreg-event-run'
+/**
+ * Names the *flow* of a job in {@link EVENTS_QUEUE}. A flow with a long backlog does not hold up
+ * the others. Flows never change the order within an order key.
+ */
+export const EVENT_FLOW_HEADER = 'x-mpreg-event-flow'
 /** A collector in {@link EVENTS_QUEUE} has such an id, and so has its run. */
 export const COLLECTOR_ID = /^(?:batch|debounce)-[0-9a-f]{16}-[0-9a-f]{32}$/
 /** The first job of each event has the event's name in this tag. */

@@ -25,6 +25,7 @@ import { listAllJobs } from '../jobs/job-inspection.ts'
 import { type DebounceOrder, latestMoment, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
 import type { EventRetries } from './event-retries.ts'
+import { inFlow } from './flows.ts'
 import { stampTag } from './match-tags.ts'
 import {
   type EventMoment,
@@ -49,6 +50,8 @@ export interface CollectorParts {
   readonly runs: TriggeredRuns
   readonly order: DebounceOrder
   readonly retries: EventRetries
+  /** Whether the jobs that a delivery adds get flows. */
+  readonly usesFlows: boolean
 }
 
 const ROUNDING_SECONDS = 0.001
@@ -64,17 +67,19 @@ export class Collectors {
   readonly #runs: TriggeredRuns
   readonly #order: DebounceOrder
   readonly #retries: EventRetries
+  readonly #usesFlows: boolean
   readonly #claim: StepClaim
   /** When the delivery began, in Unix seconds. {@link ownPlaceFor} reads it. */
   #deliveredAt = 0
   /** No event in the lane's open debounces is later than this, apart from this delivery's own. */
   #latest: EventMoment | undefined
 
-  constructor({ order, queue, retries, runs }: CollectorParts, claim: StepClaim) {
+  constructor({ order, queue, retries, runs, usesFlows }: CollectorParts, claim: StepClaim) {
     this.#queue = queue
     this.#runs = runs
     this.#order = order
     this.#retries = retries
+    this.#usesFlows = usesFlows
     this.#claim = claim
   }
 
@@ -260,7 +265,8 @@ export class Collectors {
       withTagsHeader(this.#queue.name, { headers: event.headers, tags, order_key: lane }),
     )
     const payload: EventPayload = { delivery: { workflow: event.workflow, data: null } }
-    const sent = await this.#queue.enqueue({ id, topic: TOPICS.collector, payload, options })
+    const job = { id, topic: TOPICS.collector, payload, options, delivery: event }
+    const sent = await this.#queue.enqueue(this.#usesFlows ? inFlow(job, 'collector') : job)
     // An erased collector keeps nothing, and the other events of the lane must not wait for it.
     if (sent.error_message !== null && sent.error_code !== 'id_taken')
       throw new Error(sent.error_message)

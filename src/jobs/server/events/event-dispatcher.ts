@@ -209,10 +209,18 @@ export class EventDispatcher {
     if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
     const complete = (outcome: EventOutcome) =>
       queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
-    const shared = { queue, runs, order: this.#order, retries: this.#retries, watch: this.watch }
+    const usesFlows = this.#deps.access.flags.defersBulkEvents
+    const shared = {
+      queue,
+      runs,
+      usesFlows,
+      order: this.#order,
+      retries: this.#retries,
+      watch: this.watch,
+    }
     const { env } = this.#deps
     const collectors = new Collectors(shared, claim)
-    const matches = new Matches({ env, queue, runs, collectors })
+    const matches = new Matches({ env, queue, runs, usesFlows, collectors })
     const parts = { ...shared, collectors, matches }
     const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {

@@ -1,24 +1,18 @@
 /**
- * Keeps a flood of events from delaying or locking out the others. Like a traffic policer, it gives
- * each workflow a small allowance. While the queue has a backlog, events within it go first, and
- * only they may use the last of the room.
+ * Keeps a flood of events from delaying or locking out the others. Each job gets a flow, and the
+ * queue shares its deliveries among the flows. The option `fair_share` cannot do this job: on SQLite
+ * it loads the whole backlog into memory, and it would let the jobs of release 0.7.0, which have no
+ * fair key, overtake those of their order key.
  *
- * Priorities also apply within an order key. So a job with a key is never moved back, and it is
- * moved ahead only if no other job of its key waits. The option `fair_share` cannot do this job: on
- * SQLite it loads the whole backlog into memory, and it would let the jobs of release 0.7.0, which
- * have no fair key, overtake those of their order key.
+ * Like a traffic policer, it also has small allowances. Events beyond that of their tenant get
+ * separate flows. Only events within that of their workflow may use the last of the room.
  */
 import { type Clock, KeyedRateLimiter } from '../../../core/base/index.ts'
 import { queueRefusal } from '../../../core/wire/index.ts'
 import type { Queue } from '../front/queue.ts'
-import { ENDED_STATES, LATEST, STORED_STATES } from '../jobs/job-inspection.ts'
 import type { EventJob } from './event-jobs.ts'
+import { inFlow, tenantOf } from './flows.ts'
 import { EventRefusedError, type PlannedEvent } from './store-events.ts'
-
-export interface FloodOptions {
-  /** Set if earlier jobs may be out of sight, as they are in a transaction or during a merge. */
-  readonly hasHiddenJobs: boolean
-}
 
 const ALLOWANCE = { burst: 50, ratePerSecond: 10, keysMax: 1_000 }
 const BACKLOG_MIN = 200
@@ -26,22 +20,31 @@ const BACKLOG_MIN = 200
 const BULK_EVENTS_MIN = 100
 const RESERVE_SHARE = 0.1
 const PRIORITIES = { ahead: 1, behind: -1 }
-/** A key with a longer history is assumed to be busy. */
-const SCANNED_MAX = 200
 
 export class FloodControl {
   readonly #allowances: KeyedRateLimiter
+  readonly #tenantAllowances: KeyedRateLimiter
 
   constructor(clock: Clock) {
     this.#allowances = new KeyedRateLimiter(clock, ALLOWANCE)
+    this.#tenantAllowances = new KeyedRateLimiter(clock, ALLOWANCE)
   }
 
-  /** Sets the priorities of a call's jobs. Rejects with `EventRefusedError` or `StorageError`. */
-  async admit(
-    queue: Queue,
-    events: readonly PlannedEvent[],
-    options: FloodOptions,
-  ): Promise<readonly PlannedEvent[]> {
+  /**
+   * Sets the flows and priorities of a call's jobs.
+   * @throws {EventRefusedError} If they would need the reserve.
+   */
+  admit(queue: Queue, events: readonly PlannedEvent[]): readonly PlannedEvent[] {
+    const withFlow = (job: EventJob): EventJob => {
+      const tenant = tenantOf(job)
+      const isBulk = events.length > ALLOWANCE.burst || !this.#tenantAllowances.tryTake(tenant)
+      return inFlow(job, isBulk ? 'bulk' : 'event', tenant)
+    }
+    return this.#ranked(queue, events).map((one) => ({ ...one, jobs: one.jobs.map(withFlow) }))
+  }
+
+  /** Priorities also apply within an order key, so only the jobs without one get a priority. */
+  #ranked(queue: Queue, events: readonly PlannedEvent[]): readonly PlannedEvent[] {
     const waiting = queue.statistics().current_queue_size
     const hasBacklog = waiting >= BACKLOG_MIN
     if (!hasBacklog && events.length < BULK_EVENTS_MIN) return events
@@ -49,10 +52,8 @@ export class FloodControl {
     const allowed = new Set(hasBacklog ? this.#withinAllowance(jobs) : [])
     const needsReserve = waiting + jobs.length > (1 - RESERVE_SHARE) * queue.config.max_size
     if (needsReserve && allowed.size < jobs.length) throw floodRefusal()
-    const idle = await idleKeysOf(queue, options.hasHiddenJobs ? [] : [...allowed])
     function ranked(job: EventJob): EventJob {
-      const { order_key: key } = job.options
-      if (key && !idle.has(key)) return job
+      if (job.options.order_key) return job
       const priority = allowed.has(job) ? PRIORITIES.ahead : PRIORITIES.behind
       return { ...job, options: { ...job.options, priority } }
     }
@@ -65,24 +66,6 @@ export class FloodControl {
       ([workflow, own]) => (this.#allowances.tryTake(workflow, own.length) ? own : []),
     )
   }
-}
-
-/**
- * Returns those order keys of the jobs that have nothing left to deliver. It leaves out workflows
- * with `match`, which needs even concurrent sends to be delivered in the order of their storage.
- */
-async function idleKeysOf(queue: Queue, jobs: readonly EventJob[]): Promise<Set<string>> {
-  const keys = jobs.flatMap(
-    ({ delivery, options }) => (!delivery?.stamp && options.order_key) || [],
-  )
-  const scan = { states: STORED_STATES, sinceMs: 0, before: LATEST, max: SCANNED_MAX }
-  const idle = new Set<string>()
-  for (const key of new Set(keys)) {
-    const all = await queue.jobs.scan({ ...scan, key })
-    const isAtRest = all.every(({ state }) => state === 'suspended' || ENDED_STATES.includes(state))
-    if (isAtRest && all.length < SCANNED_MAX) idle.add(key)
-  }
-  return idle
 }
 
 function floodRefusal(): EventRefusedError {

@@ -44,12 +44,14 @@ import {
   shortDigest,
 } from './event-jobs.ts'
 import { classOf } from './event-retries.ts'
+import { inFlow } from './flows.ts'
 import { isMeantFor, MATCH_TAGS, valuesIn, valueTag } from './match-tags.ts'
 import { matchTargets } from './match-targets.ts'
 import { storeEvents } from './store-events.ts'
 import { type DeliveredEvent, UndeliverableEventError } from './triggered-runs.ts'
 
-export interface MatchesDeps extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs'> {
+export interface MatchesDeps
+  extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs' | 'usesFlows'> {
   readonly env: Env
 }
 
@@ -165,7 +167,10 @@ export class Matches {
       const copies = keys.slice(at, at + COPIES_AT_ONCE).map((key) => copyOf(event, key, order))
       await storeEvents(
         queue,
-        copies.map((job) => ({ jobs: [job], isUnique: false })),
+        copies.map((job) => ({
+          jobs: [this.#deps.usesFlows ? inFlow(job, 'copy') : job],
+          isUnique: false,
+        })),
       )
     }
     const effects = keys.length === 0 ? [noEffect(workflow, NO_MATCHING_RUN)] : []

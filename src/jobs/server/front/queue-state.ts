@@ -8,6 +8,7 @@ import { type QueueRefusal, queueRefusal, RawJson } from '../../../core/wire/ind
 import type { Keyring } from '../../encryption/index.ts'
 import {
   type ConcreteQueueOptions,
+  EVENT_FLOW_HEADER,
   EVENTS_QUEUE,
   type QueueConfig,
   type QueueMessage,
@@ -146,6 +147,11 @@ export class QueueState {
     // The queue of events has priorities whatever its type, which release 0.7.0 may have chosen.
     const hasPriorities = this.config.queue_type === 'priority' || this.name === EVENTS_QUEUE
     return hasPriorities ? options.priority : 0
+  }
+
+  /** Returns undefined unless the message is in the queue of events, and has a flow. */
+  flowOf({ options }: QueueMessage): string | undefined {
+    return this.name === EVENTS_QUEUE ? options.headers[EVENT_FLOW_HEADER] : undefined
   }
 
   /** Returns the number of deliveries after which a message becomes a dead letter. */

@@ -87,9 +87,7 @@ export function eventOperation(
       events.map((one, at) => ({ job_id: idOfEvent(one), is_new: areNew[at] ?? true }))
     try {
       checkRequiredEncryption(queue, triggers, events)
-      const planned = access.flags.defersBulkEvents
-        ? await floods.admit(queue, inOrder, { hasHiddenJobs: prepares || access.isMerging(queue) })
-        : inOrder
+      const planned = access.flags.defersBulkEvents ? floods.admit(queue, inOrder) : inOrder
       if (!prepares) return { events: answer(await storeEvents(queue, planned)) }
       const row = shared ? await prepareEvents(queue, shared, planned) : null
       return { events: answer([]), queue_id: shared?.id ?? null, row }

@@ -242,7 +242,10 @@ export class Enqueuer implements Intake {
     const { isClosed, jobs } = this.#state
     if (isClosed && added !== undefined) return
     const isAdmitted = how === 'resent' ? jobs.admitsStored(message) : jobs.admits(message)
-    if (!isAdmitted) return this.#unstore(added)
+    if (!isAdmitted) {
+      this.#forgetRank(message)
+      return this.#unstore(added)
+    }
     const mayBeKnown = isRedriven || (isJob(message) && jobs.blocked.has(message.message_id))
     jobs.entered(message, added?.id, job)
     if (jobs.slots?.hold(message, delaySeconds, mayBeKnown)) return this.#unstore(added)
@@ -254,6 +257,11 @@ export class Enqueuer implements Intake {
   #unstore(added: Added | undefined): void {
     if (added?.isKept === true) this.#state.journal?.record(['remove', added.id])
     else if (added !== undefined) this.#store?.backlog.remove(added.id)
+  }
+
+  #forgetRank({ message_id: id }: QueueMessage): void {
+    const { flows, jobs } = this.#state
+    if (!jobs.queued.has(id)) flows?.forget(id)
   }
 
   // --- storing ---
@@ -297,6 +305,7 @@ export class Enqueuer implements Intake {
   }
 
   #notStored({ message, noRoom }: Admitted, error: unknown): QueueSendResult {
+    this.#forgetRank(message)
     const refusal = isNothingToReplace(error) ? noRoom : undefined
     return this.#state.refused(
       message.message_id,

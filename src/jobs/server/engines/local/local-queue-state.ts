@@ -5,12 +5,13 @@
 
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
 import type { QueueProgress } from '../../../wire/index.ts'
-import { TOMBSTONE_PREFIX } from '../../../wire/index.ts'
+import { EVENTS_QUEUE, TOMBSTONE_PREFIX } from '../../../wire/index.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
+import { FlowRanks } from './flow-ranks.ts'
 import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'
 import { RoundScheduler } from './round-scheduler.ts'
@@ -32,6 +33,8 @@ export class LocalQueueState extends QueueState {
   readonly limits: DeliveryLimits
   readonly progress: ProgressNotes
   readonly jobs: JobRecords
+  /** Set only for the queue of events. */
+  readonly flows: FlowRanks | undefined
 
   /**
    * The messages that an operator is moving to another queue, by id. They return to this queue if
@@ -59,6 +62,8 @@ export class LocalQueueState extends QueueState {
       place,
       journal: this.journal,
     })
+    this.flows = name === EVENTS_QUEUE ? new FlowRanks(this, this.jobs.queued.values()) : undefined
+    this.jobs.flows = this.flows
   }
 
   addTombstone(id: string, forMs: number): void {

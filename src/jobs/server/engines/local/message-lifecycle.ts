@@ -91,7 +91,10 @@ export class MessageLifecycle {
    *   the store.
    */
   enqueue(message: QueueMessage, order: number, delaySeconds: number): void {
-    const stored = this.create(message, order, delaySeconds)
+    const { flows, journal } = this.#state
+    // A durable queue has chosen the rank before it stored the message.
+    const rank = journal ? flows?.assigned(message) : flows?.assign(message)
+    const stored = this.create(message, order, delaySeconds, 0, rank)
     this.#state.messages.set(message.message_id, stored)
     this.#pending.add(stored)
   }
@@ -112,6 +115,7 @@ export class MessageLifecycle {
     stored.isSuspect = isSuspect
     stored.isPinned = fetched.isPinned
     jobs.entered(unique, id)
+    this.#state.flows?.note(unique, rank)
     // The node may have ended between storing the message and holding its run.
     if (jobs.slots?.hold(unique, delaySeconds, true)) return journal?.record(['remove', id])
     const delivery = wasInFlight ? jobs.attempts.interrupted(stored) : undefined

@@ -5,12 +5,13 @@
 import type { Cancel } from '../../../../core/base/index.ts'
 import { logOncePer } from '../../../../core/telemetry/index.ts'
 import { errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
-import type { ReceivedQueueMessage } from '../../../wire/index.ts'
+import { EVENTS_QUEUE, type ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
+import { FlowTurns } from './flow-turns.ts'
 import { keyLimitsOf } from './postgres-fair-share.ts'
 import { type PostgresRows, retried } from './postgres-rows.ts'
 import type { PostgresSettlements } from './postgres-settlements.ts'
@@ -36,6 +37,8 @@ export class PostgresDeliveries {
   readonly #settlements: PostgresSettlements
   readonly #onDelivered: DeliveryListener
   readonly #warnings: ReturnType<typeof logOncePer>
+  /** Set only for the queue of events. */
+  readonly #flows: FlowTurns | undefined
   /** The number of messages requested by statements that are still running. */
   #asked = 0
   /** Resolves when the running fetch statements have finished. */
@@ -50,6 +53,7 @@ export class PostgresDeliveries {
     this.#rows = rows
     this.#settlements = settlements
     this.#onDelivered = onDelivered
+    this.#flows = rows.state.name === EVENTS_QUEUE ? new FlowTurns(rows.store) : undefined
     this.#warnings = logOncePer({ clock: rows.state.env.clock, intervalMs: LOG_INTERVAL_MS })
     rows.wakeUps.listen(() => this.#dispatch())
     settlements.onLeftFlight(() => this.leftFlight())
@@ -215,7 +219,7 @@ export class PostgresDeliveries {
     const wanted = Math.min(max, room)
     const askedMs = state.env.clock.monotonic()
     this.#asked += wanted
-    const answer = store
+    const answer = (this.#flows ?? store)
       .fetch(number, {
         max: wanted,
         consumer,

@@ -148,12 +148,13 @@ export class PostgresIntake implements Intake {
     if (isJob(message)) recentJobs.adding(id)
     this.#rows.slots.adding(message)
     const row = this.#rowOf(admitted)
+    const offer = this.#asOffer(row)
     // A repeat key other than the id belongs to a job that has been in the queue before.
     const isOffered =
       this.#deliveries.mayDeliverOnInsert &&
       (admitted.repeatKey ?? id) === id &&
-      store.mayOffer(number, row)
-    const adding = store.add(number, row, isOffered)
+      store.mayOffer(number, offer)
+    const adding = store.add(number, isOffered ? offer : row, isOffered)
     // A waiting consumer fetches now, and so takes the message along.
     if (isOffered) wakeUps.wakeThisNode('added')
     const added = await adding
@@ -178,6 +179,12 @@ export class PostgresIntake implements Intake {
     if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
     this.#repeats++
     return state.repeated(added.id)
+  }
+
+  /** An event needs no flow if it is delivered on insert. Behind a backlog, it has a priority. */
+  #asOffer(row: PostgresMessage): PostgresMessage {
+    const hasFlow = row.fairKey !== undefined && !isFair(this.#rows.state.config)
+    return hasFlow && row.rank === 0 ? { ...row, fairKey: undefined } : row
   }
 
   /** See {@link SharedView.waitingOfKey}. */
@@ -289,7 +296,7 @@ export class PostgresIntake implements Intake {
       topic,
       rank: state.rankOf(message),
       key: orderKeyIn(options) ?? null,
-      fairKey: isFair(state.config) ? fairKeyIn(options) : undefined,
+      fairKey: isFair(state.config) ? fairKeyIn(options) : state.flowOf(message),
       replaceKey: options.replace_key,
       mustReplace,
       tick,

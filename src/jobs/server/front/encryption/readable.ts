@@ -136,6 +136,7 @@ const READABLE_HEADERS: ReadonlySet<string> = new Set([
   'traceparent',
   'x-mpreg-ancestor-event',
   'x-mpreg-event',
+  'x-mpreg-event-flow',
   'x-mpreg-event-run',
   'x-mpreg-job-relay',
   'x-mpreg-job-retry',

@@ -53,6 +53,7 @@ import { type BlockedListener, isJob } from '../../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../../front/jobs/job-watchers.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { StoredMessage } from '../../../front/stored-message.ts'
+import type { FlowRanks } from '../flow-ranks.ts'
 import { JobArchive, type JobArchiveInit } from './job-archive.ts'
 import { type AttemptStart, RunningJobAttempts } from './running-attempts.ts'
 
@@ -147,6 +148,8 @@ export class JobRecords {
   deadlines: JobDeadlines | undefined
   slots: JobSlots | undefined
   messages: JobMessages | undefined
+  /** It is told when a job is no longer queued. */
+  flows: FlowRanks | undefined
   /** The open jobs by id, in the order in which they entered their state. */
   readonly blocked = new Map<string, JobRow>()
   readonly queued = new Map<string, JobRow>()
@@ -570,7 +573,7 @@ export class JobRecords {
     const { id } = job
     const wasBlocked = this.blocked.delete(id)
     const isBlocked = job.state === 'blocked'
-    this.queued.delete(id)
+    if (this.queued.delete(id) && job.state !== 'queued') this.flows?.forget(id)
     this.signalCounts.delete(id)
     this.#signalled.delete(id)
     this.#index(job)
@@ -581,7 +584,7 @@ export class JobRecords {
   }
 
   remove(id: string): void {
-    this.queued.delete(id)
+    if (this.queued.delete(id)) this.flows?.forget(id)
     this.signalCounts.delete(id)
     this.#signalled.delete(id)
     this.archive.write(['job', id, '', null])

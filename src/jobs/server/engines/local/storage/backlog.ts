@@ -44,6 +44,13 @@ export class Backlog implements Parking {
    * placeholder that sorts first.
    */
   #next: Taken['next']
+  /** The rank at which the latest full fetch has stopped. */
+  #stoppedRank = Number.POSITIVE_INFINITY
+  /**
+   * The number of events that have since been stored with a higher rank. They are fetched alone,
+   * or each would bring a further batch of the flood behind it into memory.
+   */
+  #ahead = 0
   /** When the first delayed message is due. */
   #dueMs: number | null = null
   /**
@@ -129,6 +136,7 @@ export class Backlog implements Parking {
     if (isKept) return
     this.#size++
     if (dueMs === null) {
+      if (this.#state.flows !== undefined && rank > this.#stoppedRank) this.#ahead++
       if (this.#next === null || rank > this.#next.rank) this.#next = { rank, id }
       this.#state.rounds.schedule()
     } else if (this.#dueMs === null || dueMs < this.#dueMs) {
@@ -278,7 +286,10 @@ export class Backlog implements Parking {
     if (this.#fetchesInterrupted) this.#load(await this.#store.takeInterrupted(name), false)
     this.#fetchesInterrupted = false
     const untilMs = this.#fetchesDelayed ? Number.MAX_SAFE_INTEGER : dueBeforeMs
-    const taken = await this.#store.take(name, FETCHED_AT_ONCE, untilMs)
+    const ahead = Math.min(this.#ahead, FETCHED_AT_ONCE)
+    this.#ahead -= ahead
+    const taken = await this.#store.take(name, ahead || FETCHED_AT_ONCE, untilMs)
+    if (ahead === 0) this.#stoppedRank = taken.next?.rank ?? Number.POSITIVE_INFINITY
     this.#fetchesDelayed &&= taken.dueMs !== null && (isFair(config) || name === EVENTS_QUEUE)
     this.#next = taken.next
     this.#dueMs = taken.dueMs
