@@ -185,6 +185,12 @@ export const DEFAULT_FLAGS = {
     on: 'Other workflows and tenants pass it, and the last tenth of `mpreg.events` is reserved for occasional events.',
     off: 'Later events wait behind it, and are refused if it fills `mpreg.events`.',
   },
+  awaitsWorkersOnce: {
+    since: '0.8',
+    subject: 'An [erasure](erasure.md) of many runs of a workflow that has no worker',
+    on: 'It waits for `cleanupMs` once.',
+    off: 'It waits for `cleanupMs` for each 1,000 runs.',
+  },
   shedsRefusedEvents: {
     since: '0.8',
     subject:

@@ -9,7 +9,7 @@ import {
   type Tags,
 } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
-import type { QueueLocation } from '../registry/queue-access.ts'
+import type { QueueAccess, QueueLocation } from '../registry/queue-access.ts'
 import { type ClusterQueues, NEEDS_NODE } from './cluster-queues.ts'
 import type { ErasureHost } from './erasure-host.ts'
 import type { ErasureOrder } from './erasure-order.ts'
@@ -24,6 +24,7 @@ const REWRITE_WAIT_MS = 10_000
 
 export interface AttemptDeps {
   readonly env: Env
+  readonly access: QueueAccess
   readonly host: ErasureHost
   readonly jobs: NodeJobs
   readonly queues: ClusterQueues
@@ -36,6 +37,8 @@ export class ErasureAttempt {
   readonly #order: ErasureOrder
   /** The jobs that a dry run has counted. A descendant may also be on a later page. */
   readonly #counted = new Set<string>()
+  /** The queues from which no worker has taken a cleanup during the whole of `cleanupMs`. */
+  readonly #unserved = new Set<string>()
 
   constructor(deps: AttemptDeps, order: ErasureOrder) {
     this.#deps = deps
@@ -213,17 +216,35 @@ export class ErasureAttempt {
     const { env, signal } = this.#deps
     const deadlineMs = env.clock.monotonic() + this.#order.request.cleanupMs
     const asked = new Map<string, number>()
+    const awaited = new Set<string>()
     for (let waitMs = POLL_MS.first; ; waitMs = Math.min(POLL_MS.last, 1.5 * waitMs)) {
       const busy = family.members.filter(({ stage }) => stage !== 'ended')
       const leftMs = deadlineMs - env.clock.monotonic()
-      if (busy.length === 0 || leftMs <= 0) return
+      if (busy.length === 0) return
+      if (leftMs <= 0)
+        return this.#noteUnserved(family.members.filter(({ key }) => awaited.has(key)))
+      for (const { key } of busy) awaited.add(key)
       const due = family.topmostOpen().filter(({ beganMs, key }) => asked.get(key) !== beganMs)
+      if (due.length === 0 && this.#isInVain(busy)) return
       for (const { beganMs, key } of due) asked.set(key, beganMs)
       for (const { instances, queue } of byQueue(due))
         await this.#queues.ask(queue, 'cancel', { instances, force: false })
       if (due.length === 0) await pause(env.timers, Math.min(waitMs, leftMs), signal)
       await family.explore(busy.map(({ candidate }) => candidate))
     }
+  }
+
+  #noteUnserved(awaited: readonly FamilyMember[]): void {
+    if (!this.#deps.access.flags.awaitsWorkersOnce) return
+    for (const [name, own] of Map.groupBy(awaited, ({ queue }) => queue.name))
+      if (own.every(({ isUntaken, stage }) => isUntaken && stage !== 'ended'))
+        this.#unserved.add(name)
+  }
+
+  /** A worker that has appeared meanwhile makes its queue worth waiting for again. */
+  #isInVain(busy: readonly FamilyMember[]): boolean {
+    for (const { isUntaken, queue } of busy) if (!isUntaken) this.#unserved.delete(queue.name)
+    return busy.every(({ queue }) => this.#unserved.has(queue.name))
   }
 
   /**

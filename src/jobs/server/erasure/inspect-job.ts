@@ -45,6 +45,8 @@ export interface InspectedJob {
   readonly beganMs: number
   /** `hook` means that the job has ended, and its `onCancelled` or `onFailed` has not. */
   readonly stage: 'open' | 'hook' | 'ended'
+  /** Whether the job or its hook waits for a worker. Nodes of release 0.7.0 do not say. */
+  readonly isUntaken?: boolean
   readonly descendants: readonly Candidate[]
   /** The places of its steps in the lines of limits. */
   readonly tickets: readonly { readonly name: string; readonly ticket: string }[]
@@ -100,6 +102,7 @@ async function inspectHolder(queue: Queue, candidate: Candidate): Promise<Inspec
   return {
     beganMs,
     stage: stageOf(queue, job),
+    isUntaken: job.state === 'waiting' || job.failure?.isLeased === false,
     descendants: distinct([...listed, ...relays, ...(isEvent ? [] : collectorOf(id))]),
     tickets: history.tickets,
     expected: isEvent ? expectedBy(job) : collectorOf(id),
