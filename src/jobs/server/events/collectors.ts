@@ -4,7 +4,7 @@
  *
  * Collectors and their events share an order key, so only one of them acts at a time.
  */
-import { encodeJson, errorLine, parseJson } from '../../../core/wire/index.ts'
+import { encodeJson, parseJson } from '../../../core/wire/index.ts'
 import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   EVENT_KEY_TAG,
@@ -12,6 +12,7 @@ import {
   isOpenJob,
   JOB_PLACE_MAX,
   JOB_STEPS_MAX,
+  type ReceivedQueueMessage,
   SCHEDULED_HEADER,
   type Tags,
 } from '../../wire/index.ts'
@@ -24,7 +25,7 @@ import { withTagsHeader } from '../front/tag-options.ts'
 import { listAllJobs } from '../jobs/job-inspection.ts'
 import { type DebounceOrder, latestMoment, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
-import type { EventRetries } from './event-retries.ts'
+import { type EventRetries, isLastRefusal } from './event-retries.ts'
 import { inFlow } from './flows.ts'
 import { stampTag } from './match-tags.ts'
 import {
@@ -55,8 +56,8 @@ export interface CollectorParts {
 }
 
 const ROUNDING_SECONDS = 0.001
-/** A collector that has to make room tries again for as long as an event is retried. */
-const POSTPONED_SECONDS = { min: 10, max: 86_400 }
+/** The pause of a collector whose workflow does not take its run. */
+const POSTPONED_SECONDS = { min: 10, max: 600 }
 /** The reasons with which a collector is cancelled if another job starts its run. */
 const FULL = 'it is full, and its run has started'
 const OVERTAKEN = 'a later debounce of its key was due, so its run has started'
@@ -153,7 +154,7 @@ export class Collectors {
   }
 
   /** Handles the delivery of a collector. Resolves with undefined if it goes on waiting. */
-  async handle(): Promise<EventEffect[] | undefined> {
+  async handle(message: ReceivedQueueMessage): Promise<EventEffect[] | undefined> {
     const [claim, { jobs }] = [this.#claim, this.#queue]
     const [tally, { is_held: isHeld, now }] = await Promise.all([
       readTally(jobs, claim.id),
@@ -167,12 +168,11 @@ export class Collectors {
       return await this.#startRun(claim.id)
     } catch (error) {
       const [event] = await this.#eventsOf(claim.id)
-      if (!event || !(await this.#retries.mustMakeRoom(this.#queue, event, error))) throw error
-      const late = now - dueAt
-      if (late > POSTPONED_SECONDS.max)
-        throw new UndeliverableEventError(errorLine(error), { cause: error })
-      // A dead letter would not have the events, so the collector makes room by being suspended.
-      return suspend(now + Math.max(POSTPONED_SECONDS.min, late / 2))
+      const isShed = event && (await this.#retries.mustMakeRoom(this.#queue, event, error))
+      if (!isShed && !isLastRefusal(this.#queue, message, error)) throw error
+      // A dead letter would not have the events, so the collector is suspended instead.
+      const { max, min } = POSTPONED_SECONDS
+      return suspend(now + Math.min(max, Math.max(min, (now - dueAt) / 2)))
     }
   }
 

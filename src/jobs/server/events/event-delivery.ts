@@ -17,6 +17,8 @@ export interface DeliveryAttempt {
   readonly claim: StepClaim
   /** Unix seconds. */
   readonly sentAt: number
+  /** Set if the events behind it may be out of order, so that no burst may collect them. */
+  readonly isAlone?: boolean
 }
 
 export interface DeliveryPlan {
@@ -105,13 +107,13 @@ async function collect(
 /** Collects the events that wait behind this one, and starts the run of a full collector. */
 async function fillAndStart(
   parts: DeliveryParts,
-  { claim, event }: DeliveryAttempt,
+  { claim, event, isAlone }: DeliveryAttempt,
   place: Tally,
 ): Promise<void> {
   const { collectors } = parts
   if (roomIn(place, event) <= 0) return collectors.finish(place.id)
   // The burst of an earlier attempt may have sealed a collector, which `open` finishes.
-  if (claim.attempt > 1) return void (await collectors.open(event))
+  if (claim.attempt > 1 || isAlone) return void (await collectors.open(event))
   const full = await new Burst(parts, claim).collect(event, place)
   if (full !== undefined) await collectors.finish(full)
 }

@@ -24,8 +24,9 @@ import { DebounceOrder } from './debounce-order.ts'
 import { deliverEvent } from './event-delivery.ts'
 import { type EventPayload, TOPICS } from './event-jobs.ts'
 import { contentOf, deliveredEvent, outcomeOf } from './event-messages.ts'
-import { classOf, EventRetries } from './event-retries.ts'
+import { classOf, EventRetries, isLastRefusal } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
+import { FailedLanes, type LaneHolder } from './failed-lanes.ts'
 import { FailedRuns } from './failed-runs.ts'
 import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
@@ -45,6 +46,8 @@ export interface EventDispatcherDeps {
 interface ReceivedJob {
   readonly queue: Queue
   readonly runs: TriggeredRuns
+  /** It is undefined if later events may pass a failed one. */
+  readonly lanes: FailedLanes | undefined
   readonly claim: StepClaim
   readonly message: ReceivedQueueMessage
   readonly content: EventPayload
@@ -131,10 +134,11 @@ export class EventDispatcher {
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const runs = new TriggeredRuns(env, service, failed)
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
+        const lanes = this.#failedLanesOf(queue)
         for (const message of messages) {
           const { attempt, message_id: id, token } = message
           const claim = { id, consumer: subscriberId, attempt, token }
-          this.#begin({ queue, runs, claim, message, content: contentOf(message) }, signal)
+          this.#begin({ queue, runs, lanes, claim, message, content: contentOf(message) }, signal)
         }
         failures = 0
         // In memory, no call waits for I/O, so the event loop needs a turn.
@@ -150,6 +154,11 @@ export class EventDispatcher {
         await backOff(env, ++failures, signal).catch(() => {})
       }
     }
+  }
+
+  #failedLanesOf(queue: Queue): FailedLanes | undefined {
+    const { access, env, keys } = this.#deps
+    return access.flags.shedsRefusedEvents ? new FailedLanes(env.clock, keys(), queue) : undefined
   }
 
   #begin(job: ReceivedJob, signal: AbortSignal): void {
@@ -173,20 +182,23 @@ export class EventDispatcher {
     const extend = async () =>
       signal.aborted ? stopExtending() : queue.extend(id, consumer, { attempt, token })
     const stopExtending = this.#deps.env.timers.every(everyMs, () => void extend().catch(() => {}))
-    const handling = this.#handle(job).then(
+    const handling = this.#handleInOrder(job).then(
       () => true,
       async (error: unknown) => reject(await this.#rejectionOf(job, error)),
     )
     this.#running.add(handling.catch(unsettled).finally(stopExtending), workflow)
   }
 
-  async #rejectionOf({ content, message, queue }: ReceivedJob, error: unknown): Promise<Rejection> {
+  async #rejectionOf(job: ReceivedJob, error: unknown): Promise<Rejection> {
+    const { content, lanes, message, queue } = job
     const [detail, { delivery }] = [errorLine(error), content]
     if (FINAL_ERRORS.includes(classOf(error))) return { detail, requeue: false }
     if (!delivery) return { detail }
     const [{ workflow }, { created_at: sentAt, topic }] = [delivery, message]
     const isShed =
       topic !== TOPICS.collector && (await this.#retries.mustMakeRoom(queue, delivery, error))
+    const holder = holderOf(job)
+    if (holder && (isShed || isLastRefusal(queue, message, error))) await lanes?.join(holder)
     if (isShed || (await this.#isLost(workflow, sentAt))) return { detail, requeue: false }
     const delaySeconds = this.#retries.plan(workflow, sentAt)
     return {
@@ -201,7 +213,23 @@ export class EventDispatcher {
     return access.isMissing(workflowQueue(workflow), APPEARING_MS)
   }
 
-  async #handle({ claim, content, message, queue, runs }: ReceivedJob): Promise<unknown> {
+  async #handleInOrder(job: ReceivedJob): Promise<void> {
+    const [{ lanes }, holder] = [job, holderOf(job)]
+    if (lanes === undefined || holder === undefined) return void (await this.#handle(job))
+    const admission = await lanes.admit(holder)
+    if (admission === 'free') await this.#handle(job)
+    if (admission !== 'first') return
+    try {
+      if (await this.#handle(job, { isAlone: true })) await lanes.leave(holder)
+    } catch (error) {
+      if (FINAL_ERRORS.includes(classOf(error))) await lanes.leave(holder)
+      throw error
+    }
+  }
+
+  /** Resolves with true if the job has completed. */
+  async #handle(job: ReceivedJob, { isAlone = false } = {}): Promise<unknown> {
+    const { claim, content, lanes, message, queue, runs } = job
     const { attempt, consumer, id, token } = claim
     const origin = eventOriginIn(message.options.headers)
     if (origin === undefined)
@@ -220,12 +248,12 @@ export class EventDispatcher {
     }
     const { env } = this.#deps
     const collectors = new Collectors(shared, claim)
-    const matches = new Matches({ env, queue, runs, usesFlows, collectors })
+    const matches = new Matches({ env, queue, runs, usesFlows, lanes, collectors })
     const parts = { ...shared, collectors, matches }
     const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {
       await matches.catchUpCollector(content, tagsIn(message.options.headers), turn)
-      const started = await collectors.handle()
+      const started = await collectors.handle(message)
       return started && complete({ event: origin, effects: started })
     }
     if (content.others !== undefined && attempt === 1)
@@ -234,7 +262,15 @@ export class EventDispatcher {
     if (event?.seeks)
       return complete(await matches.deliver({ event, ...turn }, tagsIn(message.options.headers)))
     if (event?.stamp) await matches.catchUp(event, turn)
-    const effects = event ? await deliverEvent(parts, { event, ...turn }) : []
+    const effects = event ? await deliverEvent(parts, { event, isAlone, ...turn }) : []
     return complete(outcomeOf(origin, content, effects))
   }
+}
+
+/** Returns undefined for a collector, an event without a lane, and a match that is no copy. */
+function holderOf({ claim, content, message }: ReceivedJob): LaneHolder | undefined {
+  const [lane, { delivery, match }] = [message.options.order_key, content]
+  if (!lane || message.topic !== TOPICS.event || (match && match.key === undefined))
+    return undefined
+  return { claim, lane, values: delivery?.values ?? [] }
 }

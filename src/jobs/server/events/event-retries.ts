@@ -5,8 +5,9 @@
 import type { Env } from '../../../core/base/index.ts'
 import { commands, logOncePer } from '../../../core/telemetry/index.ts'
 import { thrownClassOf, workflowQueue } from '../../../core/wire/index.ts'
-import { EVENTS_QUEUE } from '../../wire/index.ts'
+import { EVENTS_QUEUE, type ReceivedQueueMessage } from '../../wire/index.ts'
 import { retirementAdvice } from '../diagnosis/event-doctor.ts'
+import { deliveriesMax } from '../front/config.ts'
 import type { Queue } from '../front/queue.ts'
 import { BacklogSample } from './backlog-sample.ts'
 import type { Delivery } from './event-jobs.ts'
@@ -43,7 +44,7 @@ export class EventRetries {
     error: unknown,
   ): Promise<boolean> {
     const isFull = error instanceof WorkflowFullError
-    if (!isFull && classOf(error) !== 'QueueUnreachableError') return false
+    if (!isRefusal(error)) return false
     const fairKey = isFull && error.code === 'key_full' ? starts?.fairKey : undefined
     const isFilling =
       2 * queue.statistics().current_queue_size >= queue.config.max_size &&
@@ -81,6 +82,15 @@ export class EventRetries {
       : ". Without defaults: '0.8', its events can fill that queue, which then refuses those of all workflows"
     return `and ${EVENTS_QUEUE} is half full${consequence}`
   }
+}
+
+/** Returns whether the workflow has refused a job that has no retry left. */
+export function isLastRefusal(queue: Queue, job: ReceivedQueueMessage, error: unknown): boolean {
+  return isRefusal(error) && job.attempt >= deliveriesMax(queue.config, job.options)
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof WorkflowFullError || classOf(error) === 'QueueUnreachableError'
 }
 
 /** Returns the name of an error's class, also if another node has thrown it. */

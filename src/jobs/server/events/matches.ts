@@ -44,6 +44,7 @@ import {
   shortDigest,
 } from './event-jobs.ts'
 import { classOf } from './event-retries.ts'
+import type { FailedLanes } from './failed-lanes.ts'
 import { inFlow } from './flows.ts'
 import { isMeantFor, MATCH_TAGS, valuesIn, valueTag } from './match-tags.ts'
 import { matchTargets } from './match-targets.ts'
@@ -53,6 +54,7 @@ import { type DeliveredEvent, UndeliverableEventError } from './triggered-runs.t
 export interface MatchesDeps
   extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs' | 'usesFlows'> {
   readonly env: Env
+  readonly lanes: FailedLanes | undefined
 }
 
 /** Says when an event was stored. The stamp decides between events of the same instant. */
@@ -152,11 +154,18 @@ export class Matches {
       : (await this.#positionOf(claim.id, sentAt, stamp)).order
     // An event becomes a collector or a run before it is settled, so one of the lists has it.
     const waiting = await queue.operations.unsettled(valueTag('event', seeks))
+    const failed = (await this.#deps.lanes?.keysWith(seeks)) ?? new Set<string>()
     const targets = await matchTargets(this.#deps, workflow, valueTag('run', seeks))
     const found = new Set([
       ...waiting.flatMap((one) => (one.order <= order && one.tags[MATCH_TAGS.key]) || []),
+      ...failed,
       ...targets.map(({ key }) => key),
     ])
+    // A failed start has lost its place in the queue, so only the stamps say which came first.
+    const copyFor = (key: string): EventJob =>
+      failed.has(key)
+        ? copyOf({ ...event, isLate: true }, key, Number.POSITIVE_INFINITY)
+        : copyOf(event, key, order)
     // The copies of an earlier attempt may have ended their runs already.
     const reported = await this.#once(claim.id, PARTS.keys, async () =>
       [...found].slice(0, REPORTED_KEYS_MAX),
@@ -164,7 +173,7 @@ export class Matches {
     const keys = [...new Set([...reported, ...found])]
     for (let at = 0; at < keys.length; at += COPIES_AT_ONCE) {
       await this.#demand(claim)
-      const copies = keys.slice(at, at + COPIES_AT_ONCE).map((key) => copyOf(event, key, order))
+      const copies = keys.slice(at, at + COPIES_AT_ONCE).map(copyFor)
       await storeEvents(
         queue,
         copies.map((job) => ({
