@@ -1,6 +1,6 @@
 /** Floods with real storages. */
 import { setTimeout } from 'node:timers/promises'
-import { describe, it, onTestFinished, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
 import { PostgresQueueTables } from '../../../src/jobs/storage/postgres/queues.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
@@ -32,6 +32,32 @@ describe.runIf(isPostgresNeeded)('a flood in PostgreSQL', () => {
     })
   })
 
+  it('keeps the events of a key behind a start that has failed', async () => {
+    const node = await start()
+    const triggers = {
+      on: { event: 'placed', key: 'key' },
+      receives: ['paid', { event: 'moved', match: 'user' }],
+    }
+    const work = async (run: mpreg.EventRunContext) => [
+      await run.waitFor('paid'),
+      await run.waitFor('moved'),
+    ]
+    const worker = node.workflow('w', work, { ...triggers, queue: { maxSize: 1 } })
+    await worker.ready.then(() => worker.stop())
+    await node.workflows.start('w', null)
+    await node.call('queue_update', 'mpreg.events', { max_retries: 0 })
+    const data = { key: 1, user: 7 }
+    const send = (name: string) => node.events.send(name, data, { id: '1' })
+    await expect((await send('placed')).effects()).rejects.toThrow('has refused the run')
+    await node.workflow('w', work, { ...triggers, queue: { maxSize: 9 } }).ready
+    await expect((await send('moved')).effects()).rejects.toThrow('must follow job placed~1')
+    await node.call('queue_pause', 'mpreg.events')
+    const paid = await send('paid')
+    for (const name of ['queue_redrive', 'queue_resume']) await node.call(name, 'mpreg.events')
+    await paid.effects()
+    expect(await node.workflows.get('w', 'placed~1').result()).toEqual([data, data])
+  })
+
   it('ends the delay of a job while the backlog is being counted', async () => {
     const node = await start()
     await node.declareQueue('mails')
@@ -47,6 +73,7 @@ describe.runIf(isPostgresNeeded)('a flood in PostgreSQL', () => {
       return list.call(this, queue)
     })
     await begun.promise
-    await (await node.submit('mails', 2, { delaySeconds: 0.1 })).result()
+    // One more poll may come before the polls wait for that count.
+    for (const n of [2, 3]) await (await node.submit('mails', n, { delaySeconds: 0.1 })).result()
   })
 })

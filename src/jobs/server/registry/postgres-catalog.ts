@@ -81,6 +81,7 @@ export class PostgresCatalog implements QueueCatalog {
   readonly #lookups = new PendingQueueLookups((name) => this.#queues.has(name))
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
+  #isCounting = false
   readonly #jobCounts: DutyCycle
   readonly #surveys: DutyCycle
 
@@ -253,18 +254,29 @@ export class PostgresCatalog implements QueueCatalog {
         this.#withNewBlocked.delete(number)
         await this.#numbered(number)?.jobs.findBlocked()
       }
-      if (this.#messageCounts.isDue) await this.#messageCounts.run(() => this.reload())
+      if (this.#messageCounts.isDue && !this.#isCounting) void this.#count()
     } catch (error) {
-      if (this.open.isClosed) return
-      this.#store.cursors.forget()
-      for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
-      this.#warnings.log('', (more) =>
-        this.#log.warn(
-          `polling the database for queues failed, and will be retried: ${errorLine(error)}${more}`,
-        ),
-      )
+      this.#pollFailed(error)
     }
     this.#afterPause(() => this.#poll())
+  }
+
+  /** No poll waits for this, or one long backlog would delay the due work of all queues. */
+  async #count(): Promise<void> {
+    this.#isCounting = true
+    await this.#messageCounts.run(() => this.reload()).catch((error) => this.#pollFailed(error))
+    this.#isCounting = false
+  }
+
+  #pollFailed(error: unknown): void {
+    if (this.open.isClosed) return
+    this.#store.cursors.forget()
+    for (const queue of this.#queues.values()) queue.engine.pollFailed(errorLine(error))
+    this.#warnings.log('', (more) =>
+      this.#log.warn(
+        `polling the database for queues failed, and will be retried: ${errorLine(error)}${more}`,
+      ),
+    )
   }
 
   /**
