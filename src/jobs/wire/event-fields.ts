@@ -16,7 +16,9 @@ export function keyFieldOf(event: EventContent, field: string | undefined): stri
   return isKey ? String(value) : undefined
 }
 
-/** Returns a sentence to append if a field is missing only because its path names the whole event. */
+/**
+ * Returns a sentence to append if a field is missing only because its path names the whole event.
+ */
 export function pathAdvice(event: EventContent, field: string): string {
   const inner = field.replace(/^(?:event\.)?data\./, '')
   return keyFieldOf(event, inner) === undefined

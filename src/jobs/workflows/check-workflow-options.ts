@@ -133,7 +133,9 @@ export function checkStepOptions(given: StepOptions<StepLimits>): void {
     for (const one of [given.limit].flat()) checkWorkflowOptions('limit', one)
 }
 
-/** @throws {InvalidOptionError} If an option of `workflow` belongs inside another of its options. */
+/**
+ * @throws {InvalidOptionError} If an option of `workflow` belongs inside another of its options.
+ */
 function refuseMisplaced(options: object): void {
   const inner = {
     on: ['event', 'key', ...Object.keys(START_RULES)],

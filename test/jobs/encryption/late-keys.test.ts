@@ -90,7 +90,9 @@ it.each([
 
 it('a result does not wait for the details of an error that has no secret text', async () => {
   const { fabric, node, slowDown } = await setUp()
-  node.consume('work', ({ payload }) => (payload === 'Ada of slow' ? Promise.reject(Error()) : 1))
+  node.consume('work', ({ payload }) =>
+    payload === 'Ada of slow' ? Promise.reject(new Error('failed')) : 1,
+  )
   await slowDown(3_000)
   const slow = node.job('work', 'slow').result().catch(String)
   expect(await fabric.settle(node.job('work', 'quick').result(), SOON_MS)).toBe(1)

@@ -90,7 +90,7 @@ export const MEANT_RUNS: Readonly<Record<string, Scenario>> = {
     const users = [87, 98].map((length) => 'u'.repeat(length))
     for (const count of [2, 4]) {
       for (const user of users)
-        await workflows.startOrSignal(o.name, null, { id: 'c', user, signal: 'go' })
+        await workflows.startOrSignal(o.name, null, { id: 'c', user, signal: 'go', value: null })
       await o.untilIn('failed', count)
     }
     o.isDown = false

@@ -177,7 +177,12 @@ it('takes no key from a field that the schema has cleared', async () => {
   })
   const workflows = { byUser: { input: visit }, byCart: { input: visit } }
   const contract = defineContract({ events: { visit }, workflows })
-  using fabric = await createTestFabric({ nodes: 1, contract, settings: { defaults: '0.8' } })
+  using fabric = await createTestFabric({
+    nodes: 1,
+    seed: 1,
+    contract,
+    settings: { defaults: '0.8' },
+  })
   const node = fabric.node(0)
   node.workflow('byUser', () => {}, { on: { event: 'visit', key: 'user' } })
   node.workflow('byCart', () => {}, { on: { event: 'visit', key: 'cart.id' } })

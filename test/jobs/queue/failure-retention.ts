@@ -21,7 +21,7 @@ export interface Retention {
 
 export async function end({ pass, queue }: Retention, state: string, ...ids: string[]) {
   for (const id of ids) {
-    await queue.durably.send('q', new RawJson('1'), 'at_least_once', jobOptions({}), id)
+    await queue.enqueue({ id, topic: 'q', payload: new RawJson('1'), options: jobOptions({}) })
     expect(await queue.receive({ subscriberId: 'c' })).toHaveLength(1)
     await queue.jobs.addParts([{ id, ...STEP }])
     if (state === 'completed') await queue.jobs.complete(id, 'c', undefined, '1')

@@ -94,7 +94,7 @@ async function reportsOf(
   const others = ids.filter((_, at) => !areLate[at])
   if (others.length === 0) return late
   // A call about a single job would reject if the key of its result is missing.
-  const kwargs = { queue_name: EVENTS_QUEUE, job_ids: [...others, others[0]] }
+  const kwargs = { queue_name: EVENTS_QUEUE, job_ids: [...others, ...others.slice(0, 1)] }
   const reports = (await service.call('queue_job_status', kwargs, CALL)) as JobReport[]
   return [...reports.slice(0, others.length), ...late]
 }

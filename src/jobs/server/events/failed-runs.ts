@@ -2,9 +2,9 @@
 import type { Env } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
+import { isFailure } from '../../storage/index.ts'
 import { type EventOrigin, isOpenJob, type ListedJob } from '../../wire/index.ts'
 import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
-import { isFailure } from '../front/jobs/kept-runs.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
 import type { Delivery } from './event-jobs.ts'
 

@@ -5,6 +5,7 @@
 
 import { backoffMs, type Env, pause } from '../../../core/base/index.ts'
 import { MpregError, type QueueRefusalCode, workflowQueue } from '../../../core/wire/index.ts'
+import { isFailure } from '../../storage/index.ts'
 import {
   ERASED_REFUSAL,
   EVENT_KEY_TAG,
@@ -22,7 +23,6 @@ import {
   type Tags,
 } from '../../wire/index.ts'
 import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
-import { isFailure } from '../front/jobs/kept-runs.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
 import { isUnfinished, jobsOfPages, type ListQuery } from '../jobs/job-inspection.ts'

@@ -3,7 +3,13 @@
 import type { ErrorForms } from '../../../core/base/index.ts'
 import { hasErrorPattern, hasErrorText } from '../../../core/telemetry/index.ts'
 import { ownerOfJob, RawJson, userJobPrefix } from '../../../core/wire/index.ts'
-import { hasEnded, JOB_PARTS, type JobScan, type ScannedJob } from '../../storage/index.ts'
+import {
+  hasEnded,
+  isFailure,
+  JOB_PARTS,
+  type JobScan,
+  type ScannedJob,
+} from '../../storage/index.ts'
 import {
   type DependencyOutcome,
   hasTags,
@@ -26,7 +32,6 @@ import {
 } from '../front/jobs/job-parts.ts'
 import { errorOfJob, type JobStore, type StoredJob } from '../front/jobs/job-store.ts'
 import { keptIdPrefix } from '../front/jobs/kept-ids.ts'
-import { isFailure } from '../front/jobs/kept-runs.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 import { RunOrigin } from './run-origin.ts'
 import { type DescribeOptions, describeSteps, retryRefusalOf } from './step-history.ts'

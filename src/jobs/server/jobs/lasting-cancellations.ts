@@ -2,7 +2,13 @@
  * An ordinary cancellation misses a failed run, and a retry forgets it. In a queue with
  * `keep_failed_runs`, that of an event applies to every later retry of its run.
  */
-import { CANCELLATION_NOTE, JOB_PARTS, type JobPart, numberedPart } from '../../storage/index.ts'
+import {
+  CANCELLATION_NOTE,
+  isFailure,
+  JOB_PARTS,
+  type JobPart,
+  numberedPart,
+} from '../../storage/index.ts'
 import {
   CANCEL_SIGNAL,
   type CancelRequest,
@@ -18,7 +24,6 @@ import { isEncrypted } from '../front/encryption/encrypted-content.ts'
 import type { JobInstance } from '../front/erasure-store.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import type { CancellingStore, JobStore } from '../front/jobs/job-store.ts'
-import { isFailure } from '../front/jobs/kept-runs.ts'
 import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'

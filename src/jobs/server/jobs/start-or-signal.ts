@@ -7,7 +7,7 @@ import {
   type RawJson,
   withoutMatchTags,
 } from '../../../core/wire/index.ts'
-import { JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
+import { isFailure, JOB_PARTS, type NewJobSignal } from '../../storage/index.ts'
 import {
   ERASED_REFUSAL,
   hasTags,
@@ -27,7 +27,6 @@ import { JobArgumentError } from '../front/jobs/job-errors.ts'
 import { numberedParts } from '../front/jobs/job-parts.ts'
 import { type JobStore, jobOptions, type StoredJob } from '../front/jobs/job-store.ts'
 import { keptIdOf } from '../front/jobs/kept-ids.ts'
-import { isFailure } from '../front/jobs/kept-runs.ts'
 import { isAccepted, type Predecessor } from '../front/jobs/signal-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'

@@ -142,7 +142,7 @@ export class PostgresIntake implements Intake {
     admitted: Admitted,
     firstId = admitted.message.message_id,
   ): Promise<QueueSendResult> {
-    const { counts, number, recentJobs, state, store, wakeUps } = this.#rows
+    const { number, recentJobs, state, store, wakeUps } = this.#rows
     const { message, noRoom } = admitted
     const { message_id: id } = message
     if (isJob(message)) recentJobs.adding(id)
@@ -168,17 +168,23 @@ export class PostgresIntake implements Intake {
       )
     state.arrivals.end(admitted)
     if (added.isTaken === true && noRoom !== undefined) return state.refused(firstId, noRoom)
-    if (added.isNew) {
-      counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
-      const result = state.accepted(message)
-      const { delay_seconds: delay, replace_key: replaceKey } = message.options
-      if (delay === 0 && added.isDelivered !== true)
-        wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
-      return result
-    }
+    if (added.isNew) return this.#accept(admitted, added)
     if (added.isRepeated !== true) return state.refused(id, queueRefusal('duplicate_message'))
     this.#repeats++
     return state.repeated(added.id)
+  }
+
+  #accept(
+    { message }: Admitted,
+    added: { readonly isDelivered?: boolean | undefined },
+  ): QueueSendResult {
+    const { counts, state, wakeUps } = this.#rows
+    counts.add(slotNeedOf(state.config, message.options) === 'held' ? 'held' : 'waiting', 1)
+    const result = state.accepted(message)
+    const { delay_seconds: delay, replace_key: replaceKey } = message.options
+    if (delay === 0 && added.isDelivered !== true)
+      wakeUps.wakeAllNodes(replaceKey === undefined ? 'added' : 'any')
+    return result
   }
 
   /** An event needs no flow if it is delivered on insert. Behind a backlog, it has a priority. */

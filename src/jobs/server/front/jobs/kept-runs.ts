@@ -9,8 +9,6 @@ import { Rebinding } from '../encryption/rebinding.ts'
 import type { Keeping } from './signal-store.ts'
 import type { StoredJobMessage } from './stored-job.ts'
 
-export { isFailure } from '../../../storage/index.ts'
-
 /** These parts belong to the id, or to a stay in the queue. The engines store the message. */
 const LEFT_BEHIND = [
   JOB_PARTS.answer,

@@ -1,8 +1,8 @@
 /**
  * Finds out whether this node runs on a stale clone of another node's disk.
  *
- * Two nodes are *twins* if one has a queue whose claim the other has too, or has dropped. A twin may
- * be only an earlier address of this node, so nothing is decided until it has answered with its
+ * Two nodes are *twins* if one has a queue whose claim the other has too, or has dropped. A twin
+ * may be only an earlier address of this node, so nothing is decided until it has answered with its
  * history. Both nodes then reach the same verdict, and the clone sets its queues aside.
  */
 import type { FabricHost } from '../../../../cluster/contract/index.ts'

@@ -6,12 +6,18 @@
  * from the claim of its queue, so a piece that is sent again finds the same place. If a merge is
  * abandoned and repeated, the run may arrive again with further signals, and gets the next id.
  */
-import { hasEnded, JOB_PARTS, type JobPart, type JobRow } from '../../../../storage/index.ts'
+import {
+  hasEnded,
+  isFailure,
+  JOB_PARTS,
+  type JobPart,
+  type JobRow,
+} from '../../../../storage/index.ts'
 import { EncryptionError, JOB_RELAY_PREFIX, type QueueMessage } from '../../../../wire/index.ts'
 import { ARRIVING } from '../../../front/jobs/job-copies.ts'
 import { JobMovingError } from '../../../front/jobs/job-errors.ts'
 import { keptIdOf } from '../../../front/jobs/kept-ids.ts'
-import { isFailure, KeptRun } from '../../../front/jobs/kept-runs.ts'
+import { KeptRun } from '../../../front/jobs/kept-runs.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 import { type KeptCopy, keptParts, keptRow, storeKept } from './local-kept-runs.ts'

@@ -47,7 +47,9 @@ export class JobArchive {
   readonly table: JobTable | Promised<JobTable>
   /** The number of ended jobs within the limits. It is exact after each round of pruning. */
   kept = 0
-  /** The number of ended jobs that remain only for a hold or a failure. It is exact after `tidy`. */
+  /**
+   * The number of ended jobs that remain only for a hold or a failure. It is exact after `tidy`.
+   */
   #setAside = 0
   /** The number of jobs that were pruned before their time, to make room. */
   dropped = 0

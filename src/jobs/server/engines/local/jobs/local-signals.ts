@@ -72,7 +72,7 @@ export class LocalSignals implements SignalStore {
       const job = await turns.row(id)
       if (turns.isMoving(job)) throw new JobMovingError(name, id)
       const stage = records.stageOf(job)
-      const state: JobState = stage === 'running' || stage === 'closed' ? 'waiting' : stage
+      const state = reportedState(stage)
       if (repeated !== undefined) return { outcome: 'repeated', state }
       if (isLate) return { outcome: 'refused', state: 'removed', nowMs: records.nowMs() }
       const outcome = SIGNAL_OUTCOMES[stage][origin]
@@ -233,4 +233,8 @@ function changesTags(before: Tags | undefined, { options }: BlockedJob): boolean
 /** The space keeps one key from being the prefix of another. */
 export function keyPart({ key }: NewJobSignal): string {
   return `${JOB_PARTS.signalKey}${key} `
+}
+
+function reportedState(stage: keyof typeof SIGNAL_OUTCOMES): JobState {
+  return stage === 'running' || stage === 'closed' ? 'waiting' : stage
 }
