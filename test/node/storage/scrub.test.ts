@@ -15,6 +15,7 @@ import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { pragma, withDatabase } from '../../../src/core/storage/sqlite/database.ts'
 import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
 import { LockedPages } from '../../../src/core/storage/sqlite/scrub/locked-pages.ts'
+import { TemporaryLog } from '../../../src/core/storage/sqlite/scrub/temporary-log.ts'
 import {
   checkScrub,
   ErasedDatabase,
@@ -189,4 +190,19 @@ it('zeroes the same bytes if it finds the pages from their roots, as in a huge f
   for (let number = 1; number <= size.pages; number++) pages.scrub(number)
   finish(erased)
   expect(readFileSync(`${path}.copy`).equals(readFileSync(path))).toBe(true)
+})
+
+it('reports why a pass has failed, even if its log cannot be removed either', () => {
+  const erased = open(WITHOUT_LOG)
+  expect(erased.scrubber.step(0)).toBe('more')
+  using closing = vi.spyOn(TemporaryLog.prototype, 'close')
+  closing.mockImplementationOnce(() => {
+    throw new Error('disk I/O error')
+  })
+  using scrubbing = vi.spyOn(LockedPages.prototype, 'scrub')
+  scrubbing.mockImplementationOnce(() => {
+    throw new RangeError('a cell is outside its page')
+  })
+  expect(() => erased.scrubber.step()).toThrow('is damaged')
+  finish(erased)
 })

@@ -49,7 +49,11 @@ export class Scrubber {
       if (progress === 'done') this.#endPass()
       return progress
     } catch (error) {
-      this.#endPass()
+      try {
+        this.#endPass()
+      } catch {
+        // The first error is the cause. The next pass or start removes a log that is left.
+      }
       throw error instanceof RangeError ? damaged(this.#path, error) : error
     }
   }
@@ -79,8 +83,9 @@ export class Scrubber {
   }
 
   #endPass(): void {
-    this.#pass?.close()
+    const pass = this.#pass
     this.#pass = undefined
+    pass?.close()
     this.#log?.close()
   }
 
