@@ -31,6 +31,12 @@ describe.runIf(isPostgresNeeded)('a replica without keys whose options are out o
         await expect.soft(call(), `${call}`).rejects.toThrow('requires encryption')
         await other
       }
+      // These calls share a statement, and only the offending ones fail.
+      const queues = ['open', name, 'open', name, 'open']
+      const sent = await Promise.allSettled(queues.map((queue) => node.send(queue, 1)))
+      expect(sent.map(({ status }) => status === 'fulfilled')).toEqual(
+        queues.map((queue) => queue === 'open'),
+      )
     }
   })
 })
