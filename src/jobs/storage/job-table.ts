@@ -175,12 +175,16 @@ export interface FailureLimits {
   readonly seconds: number
   /** It counts only the runs that have no dead letter. */
   readonly countMax: number
+  /** The limit on the total text of those runs. Only a queue without storage has one. */
+  readonly charactersMax?: number
   /** Whether `seconds` also applies to a run with a dead letter, which is then deleted too. */
   readonly expiresLetters: boolean
 }
 
 export interface ListedFailure extends Pick<ScannedJob, 'id' | 'sinceMs'> {
   readonly hasHold: boolean
+  /** The size of its text. Only the table in memory reports it. */
+  readonly characters?: number
 }
 
 export interface PrunedJobs {

@@ -40,6 +40,18 @@ function open(more: Partial<QueueConfig>, storage?: LocalQueueStorage, startDay 
 
 describe('a failed run in memory', () => {
   it.each(CASES)('%s', (_, config, check) => check(open(config)))
+
+  it('is subject to the limit on characters once it has no dead letter', async () => {
+    const r = open({ dead_letters_max: 1 })
+    const value = 'x'.repeat(20_000_000)
+    for (const id of ['a', 'b', 'c']) {
+      await end(r, 'failed', id)
+      await r.queue.jobs.addParts([{ id, name: 'step/00000001', value }])
+    }
+    await r.pass(2)
+    expect(await left(r, 'a', 'b', 'c')).toEqual(['b', 'c'])
+    expect(r.logged()).toMatch(/such as a\).*32000000 characters/)
+  })
 })
 
 describe('a failed run in SQLite', () => {

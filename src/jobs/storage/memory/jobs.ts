@@ -208,7 +208,12 @@ export class MemoryJobs implements JobTable {
     const { ended, failed, held, released } = this.#of(queue)
     return [...failed, ...held, ...released, ...ended]
       .filter(({ row }) => isFailure(row.state))
-      .map((entry) => ({ id: entry.row.id, sinceMs: entry.row.sinceMs, hasHold: hasHold(entry) }))
+      .map((entry) => ({
+        id: entry.row.id,
+        sinceMs: entry.row.sinceMs,
+        hasHold: hasHold(entry),
+        characters: charactersOf(entry),
+      }))
       .sort((a, b) => b.sinceMs - a.sinceMs)
   }
 
@@ -253,8 +258,7 @@ export class MemoryJobs implements JobTable {
     jobs.all.set(id, entry)
     if (!hasEnded(row)) return
     if (needsNoInput(row)) dropInput(entry)
-    const texts = [row.error ?? '', row.result ?? '', ...row.progress, ...entry.parts.values()]
-    entry.characters = texts.reduce((sum, text) => sum + text.length, 0)
+    entry.characters = charactersOf(entry)
     jobs.endedCharacters += entry.characters
     if (!jobs.released.has(entry)) jobs.ended.add(entry)
   }
@@ -309,6 +313,11 @@ function placeAside(jobs: QueueJobs, entry: Entry, limits: PruningLimits): Set<E
 
 function takeBack(jobs: QueueJobs, entry: Entry): void {
   if (jobs.held.delete(entry) || jobs.failed.delete(entry)) jobs.released.add(entry)
+}
+
+function charactersOf({ parts, row }: Entry): number {
+  const texts = [row.error ?? '', row.result ?? '', ...row.progress, ...parts.values()]
+  return texts.reduce((sum, text) => sum + text.length, 0)
 }
 
 function uncount(jobs: QueueJobs, entry: Entry): void {

@@ -10,6 +10,7 @@ import {
   type ListedFailure,
 } from '../../../../storage/index.ts'
 import { failureLimitsOf } from '../../../front/jobs/failure-limits.ts'
+import { OUTCOME_CHARACTERS_MAX } from '../../../front/jobs/job-store.ts'
 import type { LocalQueueState } from '../local-queue-state.ts'
 
 /** In a merge, a failed run arrives before its dead letter. */
@@ -42,7 +43,11 @@ export class FailurePruning {
     const { config, jobs, tally } = this.#state
     if (jobs.isClosed || jobs.nowMs() - jobs.mergedAtMs < MERGE_GRACE_MS) return 0
     const usual = jobs.archive.outcomeLimits
-    const own = failureLimitsOf(config, usual)
+    const limits = failureLimitsOf(config, usual)
+    const own =
+      limits && !jobs.archive.isDurable
+        ? { ...limits, charactersMax: OUTCOME_CHARACTERS_MAX }
+        : limits
     // If the option has been turned off, the runs that it has spared get the usual limits.
     const ids = this.#unchanged(this.#beyond(failures, own ?? { ...usual, expiresLetters: true }))
     for (const id of ids) {
@@ -56,14 +61,18 @@ export class FailurePruning {
   #beyond(failures: readonly ListedFailure[], limits: FailureLimits): ListedFailure[] {
     const { deadLetters, jobs } = this.#state
     const nowMs = jobs.nowMs()
-    let withoutLetter = 0
-    const all = failures.filter(({ hasHold, id, sinceMs }) => {
+    let { charactersMax: charactersLeft = Number.POSITIVE_INFINITY, countMax: runsLeft } = limits
+    function takeRoom(characters = 0): boolean {
+      charactersLeft -= characters
+      return --runsLeft >= 0 && charactersLeft >= 0
+    }
+    const all = failures.filter(({ characters, hasHold, id, sinceMs }) => {
       if (deadLetters.redriving.has(id) || deadLetters.isReserved(id)) return false
       const ageSeconds = (nowMs - sinceMs) / 1000
       const isOld = ageSeconds >= limits.seconds
       const isBeyond = deadLetters.get(id)
         ? isOld && limits.expiresLetters
-        : ++withoutLetter > limits.countMax || isOld
+        : !takeRoom(characters) || isOld
       return isBeyond && !(hasHold && ageSeconds < JOB_HOLD_SECONDS) && !jobs.archive.isPinned(id)
     })
     return all.slice(-JOBS_PRUNED_AT_ONCE)
