@@ -239,7 +239,7 @@ export class MergeClaims {
   /** Removes the claim of a queue that no longer exists. */
   async drop(queue: string): Promise<void> {
     const id = this.idOf(queue)
-    if (id !== undefined) this.dropped.add(id)
+    if (id !== undefined) this.dropped.add(id, Math.round(this.#env.clock.wall() * 1000))
     this.#claimedMs.delete(queue)
     if (this.#claims.delete(queue)) await this.#storage()?.keys.remove(CLAIMS, queue)
   }
@@ -247,7 +247,10 @@ export class MergeClaims {
   /** Answers a node that has these claims, and may be a twin (see cloned-storage.ts). */
   historyFor(claims: readonly string[] = []): object | undefined {
     if (!this.mergesOnRequest) return undefined
-    return { uses: this.history.uses, dropped: claims.filter((id) => this.dropped.has(id)) }
+    const dropped = claims
+      .map((claim) => ({ claim, droppedMs: this.dropped.droppedMs(claim) }))
+      .filter(({ droppedMs }) => droppedMs !== undefined)
+    return { uses: this.history.uses, dropped }
   }
 
   announced(queue: string): OwnershipMetadata {

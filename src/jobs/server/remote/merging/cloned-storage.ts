@@ -3,7 +3,8 @@
  *
  * Two nodes are *twins* if one has a queue whose claim the other has too, or has dropped. A twin
  * may be only an earlier address of this node, so nothing is decided until it has answered with its
- * history. Both nodes then reach the same verdict, and the clone sets its queues aside.
+ * history. Both nodes then reach the same verdict, and the clone sets its queues aside. A dropped
+ * claim stops counting once its queue has outlived the drop.
  */
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { pause } from '../../../../core/base/index.ts'
@@ -13,7 +14,7 @@ import { type AskNode, EXCHANGE_FUNCTION } from './node-questions.ts'
 import { claimOf, isSameQueue, mergeOnRequest, targetOf } from './ownership.ts'
 import type { QueueCopies } from './queue-copies.ts'
 import type { QueueTransferDeps } from './queue-transfer.ts'
-import { compareHistories, type StorageUse } from './storage-history.ts'
+import { compareHistories, hasOutlivedDrop, type StorageUse } from './storage-history.ts'
 
 /** A node refuses questions until its link is up, so they are repeated for this long. */
 const ASK_MS = 10_000
@@ -31,12 +32,19 @@ interface ClonedStorageDeps extends QueueTransferDeps {
   setAside(queue: Queue, owner: string): void
 }
 
+interface HistoryAnswer {
+  readonly uses?: readonly StorageUse[]
+  readonly dropped?: readonly { readonly claim: string; readonly droppedMs: number }[]
+}
+
 export class ClonedStorage {
   readonly #deps: ClonedStorageDeps
   /** The comparisons that are running, by the other node. */
   readonly #comparing = new Map<string, Promise<void>>()
   /** Whether each node that {@link search} has asked has answered. */
   readonly #hasAnswered = new Map<string, boolean>()
+  /** The node that has outlived this node's drop of a claim, by that claim. */
+  readonly #outlivedBy = new Map<string | undefined, string>()
   #hasWarned = false
 
   constructor(deps: ClonedStorageDeps) {
@@ -135,7 +143,21 @@ export class ClonedStorage {
     const { claims } = this.#deps
     const copy = this.#copyAt(node, queue)
     if (copy === undefined) return false
-    return claimOf(copy) === claims.idOf(queue.name) || claims.dropped.has(claimOf(copy))
+    const claim = claimOf(copy)
+    if (claim === claims.idOf(queue.name)) return true
+    return claims.dropped.droppedMs(claim) !== undefined && this.#outlivedBy.get(claim) !== node
+  }
+
+  /** The node will keep such queues, so the ordinary rules must decide on their names. */
+  #noteOutlived(node: string, uses: readonly StorageUse[]): void {
+    const { claims, queues } = this.#deps
+    for (const queue of queues.open.list()) {
+      const copy = this.#copyAt(node, queue)
+      const claim = copy && claimOf(copy)
+      const droppedMs = claims.dropped.droppedMs(claim)
+      if (droppedMs !== undefined && hasOutlivedDrop(uses, claims.history.uses, droppedMs))
+        this.#outlivedBy.set(claim, node)
+    }
   }
 
   /** Whether the catalog shows that the node is a twin. */
@@ -161,8 +183,12 @@ export class ClonedStorage {
     if (answer === undefined || stopping.aborted) return
     this.#hasAnswered.set(node, true)
     // Older releases, and nodes that merge by themselves, answer `no_queue`.
-    const { dropped = [], uses } = Object(answer) as { dropped?: string[]; uses?: StorageUse[] }
-    if (dropped.length === 0 && !this.#isTwin(node)) return
+    const { dropped = [], uses } = Object(answer) as HistoryAnswer
+    this.#noteOutlived(node, uses ?? [])
+    const hasOutlivedAll = dropped.every(({ droppedMs }) =>
+      hasOutlivedDrop(claims.history.uses, uses ?? [], droppedMs),
+    )
+    if (hasOutlivedAll && !this.#isTwin(node)) return
     if (uses === undefined || !claims.mergesOnRequest) {
       if (!this.#hasWarned)
         this.#warn(
@@ -172,7 +198,8 @@ export class ClonedStorage {
       return
     }
     const order = compareHistories(claims.history.uses, uses)
-    if (order > 0 || (order === 0 && fabric.nodeId > node)) this.#yieldTo(node, new Set(dropped))
+    if (order > 0 || (order === 0 && fabric.nodeId > node))
+      this.#yieldTo(node, new Set(dropped.map(({ claim }) => claim)))
   }
 
   /** Resolves with undefined if the node does not answer. */

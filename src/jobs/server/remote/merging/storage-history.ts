@@ -92,6 +92,19 @@ export function compareHistories(a: History, b: History): number {
   )
 }
 
+/**
+ * Whether a copy has gone on serving a queue for so long after the other copy deleted it that the
+ * deletion proves nothing. An operator may have emptied a clone in order to use it as a new node.
+ */
+export function hasOutlivedDrop(holder: History, dropper: History, droppedMs: number): boolean {
+  if (isRunningIn(dropper, holder)) return false
+  // The uses that the holder has forgotten may have been long.
+  const [first] = holder
+  if (first !== undefined && first.number > 1 && first.openedMs > droppedMs) return true
+  const since = holder.map((use): Span => [Math.max(droppedMs, use.openedMs), endOf(use)])
+  return totalMs(since) >= TAKEOVER_MS
+}
+
 function endOf({ closedMs, openedMs, seenMs }: StorageUse): number {
   return closedMs ?? seenMs ?? openedMs
 }
