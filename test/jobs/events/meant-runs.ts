@@ -105,6 +105,18 @@ export const MEANT_RUNS: Readonly<Record<string, Scenario>> = {
     expect(new Set(o.stepKeys).size).toBe(4)
   },
 
+  async 'an open batch is not erased under the name of another workflow'(o) {
+    const on = { event: o.event('say'), key: 'text', batch: { max: 2, maxMs: 3_600_000 } }
+    await o.node(0).workflow(o.name, () => {}, { on }).ready
+    await o.node(0).workflow(`${o.name}-other`, () => {}).ready
+    // The lane of a long key is a digest, which does not name the workflow.
+    for (const key of ['short', 'k'.repeat(127)]) {
+      const id = `${(await o.send('say', key))[0]?.runId}`
+      expect(await o.node().erase({ workflow: `${o.name}-other`, id })).toMatchObject({ jobs: 0 })
+      expect(await o.node().erase({ workflow: o.name, id })).toMatchObject({ jobs: 1 })
+    }
+  },
+
   async 'an open batch is erased by the id of its future run'(o) {
     const on = { event: o.event('say'), key: 'key', batch: { max: 2, maxMs: 3_600_000 } }
     await o.node(0).workflow(o.name, (_run, input) => input, { on }).ready

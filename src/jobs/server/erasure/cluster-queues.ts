@@ -4,7 +4,7 @@
  */
 import { describeThrown, type Env } from '../../../core/base/index.ts'
 import { type Call, ownCall, ownCaller } from '../../../core/rpc/calls.ts'
-import type { QueueAccess, QueueLocation } from '../registry/queue-access.ts'
+import type { CloneProblem, QueueAccess, QueueLocation } from '../registry/queue-access.ts'
 import type { ErasureSteps, StepInput, StepName, StepOutput } from './erasure-steps.ts'
 
 const STEP_MS = 30_000
@@ -19,6 +19,7 @@ export class ClusterQueues {
   readonly #access: QueueAccess
   readonly #steps: ErasureSteps
   readonly #signal: AbortSignal
+  #clones: readonly CloneProblem[] | undefined
 
   constructor(env: Env, access: QueueAccess, steps: ErasureSteps, signal: AbortSignal) {
     this.#env = env
@@ -53,10 +54,23 @@ export class ClusterQueues {
     ]
   }
 
-  /** The clone of a deleted queue is in no list of queues, but still has its data. */
+  /**
+   * The clone of a deleted queue is in no list of queues, but still has its data. This rejects if a
+   * node has not answered, unless the attempt is incomplete anyway.
+   */
   async noteClones(isAffected: (name: string) => boolean): Promise<void> {
-    for (const [name, problem] of await this.#access.ownerlessClones())
-      if (isAffected(name)) this.problems.set(name, problem)
+    const clones = await this.#access.ownerlessClones()
+    for (const { name, problem } of clones)
+      if (name !== undefined && isAffected(name)) this.problems.set(name, problem)
+    const unanswered = clones.find(({ name }) => name === undefined)
+    if (unanswered !== undefined && this.problems.size === 0) throw new Error(unanswered.problem)
+  }
+
+  /** Like {@link noteClones}, for one name. It asks the nodes only once in an attempt. */
+  async noteCloneOf(queue: string): Promise<void> {
+    this.#clones ??= await this.#access.ownerlessClones()
+    const clone = this.#clones.find(({ name }) => name === undefined || name === queue)
+    if (clone !== undefined) this.problems.set(queue, clone.problem)
   }
 
   hasFailed({ name, node }: QueueLocation): boolean {

@@ -60,7 +60,7 @@ export class ErasureAttempt {
     // Even if nothing was found, the files may still have the rows of pruned jobs.
     for (const queue of this.#queues.all)
       if ('tags' in target || order.touches(queue.name)) await this.#rewrite(queue, attempt)
-    await this.#queues.noteClones((name) => 'tags' in target || name === target.queue_name)
+    await this.#queues.noteClones((name) => 'tags' in target || order.touches(name))
   }
 
   /** A large file takes longer than a call to another node may, so the question is repeated. */
@@ -85,7 +85,7 @@ export class ErasureAttempt {
   /** A debounce or a batch may have yet to start this run. It must not do so after the search. */
   async #eraseOne(job: JobReference): Promise<void> {
     const { request, untilMs } = this.#order
-    const collectors = workflowOfQueue(job.queue_name) === undefined ? [] : collectorOf(job.job_id)
+    const collectors = collectorOf(job)
     if (collectors.length > 0 && !request.isDryRun) await this.#fenceExpected([job])
     await this.#eraseFamily([job, ...collectors].map((one) => ({ ...one, untilMs })))
   }

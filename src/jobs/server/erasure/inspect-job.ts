@@ -1,8 +1,9 @@
-/** Reads what an erasure must know about one job. It uses only ids, states and MPREG's headers. */
+/** Reads what an erasure must know about one job. It works without the job's encryption key. */
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { JOB_PARTS } from '../../storage/index.ts'
 import {
   COLLECTOR_ID,
+  EVENT_KEY_TAG,
   EVENT_RUN_HEADER,
   EVENTS_QUEUE,
   hasTags,
@@ -15,6 +16,7 @@ import {
   type Tags,
   tagsIn,
 } from '../../wire/index.ts'
+import type { EventPayload } from '../events/event-jobs.ts'
 import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts, pagesOfParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
@@ -38,6 +40,8 @@ export interface Candidate extends JobReference {
   readonly untilMs?: number | undefined
   /** The job must have these tags. */
   readonly tags?: Tags | undefined
+  /** The job must not be a collector of another workflow than this one. */
+  readonly workflow?: string | undefined
 }
 
 export interface InspectedJob {
@@ -62,6 +66,7 @@ const LEAF = { stage: 'ended', descendants: [], tickets: [] } as const
  */
 export async function inspectJob(queue: Queue, candidate: Candidate): Promise<InspectedJob | null> {
   const { job_id: id, original, relay, tags } = candidate
+  if (candidate.workflow !== undefined && (await isOtherCollector(queue, candidate))) return null
   const holder = await inspectHolder(queue, candidate)
   const isRun = workflowOfQueue(queue.name) !== undefined && !id.startsWith(JOB_RELAY_PREFIX)
   // A parent or an original means only one run, and tags find the kept ones by themselves.
@@ -103,9 +108,9 @@ async function inspectHolder(queue: Queue, candidate: Candidate): Promise<Inspec
     beganMs,
     stage: stageOf(queue, job),
     isUntaken: job.state === 'waiting' || job.failure?.isLeased === false,
-    descendants: distinct([...listed, ...relays, ...(isEvent ? [] : collectorOf(id))]),
+    descendants: distinct([...listed, ...relays, ...collectorOf(candidate)]),
     tickets: history.tickets,
-    expected: isEvent ? expectedBy(job) : collectorOf(id),
+    expected: isEvent ? expectedBy(job) : collectorOf(candidate),
   }
 }
 
@@ -116,14 +121,29 @@ function isMeantFork({ original }: Candidate, named: string | undefined): boolea
 }
 
 /** The collector of a debounce or a batch keeps a copy of its run's input. */
-export function collectorOf(runId: string): JobReference[] {
-  return COLLECTOR_ID.test(runId) ? [{ queue_name: EVENTS_QUEUE, job_id: runId }] : []
+export function collectorOf({ job_id, queue_name }: JobReference): Candidate[] {
+  const workflow = COLLECTOR_ID.test(job_id) ? workflowOfQueue(queue_name) : undefined
+  return workflow === undefined ? [] : [{ queue_name: EVENTS_QUEUE, job_id, workflow }]
+}
+
+/**
+ * The lane of a collector begins with its workflow, unless it is a digest. The payload then names
+ * the workflow. If that is gone or its key is missing, the id must suffice.
+ */
+async function isOtherCollector(queue: Queue, { job_id, workflow }: Candidate): Promise<boolean> {
+  const lane = (await queue.erasure.current(job_id))?.tags?.[EVENT_KEY_TAG]
+  if (typeof lane !== 'string') return false
+  const end = lane.indexOf(':')
+  if (end >= 0) return decodeURIComponent(lane.slice(0, end)) !== workflow
+  const job = await queue.encryption.storedInTime(job_id)
+  const { delivery }: EventPayload = Object(JSON.parse(job?.message?.payload ?? 'null'))
+  return delivery !== undefined && delivery.workflow !== workflow
 }
 
 function expectedBy({ message }: StoredJob): JobReference[] {
   const text = message?.options.headers?.[EVENT_RUN_HEADER]
   const run = text === undefined ? undefined : (JSON.parse(text) as JobReference)
-  return run === undefined ? [] : [run, ...collectorOf(run.job_id)]
+  return run === undefined ? [] : [run, ...collectorOf(run)]
 }
 
 /** A dead letter can outlive the record of its job. */

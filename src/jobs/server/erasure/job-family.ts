@@ -120,6 +120,8 @@ export class JobFamily {
   ): Promise<FamilyMember[]> {
     const queues = await this.#queues.named(name)
     const ids = input.candidates.map(({ job_id }) => job_id)
+    // The problem keeps the ancestors, without which these jobs could not be found after a merge.
+    if (queues.length === 0) await this.#queues.noteCloneOf(name)
     if (queues.length === 0 && (await this.#jobs.isInOtherCluster(name, ids)))
       this.#queues.problems.set(
         name,

@@ -6,14 +6,18 @@
 import { forNodes } from '../../../core/rpc/index.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { MovingQuestion } from '../remote/merging/merge-sources.ts'
-import { EXCHANGE_FUNCTION } from '../remote/merging/node-questions.ts'
+import { EXCHANGE_FUNCTION, REPORTS_CLONES_TAG } from '../remote/merging/node-questions.ts'
 import type { MoveRequest } from '../remote/merging/queue-transfer.ts'
 import type { SetAsideRequest } from '../remote/merging/set-aside-jobs.ts'
 import type { Operation } from '../service/operation.ts'
 import { operation } from '../service/operation.ts'
 import type { FabricAccess } from '../serving/fabric-access.ts'
 
-export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefined): Operation {
+export function mergeFunction(
+  access: FabricAccess,
+  claims: MergeClaims | undefined,
+  { hasDisk }: { readonly hasDisk: boolean },
+): Operation {
   return operation(
     EXCHANGE_FUNCTION,
     ({ payloads, request: text }) => {
@@ -45,6 +49,7 @@ export function mergeFunction(access: FabricAccess, claims: MergeClaims | undefi
     },
     {
       raw: true,
+      ...(hasDisk && claims?.mergesOnRequest ? { tags: [REPORTS_CLONES_TAG] } : {}),
       authorize: forNodes((id) => access.joined?.fabric.links.isConnected(id) === true),
     },
   )

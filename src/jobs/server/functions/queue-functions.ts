@@ -76,7 +76,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     ...controlFunctions(access, queues),
     ...topicFunctions(access, deps),
     ...clusterFunctions(access, deps.anywhere),
-    mergeFunction(access, deps.claims),
+    mergeFunction(access, deps.claims, { hasDisk: settings.persistenceConfig?.mode === 'sqlite' }),
     erasureStepFunction(access, erasures),
   ]
   return {

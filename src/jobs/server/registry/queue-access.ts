@@ -70,6 +70,12 @@ export interface QueueLocation {
   ask<T>(call: Call, kwargs: Arguments, run: (queue: Queue) => Promise<T>): Promise<T>
 }
 
+export interface CloneProblem {
+  /** The name of the queue. A node that has not answered may have a clone of any. */
+  readonly name?: string
+  readonly problem: string
+}
+
 export const BEING_MERGED = 'it is being merged, so try again when that has ended'
 
 export class QueueAccess {
@@ -239,7 +245,7 @@ export class QueueAccess {
   }
 
   /** Like {@link whyIncomplete}, by name, for the cloned queues whose name no queue serves. */
-  async ownerlessClones(): Promise<[name: string, problem: string][]> {
+  async ownerlessClones(): Promise<CloneProblem[]> {
     return []
   }
 

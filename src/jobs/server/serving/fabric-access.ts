@@ -21,6 +21,7 @@ import type { Queue } from '../front/queue.ts'
 import {
   type Arguments,
   BEING_MERGED,
+  type CloneProblem,
   QueueAccess,
   type QueueLocation,
   QueueNotFoundError,
@@ -33,6 +34,7 @@ import type { FabricQueues } from '../remote/fabric-queues.ts'
 import { queueOf } from '../remote/listing.ts'
 import type { MergeClaims } from '../remote/merging/claims.ts'
 import type { QueueMerging } from '../remote/merging/merging.ts'
+import { EXCHANGE_FUNCTION, REPORTS_CLONES_TAG } from '../remote/merging/node-questions.ts'
 import { type Announced, targetOf, willMerge } from '../remote/merging/ownership.ts'
 import { OutputLinks } from '../remote/output-links.ts'
 import { TAKES_CAUSE_TAG } from '../service/consumer-operations.ts'
@@ -349,18 +351,23 @@ export class FabricAccess extends QueueAccess {
     return node && setAsideText(queue.name, node)
   }
 
-  override async ownerlessClones(): Promise<[name: string, problem: string][]> {
+  override async ownerlessClones(): Promise<CloneProblem[]> {
     const { joined } = this
     if (joined === undefined || this.#deps.claims?.mergesOnRequest !== true) return []
-    const nodes = joined.fabric.siblings()
+    const siblings = joined.fabric.siblings()
+    const nodes = joined.fabric.catalog
+      .functionsNamed(EXCHANGE_FUNCTION)
+      .filter(({ tags }) => tags.includes(REPORTS_CLONES_TAG))
+      .flatMap(({ node_id }) => (siblings.includes(node_id) ? node_id : []))
     const answers = await Promise.all(
       nodes.map((id) => joined.ask(id, { kind: 'ownerless_clones' })),
     )
-    answers.push(joined.merging?.ownerlessClones())
-    return [...nodes, joined.fabric.nodeId].flatMap((node, at) => {
+    answers.push(joined.merging?.ownerlessClones() ?? [])
+    return [...nodes, joined.fabric.nodeId].flatMap((node, at): CloneProblem[] => {
       const names = answers[at]
-      if (!Array.isArray(names)) return []
-      return names.map((name): [string, string] => [name, setAsideText(name, node)])
+      if (!Array.isArray(names))
+        return [{ problem: `${node} has not answered whether it has set aside a cloned queue` }]
+      return names.map((name: string) => ({ name, problem: setAsideText(name, node) }))
     })
   }
 

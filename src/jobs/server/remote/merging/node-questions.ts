@@ -9,6 +9,8 @@ import { ownCall, ownCaller } from '../../../../core/rpc/index.ts'
 import { encodeJson, errorLine, RawJson } from '../../../../core/wire/index.ts'
 
 export const EXCHANGE_FUNCTION = 'queue_between_nodes'
+/** The tag of that function on a node that sets its queues aside if its disk is a clone. */
+export const REPORTS_CLONES_TAG = 'reports-clones'
 
 /**
  * Sends a request to another node.
