@@ -58,6 +58,14 @@ describe.runIf(isPostgresNeeded)('a flood in PostgreSQL', () => {
     expect(await node.workflows.get('w', 'placed~1').result()).toEqual([data, data])
   })
 
+  it('does not show the flow of an event as the key of its job', async () => {
+    const node = await start()
+    await node.workflow('w', () => {}, { on: { event: 'placed' } }).ready
+    await node.call('queue_pause', 'mpreg.events')
+    await node.events.send('placed', 1)
+    expect((await node.jobs.list('mpreg.events')).jobs.map(({ key }) => key)).toEqual([null])
+  })
+
   it('ends the delay of a job while the backlog is being counted', async () => {
     const node = await start()
     await node.declareQueue('mails')

@@ -63,7 +63,8 @@ export const EVENTS = {
   /** Callers use it through {@link enqueueAdded} or {@link enqueueRedriven}. */
   enqueue: (rows: string, ids: Ids) => `
     INSERT INTO mpreg.job (queue, name, state, key, trace, parent, slot_rivals, tags, scheduled_ms, deadline)
-    SELECT e.queue, e.name, 'queued', coalesce(e.key, nullif(e.fair_key, ''), e.replace_key),
+    SELECT e.queue, e.name, 'queued',
+      coalesce(e.key, CASE WHEN e.fair_key <> '' AND e.facts->'hasFlow' IS NULL THEN e.fair_key END, e.replace_key),
       e.facts->>'trace', e.facts->>'parent', e.facts->>'rivals', e.tags, (e.facts->'scheduledMs')::float8,
       clock_timestamp() + (e.facts->>'timeoutMs')::float8 * interval '1 ms'
     FROM ${rows} e ${ids === 'new' ? '' : enqueueAgain(rows)}`,

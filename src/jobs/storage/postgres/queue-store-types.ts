@@ -104,6 +104,8 @@ export interface PostgresJobFacts {
   readonly isOfEvent?: true | undefined
   /** The job was blocked. If it has ended meanwhile, this message must not start it again. */
   readonly isRelease?: true | undefined
+  /** Set if the message's fair key is the flow of an event, which is not the key of its job. */
+  readonly hasFlow?: true | undefined
   /** The run is cancelled this long after it has entered its queue. */
   readonly timeoutMs?: number | undefined
   /** The job's `SCHEDULED_HEADER`. */

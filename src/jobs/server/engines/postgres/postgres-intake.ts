@@ -297,18 +297,23 @@ export class PostgresIntake implements Intake {
   }: Pick<Admitted, 'message'> & Partial<Admitted>): PostgresMessage {
     const { state } = this.#rows
     const { message_id: id, options, topic } = message
+    const flow = state.flowOf(message)
     return {
       id,
       topic,
       rank: state.rankOf(message),
       key: orderKeyIn(options) ?? null,
-      fairKey: isFair(state.config) ? fairKeyIn(options) : state.flowOf(message),
+      fairKey: isFair(state.config) ? fairKeyIn(options) : flow,
       replaceKey: options.replace_key,
       mustReplace,
       tick,
       body: storedText(message, state.storedDefaults),
       jobFacts: isJob(message)
-        ? { ...jobFactsOf(message), isRelease: isRelease || undefined }
+        ? {
+            ...jobFactsOf(message),
+            isRelease: isRelease || undefined,
+            hasFlow: flow !== undefined || undefined,
+          }
         : undefined,
       tags: tagsIn(options.headers),
       priority: options.priority,
