@@ -22,7 +22,7 @@ import { isAccepted } from '../front/jobs/signal-store.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import type { Queue } from '../front/queue.ts'
 import { withTagsHeader } from '../front/tag-options.ts'
-import { listAllJobs } from '../jobs/job-inspection.ts'
+import { type ListQuery, listAllJobs, listJobs } from '../jobs/job-inspection.ts'
 import { type DebounceOrder, latestMoment, olderThan } from './debounce-order.ts'
 import { type EventPayload, groupOf, isDebounce, laneOf, TOPICS } from './event-jobs.ts'
 import { type EventRetries, isLastRefusal } from './event-retries.ts'
@@ -56,8 +56,12 @@ export interface CollectorParts {
 }
 
 const ROUNDING_SECONDS = 0.001
-/** The pause of a collector whose workflow does not take its run. */
+/** The pause of a collector that cannot start its run yet. */
 const POSTPONED_SECONDS = { min: 10, max: 600 }
+/** Up to this many collectors of a lane are ordered without any trust in the clock. */
+const COMPARED_MAX = 16
+/** The time at which a delivery began may be inexact by this much. */
+const SLACK_SECONDS = 0.1
 /** The reasons with which a collector is cancelled if another job starts its run. */
 const FULL = 'it is full, and its run has started'
 const OVERTAKEN = 'a later debounce of its key was due, so its run has started'
@@ -72,7 +76,7 @@ export class Collectors {
   readonly #claim: StepClaim
   /** When the delivery began, in Unix seconds. {@link ownPlaceFor} reads it. */
   #deliveredAt = 0
-  /** No event in the lane's open debounces is later than this, apart from this delivery's own. */
+  /** No event in the lane's newest debounces is later than this, except this delivery's own. */
   #latest: EventMoment | undefined
 
   constructor({ order, queue, retries, runs, usesFlows }: CollectorParts, claim: StepClaim) {
@@ -119,7 +123,7 @@ export class Collectors {
     const now = { at: this.#deliveredAt, turn: 0 }
     // A clock can stand still or go back, so the stored moments decide.
     if (this.#order.isEnforced && event.starts?.debounce)
-      this.#latest ??= await latestMoment(this.#queue.jobs, now, await this.list(event))
+      this.#latest ??= await latestMoment(this.#queue.jobs, now, await this.#newest(event))
     return firstTally(event, submittedMs, this.#order.momentAfter(this.#latest ?? now))
   }
 
@@ -161,9 +165,8 @@ export class Collectors {
       jobs.steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX, claim),
     ])
     const dueAt = Math.min(tally.quietAt, tally.latestAt)
-    const suspend = async (wakeAt: number) =>
-      void (await jobs.steps.suspend(claim, JOB_PLACE_MAX, wakeAt))
-    if (!isHeld || (!tally.isSealed && dueAt > now + ROUNDING_SECONDS)) return suspend(dueAt)
+    if (!isHeld || (!tally.isSealed && dueAt > now + ROUNDING_SECONDS))
+      return void (await jobs.steps.suspend(claim, JOB_PLACE_MAX, dueAt))
     try {
       return await this.#startRun(claim.id)
     } catch (error) {
@@ -171,9 +174,18 @@ export class Collectors {
       const isShed = event && (await this.#retries.mustMakeRoom(this.#queue, event, error))
       if (!isShed && !isLastRefusal(this.#queue, message, error)) throw error
       // A dead letter would not have the events, so the collector is suspended instead.
-      const { max, min } = POSTPONED_SECONDS
-      return suspend(now + Math.min(max, Math.max(min, (now - dueAt) / 2)))
+      return this.postpone()
     }
+  }
+
+  /** Suspends the delivered collector. The pause grows with the time since it was due. */
+  async postpone(): Promise<undefined> {
+    const [claim, { jobs }, { max, min }] = [this.#claim, this.#queue, POSTPONED_SECONDS]
+    const { latestAt, quietAt } = await readTally(jobs, claim.id)
+    const { now } = await jobs.steps.history(claim.id, JOB_PLACE_MAX, JOB_PLACE_MAX)
+    const late = now - Math.min(quietAt, latestAt)
+    await jobs.steps.suspend(claim, JOB_PLACE_MAX, now + Math.min(max, Math.max(min, late / 2)))
+    return undefined
   }
 
   /** Starts the run of a collector that is full or sealed. */
@@ -200,7 +212,12 @@ export class Collectors {
   /** Starts the runs of the lane's debounces whose events are older than the last one of `own`. */
   async #startOlder(event: DeliveredEvent, own: Tally): Promise<void> {
     const { followers, jobs } = this.#queue
-    const others = (await this.list(event)).filter(({ id }) => id !== own.id && isDebounce(id))
+    const newest = await this.#newest(event)
+    // A collector that was opened after that event has only later ones.
+    const until = own.last?.count === own.count ? own.last.at + SLACK_SECONDS : undefined
+    const all =
+      newest.length < COMPARED_MAX ? newest : await this.#tallies({ ...openIn(event), until })
+    const others = all.filter(({ id }) => id !== own.id && isDebounce(id))
     for (const { id } of await olderThan(jobs, own, others)) {
       // No stored plan names this collector, so only a delivery in flight may seal it.
       const recipients = [{ id, signals: [], parts: [SEAL] }]
@@ -251,10 +268,17 @@ export class Collectors {
   }
 
   /** Returns the collectors of an event's lane that have not ended, newest first. */
-  async list(event: DeliveredEvent, more?: Tags): Promise<StoredTally[]> {
+  list(event: DeliveredEvent, more?: Tags): Promise<StoredTally[]> {
+    return this.#tallies(openIn(event, more))
+  }
+
+  #newest(event: DeliveredEvent): Promise<StoredTally[]> {
+    return this.#tallies({ ...openIn(event), limit: COMPARED_MAX })
+  }
+
+  async #tallies(query: ListQuery): Promise<StoredTally[]> {
     const { jobs } = this.#queue
-    const tags = { ...more, [EVENT_KEY_TAG]: laneOf(event) }
-    const open = await listAllJobs(jobs, { tags, open: true })
+    const open = query.limit ? (await listJobs(jobs, query)).jobs : await listAllJobs(jobs, query)
     return Promise.all(open.map(({ job_id }) => readTally(jobs, job_id)))
   }
 
@@ -275,6 +299,10 @@ export class Collectors {
 
 export function collectedSignal(event: DeliveredEvent): NewJobSignal {
   return { key: signalIdOf(event), name: event.origin.name, value: encodeJson(event) }
+}
+
+function openIn(event: DeliveredEvent, more?: Tags): ListQuery {
+  return { tags: { ...more, [EVENT_KEY_TAG]: laneOf(event) }, open: true }
 }
 
 function tagsOfRun(inputs: readonly DeliveredEvent[]): Tags {

@@ -19,6 +19,7 @@ export class DebounceOrder {
   /** The event of the run that this process has started last in each lane. */
   readonly #started = new Map<string, EventMoment>()
   #turns = 0
+  #latestAt = 0
 
   constructor(env: Env, { ordersDebounces }: { readonly ordersDebounces: boolean }) {
     this.isEnforced = ordersDebounces
@@ -29,7 +30,8 @@ export class DebounceOrder {
   /** As with a Lamport clock, the result is later than the given moment, whoever has made that. */
   momentAfter({ at, turn }: EventMoment): EventMoment {
     this.#turns = Math.max(this.#turns, turn) + 1
-    return { at, turn: this.#turns }
+    this.#latestAt = Math.max(this.#latestAt, at)
+    return { at: this.#latestAt, turn: this.#turns }
   }
 
   noteStarted(event: DeliveredEvent, { count, last }: Tally): void {

@@ -28,6 +28,7 @@ import { classOf, EventRetries, isLastRefusal } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
 import { FailedLanes, type LaneHolder } from './failed-lanes.ts'
 import { FailedRuns } from './failed-runs.ts'
+import type { LineMember } from './lane-lines.ts'
 import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
 import { type RunService, TriggeredRuns, UndeliverableEventError } from './triggered-runs.ts'
@@ -70,6 +71,8 @@ const APPEARING_MS = 5_000
 const FINISH_MS = 3_000
 /** An event of a stuck workflow goes back to its queue for at least this long. */
 const DEFERRED_SECONDS = 1
+/** A process looks this soon, and then this often, whether the failed lanes need a sweep. */
+const SWEEP_MS = { first: 60_000, next: 3_600_000 }
 const EXTENSIONS_PER_TIMEOUT = 3
 const FINAL_ERRORS = ['JobArgumentError', 'QueueOptionError', 'UndeliverableEventError']
 
@@ -82,6 +85,7 @@ export class EventDispatcher {
   /** It is set while a queue is being consumed. */
   #consuming: AbortController | undefined
   #stopObserving: (() => void) | undefined
+  #sweepAtMs = 0
 
   constructor(deps: EventDispatcherDeps) {
     this.#deps = deps
@@ -102,6 +106,7 @@ export class EventDispatcher {
       if (queue?.name !== EVENTS_QUEUE) return
       this.#consuming?.abort()
       this.#consuming = new AbortController()
+      this.#sweepAtMs = this.#deps.env.clock.monotonic() + SWEEP_MS.first
       void this.#consume(queue, this.#consuming.signal)
     }
     const removed = ({ name }: Queue) => name === EVENTS_QUEUE && this.#consuming?.abort()
@@ -131,6 +136,7 @@ export class EventDispatcher {
       try {
         const max = await this.#running.room()
         if (signal.aborted) return
+        this.#sweepIfDue(queue, signal)
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const runs = new TriggeredRuns(env, service, failed)
         const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
@@ -154,6 +160,15 @@ export class EventDispatcher {
         await backOff(env, ++failures, signal).catch(() => {})
       }
     }
+  }
+
+  #sweepIfDue(queue: Queue, signal: AbortSignal): void {
+    const { env, keys } = this.#deps
+    const nowMs = env.clock.monotonic()
+    if (nowMs < this.#sweepAtMs) return
+    this.#sweepAtMs = nowMs + SWEEP_MS.next
+    // An outage of the storage is reported elsewhere, and the next sweep makes up for this one.
+    new FailedLanes(env.clock, keys(), queue).sweep(signal).catch(() => {})
   }
 
   #failedLanesOf(queue: Queue): FailedLanes | undefined {
@@ -218,25 +233,30 @@ export class EventDispatcher {
     if (lanes === undefined || holder === undefined) return void (await this.#handle(job))
     const admission = await lanes.admit(holder)
     if (admission === 'free') await this.#handle(job)
-    if (admission !== 'first') return
+    if (typeof admission === 'string') return
     try {
-      if (await this.#handle(job, { isAlone: true })) await lanes.leave(holder)
+      if (await this.#handle(job, admission)) await lanes.leave(admission)
     } catch (error) {
-      if (FINAL_ERRORS.includes(classOf(error))) await lanes.leave(holder)
+      if (FINAL_ERRORS.includes(classOf(error))) await lanes.leave(admission)
       throw error
     }
   }
 
-  /** Resolves with true if the job has completed. */
-  async #handle(job: ReceivedJob, { isAlone = false } = {}): Promise<unknown> {
+  /**
+   * Resolves with true if the job has completed.
+   * @param member Given if the job is the first in the line of a failed lane.
+   */
+  async #handle(job: ReceivedJob, member?: LineMember): Promise<unknown> {
     const { claim, content, lanes, message, queue, runs } = job
     const { attempt, consumer, id, token } = claim
     const origin = eventOriginIn(message.options.headers)
     if (origin === undefined)
       throw new UndeliverableEventError('this message is no event: use events.send')
     if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
-    const complete = (outcome: EventOutcome) =>
-      queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
+    const complete = async (outcome: EventOutcome): Promise<boolean> => {
+      if (member !== undefined) await lanes?.redriveBehind(member)
+      return queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
+    }
     const usesFlows = this.#deps.access.flags.defersBulkEvents
     const shared = {
       queue,
@@ -252,6 +272,8 @@ export class EventDispatcher {
     const parts = { ...shared, collectors, matches }
     const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {
+      // An event in the line may cancel the collector, or belong to its run.
+      if (await lanes?.firstOf(`${message.options.order_key}`, claim)) return collectors.postpone()
       await matches.catchUpCollector(content, tagsIn(message.options.headers), turn)
       const started = await collectors.handle(message)
       return started && complete({ event: origin, effects: started })
@@ -262,6 +284,7 @@ export class EventDispatcher {
     if (event?.seeks)
       return complete(await matches.deliver({ event, ...turn }, tagsIn(message.options.headers)))
     if (event?.stamp) await matches.catchUp(event, turn)
+    const isAlone = member !== undefined
     const effects = event ? await deliverEvent(parts, { event, isAlone, ...turn }) : []
     return complete(outcomeOf(origin, content, effects))
   }

@@ -101,6 +101,10 @@ export class LocalOperations implements MessageOperations {
     return counts.reduce((sum, count) => sum + count, 0)
   }
 
+  isRedriving(id: string): boolean {
+    return this.#state.deadLetters.redriving.has(id)
+  }
+
   async removeLetters(ids: readonly string[]): Promise<number> {
     const { deadLetters } = this.#state
     return this.#forgetLetters(ids.filter((id) => !deadLetters.isReserved(id)))
