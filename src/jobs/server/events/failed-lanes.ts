@@ -30,6 +30,8 @@ interface FirstMember extends LineMember {
 }
 
 const RETURNING_SECONDS = 0.1
+/** Reading a few empty places at the front of a line is faster than a write for each. */
+const EMPTY_PLACES_MAX = 4
 const REDRIVEN_AT_ONCE = 100
 
 /** Promises reject with `StorageError`. */
@@ -77,7 +79,8 @@ export class FailedLanes {
     if (line === undefined) return undefined
     const member = await this.#firstIn(line)
     const first = member?.place ?? line.last + 1
-    if (first > line.first && (await isInFlight(this.#queue.jobs.steps, claim)))
+    const isOutdated = member === undefined || first - line.first > EMPTY_PLACES_MAX
+    if (isOutdated && (await isInFlight(this.#queue.jobs.steps, claim)))
       await this.#lines.setEnds({ ...line, first })
     return member
   }
@@ -137,7 +140,6 @@ export class FailedLanes {
     for await (const member of this.#lines.members(line)) {
       const state = await this.#stateOf(member)
       if (state !== 'left') return { ...member, state }
-      await this.#lines.remove(member)
     }
     return undefined
   }

@@ -79,10 +79,15 @@ export class LaneLines {
     const place = line ? line.last + 1 : 1000 * this.#nowMs
     const member = { ...job, place }
     await Promise.all([
-      this.#put(KEYS.any, true),
-      ...keysOf(member).map((key) => this.#put(key, member)),
+      line === undefined && this.#put(KEYS.any, true),
+      ...job.values.map((one) => this.#put(KEYS.match(one, id), member)),
     ])
-    await this.setEnds({ lane, first: line?.first ?? place, last: place })
+    // A repetition notices if any of these is missing, so they need no order.
+    await Promise.all([
+      this.#put(KEYS.at(lane, place), member),
+      this.#put(KEYS.job(lane, id), member),
+      this.setEnds({ lane, first: line?.first ?? place, last: place }),
+    ])
   }
 
   async remove(member: LineMember): Promise<void> {
