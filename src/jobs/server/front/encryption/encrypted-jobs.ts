@@ -135,6 +135,14 @@ function writes(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Writes {
     completeAll:
       completeAll &&
       (async (given) => {
+        // Each result waits only for its own key. The engine still gathers those that are ready.
+        if (cipher.readsPastLateKeys)
+          return Promise.all(
+            given.map(async (plain) => {
+              const one = await completion(plain)
+              return one !== undefined && (await completeAll([one]))[0] === true
+            }),
+          )
         const all = await Promise.all(given.map(completion))
         const outcomes = (await completeAll(all.filter((one) => one !== undefined))).values()
         return all.map((one) => one !== undefined && outcomes.next().value === true)
