@@ -77,7 +77,7 @@ export class FailedLanes {
   async firstOf(lane: string, claim: StepClaim): Promise<FirstMember | undefined> {
     const line = await this.#lines.line(shortDigest(lane))
     if (line === undefined) return undefined
-    const member = await this.#firstIn(line)
+    const member = await this.#firstIn(line, claim)
     const first = member?.place ?? line.last + 1
     const isOutdated = member === undefined || first - line.first > EMPTY_PLACES_MAX
     if (isOutdated && (await isInFlight(this.#queue.jobs.steps, claim)))
@@ -136,9 +136,9 @@ export class FailedLanes {
     return found
   }
 
-  async #firstIn(line: Line): Promise<FirstMember | undefined> {
+  async #firstIn(line: Line, { id }: StepClaim): Promise<FirstMember | undefined> {
     for await (const member of this.#lines.members(line)) {
-      const state = await this.#stateOf(member)
+      const state = member.id === id ? 'open' : await this.#stateOf(member)
       if (state !== 'left') return { ...member, state }
     }
     return undefined

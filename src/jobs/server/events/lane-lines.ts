@@ -35,6 +35,7 @@ const KEYS = {
 const DAY_MS = 86_400_000
 /** This limit applies if nothing sweeps any longer, as after a rollback. */
 const KEPT_MS = 365 * DAY_MS
+const READ_AT_ONCE = 6
 const SWEPT_AT_ONCE = 1_000
 
 /** Promises reject with `StorageError`. */
@@ -55,9 +56,11 @@ export class LaneLines {
   }
 
   async *members({ first, lane, last }: Line): AsyncGenerator<LineMember> {
-    for (let place = first; place <= last; place++) {
-      const member = await this.#get<LineMember>(KEYS.at(lane, place))
-      if (member !== undefined) yield member
+    for (let place = first; place <= last; place += READ_AT_ONCE) {
+      const length = Math.min(READ_AT_ONCE, last - place + 1)
+      const keys = Array.from({ length }, (_, offset) => KEYS.at(lane, place + offset))
+      const found = await Promise.all(keys.map((key) => this.#get<LineMember>(key)))
+      yield* found.filter((member) => member !== undefined)
     }
   }
 
