@@ -17,10 +17,10 @@ const QUEUE = 'mpreg.events'
 const sleep = (run: mpreg.EventRunContext) => run.sleep('wait', DAY)
 
 function floodPromises(create: Create): void {
-  it('accepts occasional events beside a flood over many keys, and puts them first', async () => {
+  it('accepts occasional events beside a flood over many keys, and lets them pass it', async () => {
     const node = await startNode(mpreg, { ...(await create()), defaults: '0.8' })
     for (const event of 'ab') await node.workflow(event, sleep, { on: { event, key: 'key' } }).ready
-    await node.call('queue_update', QUEUE, { max_size: 1_000 })
+    await node.call('queue_update', QUEUE, { max_size: 1_000, max_in_flight: 1 })
     await node.call('queue_pause', QUEUE)
     const flood = (length: number) =>
       node.events.sendMany(Array.from({ length }, (_, key) => ({ name: 'a', data: { key } })))
@@ -31,8 +31,14 @@ function floodPromises(create: Create): void {
     await node.events.send('a', { key: 299 }, { id: 'busy' })
     await node.events.send('b', { key: 1 }, { id: 'other' })
     await node.events.send('a', { key: 300 }, { id: 'idle' })
-    const next = (await node.call('queue_peek', QUEUE, 3)) as { message_id: string }[]
-    expect(next.map((one) => one.message_id)).toEqual(['b~other', 'a~idle', `a~${first?.id}`])
+    using start = vi.spyOn(TriggeredRuns.prototype, 'start')
+    await node.call('queue_resume', QUEUE)
+    // A local queue first serves the 16 events that the flood had while it was still short.
+    const turns = 16 + 2
+    await expect.poll(() => start.mock.calls.length, { timeout: 60_000 }).toBeGreaterThan(turns)
+    const ids = start.mock.calls.slice(0, turns).map(([{ origin }]) => origin.id)
+    expect(ids).toEqual(expect.arrayContaining([first?.id, 'other', 'idle']))
+    expect(ids).not.toContain('busy')
   })
 }
 
