@@ -50,7 +50,9 @@ describe('a failed run in memory', () => {
     }
     await r.pass(2)
     expect(await left(r, 'a', 'b', 'c')).toEqual(['b', 'c'])
-    expect(r.logged()).toMatch(/such as a\).*32000000 characters/)
+    expect(r.logged()).toMatch(
+      /such as a\).*raise the setting job_outcome_seconds.*32000000 characters/,
+    )
   })
 })
 

@@ -69,27 +69,15 @@ export const CASES: [string, Partial<QueueConfig>, (r: Retention) => Promise<voi
   ],
   [
     'is deleted with its dead letter after a chosen time',
-    { keep_jobs_seconds: 86_400 },
+    { keep_jobs_seconds: 3 * 86_400 },
     async (r) => {
       await end(r, 'failed', 'a')
-      await r.pass(0.75)
+      await r.pass(2)
       await end(r, 'failed', 'b')
-      await r.pass(0.75)
-      expect(await left(r, 'a', 'b')).toEqual(['b'])
-      expect(await r.queue.durably.redrive()).toBe(1)
-      expect(r.logged()).toContain('keeps them for 86400 s')
-    },
-  ],
-  [
-    'stays no shorter if the time for ended jobs is raised',
-    { keep_jobs_seconds: 7 * 86_400, dead_letters_max: 1 },
-    async (r) => {
-      await end(r, 'failed', 'a', 'b')
-      await r.pass(29)
-      expect(await left(r, 'a', 'b')).toEqual(['a', 'b'])
       await r.pass(2)
       expect(await left(r, 'a', 'b')).toEqual(['b'])
       expect(await r.queue.durably.redrive()).toBe(1)
+      expect(r.logged()).toContain('keeps them for 259200 s')
     },
   ],
   [

@@ -195,14 +195,17 @@ export class QueueTally {
 
   prunedFailures(ids: readonly string[], limits: FailureLimits): void {
     if (ids.length === 0) return
-    const { charactersMax, countMax, seconds } = limits
+    const { charactersMax, countMax, expiresLetters, seconds } = limits
+    // Setting keepJobsSeconds for the first time would also delete the runs that have a dead
+    // letter.
+    const time = expiresLetters ? 'keepJobsSeconds' : 'the setting job_outcome_seconds'
     const size = charactersMax
       ? `. Without storage, it also keeps only ${charactersMax} characters of them`
       : ''
     this.#prunedFailures += ids.length
     this.#warn(
       'runs',
-      `deletes failed runs (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise keepJobsSeconds and keepJobsMax above these values${size}`,
+      `deletes failed runs (${this.#prunedFailures} so far, such as ${ids[0]}), because it keeps them for ${seconds} s, and at most ${countMax} without a dead letter; retry them sooner, or raise ${time} and keepJobsMax above these values${size}`,
     )
   }
 

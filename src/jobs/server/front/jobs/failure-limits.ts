@@ -14,10 +14,8 @@ export function failureLimitsOf(
   { countMax, seconds }: OutcomeLimits,
 ): FailureLimits | undefined {
   if (!config.keep_failed_runs) return undefined
-  // A short time that the application has chosen may be a promise to delete personal data. A time
-  // above the default asks to keep more, so it must never delete a run or its letter sooner.
-  const isChosen =
-    seconds < OUTCOME_LIMITS.seconds || config.keep_jobs_seconds === OUTCOME_LIMITS.seconds
+  // A time that the application has chosen may be a promise to delete personal data.
+  const isChosen = typeof config.keep_jobs_seconds === 'number' || seconds < OUTCOME_LIMITS.seconds
   return {
     seconds: isChosen ? seconds : Math.max(seconds, WITHOUT_LETTER_SECONDS),
     countMax: Math.max(countMax, config.dead_letters_max),
