@@ -16,7 +16,6 @@ import {
   type Tags,
   tagsIn,
 } from '../../wire/index.ts'
-import type { EventPayload } from '../events/event-jobs.ts'
 import { descendantIn, jobOfStep, originalIn, relayIn } from '../front/jobs/descendant-parts.ts'
 import { numberedParts, pagesOfParts } from '../front/jobs/job-parts.ts'
 import type { StoredJob } from '../front/jobs/job-store.ts'
@@ -136,8 +135,8 @@ async function isOtherCollector(queue: Queue, { job_id, workflow }: Candidate): 
   const end = lane.indexOf(':')
   if (end >= 0) return decodeURIComponent(lane.slice(0, end)) !== workflow
   const job = await queue.encryption.storedInTime(job_id)
-  const { delivery }: EventPayload = Object(JSON.parse(job?.message?.payload ?? 'null'))
-  return delivery !== undefined && delivery.workflow !== workflow
+  const own: unknown = JSON.parse(job?.message?.payload ?? 'null')?.delivery?.workflow
+  return own !== undefined && own !== workflow
 }
 
 function expectedBy({ message }: StoredJob): JobReference[] {

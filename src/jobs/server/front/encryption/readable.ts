@@ -189,6 +189,7 @@ export interface Unwrapped {
   readonly blocking: 'acknowledge' | 'add' | 'redrive'
   readonly operations:
     | 'heldBy'
+    | 'isRedriving'
     | 'orderOf'
     | 'redrive'
     | 'removeLetters'
