@@ -49,7 +49,7 @@ export interface MessageOperations {
    * Returns whether a dead letter is gone, but not yet a message again. An engine in which no
    * reader can see that moment does not have this method.
    */
-  isRedriving?(id: string): boolean
+  readonly isRedriving?: ((id: string) => boolean) | undefined
   /** @returns The number of removed dead letters. */
   removeLetters(ids: readonly string[]): Promise<number>
   /** Returns up to {@link IN_FLIGHT_MAX} messages that are in flight at a consumer. */
