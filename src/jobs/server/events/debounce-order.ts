@@ -27,7 +27,7 @@ export class DebounceOrder {
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
   }
 
-  /** As with a Lamport clock, the result is later than the given moment, whoever has made that. */
+  /** As with a Lamport clock, the result follows the given moment, even one of another process. */
   momentAfter({ at, turn }: EventMoment): EventMoment {
     this.#turns = Math.max(this.#turns, turn) + 1
     this.#latestAt = Math.max(this.#latestAt, at)
