@@ -57,13 +57,13 @@ export interface MatchesDeps
   readonly lanes: FailedLanes | undefined
 }
 
-/** Says when an event was stored. The stamp decides between events of the same instant. */
+/** Says when an event was stored. The stamp decides between equal orders, as after a merge. */
 interface Position {
   readonly order: number
   readonly stamp: string
 }
 
-type Turn = Pick<DeliveryAttempt, 'claim' | 'sentAt'>
+type Turn = Pick<DeliveryAttempt, 'claim'>
 
 const PARTS = {
   keys: 'match/keys',
@@ -101,10 +101,10 @@ export class Matches {
   }
 
   /** Call it before an event with a key takes effect. */
-  async catchUp(event: Delivery, { claim, sentAt }: Turn): Promise<void> {
+  async catchUp(event: Delivery, { claim }: Turn): Promise<void> {
     const { cancels, signals, stamp, values = [] } = event
     if (stamp === undefined) return
-    const position = await this.#positionOf(claim.id, sentAt, stamp)
+    const position = await this.#positionOf(claim.id, stamp)
     // A mere start does not touch the other runs of its key, and so need not look at them.
     if (!cancels && !signals && (await this.#isClearUntil(position, event, values))) return
     const all = [...values, ...(await this.#valuesOfLane(event))]
@@ -139,19 +139,19 @@ export class Matches {
       const { event, message } = last
       const { stamp = '' } = event
       const values = waiting.slice(0, count).flatMap((one) => one.event.values ?? [])
-      const order = await operations.orderOf(message.message_id, message.created_at)
+      const order = await operations.orderOf(message.message_id)
       if (order !== undefined && (await this.#isClearUntil({ order, stamp }, event, values)))
         return count
     }
     return 0
   }
 
-  async #spread({ claim, event, sentAt }: DeliveryAttempt): Promise<EventOutcome> {
+  async #spread({ claim, event }: DeliveryAttempt): Promise<EventOutcome> {
     const { queue } = this.#deps
     const { origin, seeks = '', stamp = '', workflow } = event
     const order = event.isLate
       ? Number.POSITIVE_INFINITY
-      : (await this.#positionOf(claim.id, sentAt, stamp)).order
+      : (await this.#positionOf(claim.id, stamp)).order
     // An event becomes a collector or a run before it is settled, so one of the lists has it.
     const waiting = await queue.operations.unsettled(valueTag('event', seeks))
     const failed = (await this.#deps.lanes?.keysWith(seeks)) ?? new Set<string>()
@@ -305,8 +305,8 @@ export class Matches {
     return all.flatMap(({ values }) => values)
   }
 
-  async #positionOf(id: string, sentAt: number, stamp: string): Promise<Position> {
-    const order = await this.#deps.queue.operations.orderOf(id, sentAt)
+  async #positionOf(id: string, stamp: string): Promise<Position> {
+    const order = await this.#deps.queue.operations.orderOf(id)
     if (order === undefined) throw new Error(LOST)
     return { order, stamp }
   }

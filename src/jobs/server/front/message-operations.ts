@@ -33,11 +33,8 @@ export interface MessageOperations {
    * jobs, it reads nothing of those that have ended.
    */
   unsettled(tags: Tags, max?: number): Promise<readonly UnsettledMessage[]>
-  /**
-   * Returns the `order` of a message that is waiting or in flight.
-   * @param sentAt Its `created_at`.
-   */
-  orderOf(id: string, sentAt: number): Promise<number | undefined>
+  /** Returns the `order` of a message that is in flight, or of one of its listed followers. */
+  orderOf(id: string): Promise<number | undefined>
   /** Returns the dead letters with these ids that still exist, in the same order. */
   lettersOf(ids: readonly string[]): Promise<readonly DeadLetter[]>
   /**
@@ -137,7 +134,7 @@ export interface LetterNote {
 export interface UnsettledMessage {
   readonly id: string
   readonly tags: Tags
-  /** A message that is stored later has no lower number, whichever process has sent it. */
+  /** An event that is stored later has a higher number, whichever process has sent it. */
   readonly order: number
 }
 

@@ -130,6 +130,7 @@ export class Enqueuer implements Intake {
    * @param tried The ids of the messages whose next delivery is their second one.
    */
   async takeOver(all: readonly QueueMessage[], tried?: ReadonlySet<string>): Promise<void> {
+    for (const message of all) this.#state.eventOrder?.note(message)
     // Skip messages that their sender has already repeated here after getting no reply from the
     // other queue.
     const messages = all

@@ -24,6 +24,7 @@ import type { MessageTransfer } from '../../front/message-transfer.ts'
 import { type StoredMessage, waitingCopy } from '../../front/stored-message.ts'
 import { inOrder, type LocalContents } from './contents.ts'
 import type { Enqueuer } from './enqueuer.ts'
+import { orderOfMessage } from './event-order.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
 import type { PendingMessages } from './pending-messages.ts'
 
@@ -75,17 +76,17 @@ export class LocalOperations implements MessageOperations {
     const found: UnsettledMessage[] = []
     for await (const page of this.#contents.taggedPages(tags, max)) {
       for (const { message } of page) {
-        const { created_at: order, message_id: id, options } = message
-        found.push({ id, order, tags: tagsIn(options.headers) ?? {} })
+        const { message_id: id, options } = message
+        found.push({ id, order: orderOfMessage(message), tags: tagsIn(options.headers) ?? {} })
       }
       if (max !== undefined && found.length >= max) break
     }
     return found.slice(0, max)
   }
 
-  /** One process stamps all messages, so their times are in order. */
-  async orderOf(_id: string, sentAt: number): Promise<number> {
-    return sentAt
+  async orderOf(id: string): Promise<number | undefined> {
+    const stored = this.#state.messages.get(id)
+    return stored && orderOfMessage(stored.message)
   }
 
   taggedMessages(tags: Tags, max: number): Promise<readonly TaggedMessage[]> {

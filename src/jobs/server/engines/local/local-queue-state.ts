@@ -4,13 +4,14 @@
  */
 
 import { type Clock, copiedText } from '../../../../core/base/index.ts'
-import type { QueueProgress } from '../../../wire/index.ts'
+import type { QueueMessage, QueueProgress } from '../../../wire/index.ts'
 import { EVENTS_QUEUE, TOMBSTONE_PREFIX } from '../../../wire/index.ts'
 import { DeadLetters } from '../../front/dead-letters.ts'
 import { type OutcomeLimits, outcomeLimitsOf } from '../../front/jobs/job-store.ts'
 import { type QueueInit, QueueState } from '../../front/queue-state.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import { DeliveryLimits } from './delivery-limits.ts'
+import { EventOrder } from './event-order.ts'
 import { FlowRanks } from './flow-ranks.ts'
 import { IndexedMessages } from './indexed-messages.ts'
 import { JobRecords } from './jobs/job-records.ts'
@@ -35,6 +36,8 @@ export class LocalQueueState extends QueueState {
   readonly jobs: JobRecords
   /** Set only for the queue of events. */
   readonly flows: FlowRanks | undefined
+  /** Set only for the queue of events. */
+  readonly eventOrder: EventOrder | undefined
 
   /**
    * The messages that an operator is moving to another queue, by id. They return to this queue if
@@ -64,6 +67,13 @@ export class LocalQueueState extends QueueState {
     })
     this.flows = name === EVENTS_QUEUE ? new FlowRanks(this, this.jobs.queued.values()) : undefined
     this.jobs.flows = this.flows
+    this.eventOrder = name === EVENTS_QUEUE ? new EventOrder() : undefined
+    if (place !== undefined) this.eventOrder?.restore(this, place, this.jobs.queued.values())
+  }
+
+  override createMessage(...parts: Parameters<QueueState['createMessage']>): QueueMessage {
+    const message = super.createMessage(...parts)
+    return this.eventOrder?.assign(message) ?? message
   }
 
   addTombstone(id: string, forMs: number): void {

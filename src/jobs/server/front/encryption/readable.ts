@@ -137,6 +137,7 @@ const READABLE_HEADERS: ReadonlySet<string> = new Set([
   'x-mpreg-ancestor-event',
   'x-mpreg-event',
   'x-mpreg-event-flow',
+  'x-mpreg-event-order',
   'x-mpreg-event-run',
   'x-mpreg-job-relay',
   'x-mpreg-job-retry',
