@@ -167,7 +167,7 @@ export class Matches {
         ? copyOf({ ...event, isLate: true }, key, Number.POSITIVE_INFINITY)
         : copyOf(event, key, order)
     // The copies of an earlier attempt may have ended their runs already.
-    const reported = await this.#once(claim.id, PARTS.keys, async () =>
+    const reported = await this.#once(claim.id, PARTS.keys, claim, async () =>
       [...found].slice(0, REPORTED_KEYS_MAX),
     )
     const keys = [...new Set([...reported, ...found])]
@@ -205,7 +205,7 @@ export class Matches {
       await this.#apply(id, event, claim).catch((error: unknown) => {
         // A copy that can never succeed fails in its own turn, and must not fail a later event.
         if (!isFinal(error)) throw error
-        return this.#markLate(id)
+        return this.#markLate(id, claim)
       })
     }
   }
@@ -246,10 +246,10 @@ export class Matches {
 
   /** @param claim The delivery that holds the lane of the copy. */
   #apply(id: string, event: DeliveredEvent, claim: StepClaim): Promise<EventEffect[]> {
-    return this.#once(id, PARTS.effects, async () => {
+    return this.#once(id, PARTS.effects, claim, async () => {
       const find = (): Promise<DeliveryPlan> => this.#planOf(event, claim)
       // An id in the stored plan of a late copy may belong to another run by now.
-      const plan = await (event.isLate ? find() : this.#once(id, PARTS.plan, find))
+      const plan = await (event.isLate ? find() : this.#once(id, PARTS.plan, claim, find))
       const effects = await reachAll(this.#deps, { claim, event }, plan)
       return effects.length > 0 ? effects : [noEffect(event.workflow, NO_MATCHING_RUN)]
     })
@@ -286,8 +286,8 @@ export class Matches {
     return true
   }
 
-  #markLate(id: string): Promise<void> {
-    return this.#deps.queue.jobs.addParts([{ id, name: PARTS.late, value: 'true' }])
+  #markLate(id: string, claim?: StepClaim): Promise<void> {
+    return this.#deps.queue.jobs.addParts([{ id, name: PARTS.late, value: 'true' }], claim)
   }
 
   /** Returns undefined if the copy has been cancelled or erased. */
@@ -315,13 +315,21 @@ export class Matches {
     if (!(await isInFlight(this.#deps.queue.jobs.steps, claim))) throw new Error(LOST)
   }
 
-  /** Keeps a result as a part of a job, for later attempts. */
-  async #once<T>(id: string, name: string, compute: () => Promise<T>): Promise<T> {
+  /** Keeps a result as a part of a job, for later attempts. Only a delivery in flight can. */
+  async #once<T>(
+    id: string,
+    name: string,
+    claim: StepClaim,
+    compute: () => Promise<T>,
+  ): Promise<T> {
     const stored = await this.#part(id, name)
     if (stored !== undefined) return JSON.parse(stored) as T
-    const result = await compute()
-    await this.#deps.queue.jobs.addParts([{ id, name, value: JSON.stringify(result) }])
-    return result
+    const value = JSON.stringify(await compute())
+    await this.#deps.queue.jobs.addParts([{ id, name, value }], claim)
+    // A refused write reports nothing, and no delivery may act on a result that was not kept.
+    const kept = await this.#part(id, name)
+    if (kept === undefined) throw new Error(LOST)
+    return JSON.parse(kept) as T
   }
 
   async #part(id: string, name: string): Promise<string | undefined> {

@@ -281,6 +281,7 @@ export const writeParts = statement<{
   ids: readonly string[]
   names: readonly string[]
   values: readonly string[]
+  claimedIds: readonly (string | null)[]
   consumers: readonly (string | null)[]
   attempts: readonly (number | null)[]
   tokens: readonly (string | null)[]
@@ -288,14 +289,14 @@ export const writeParts = statement<{
   INSERT INTO mpreg.job_part (queue, job, name, value)
   SELECT p.queue, p.job, p.name, p.value
   FROM unnest(@queues::integer[], @ids::text[], @names::text[], @values::text[],
-    @consumers::text[], @attempts::integer[], @tokens::text[])
-    AS p (queue, job, name, value, consumer, attempt, token), LATERAL (
+    @claimedIds::text[], @consumers::text[], @attempts::integer[], @tokens::text[])
+    AS p (queue, job, name, value, claimed, consumer, attempt, token), LATERAL (
     SELECT state FROM mpreg.job WHERE queue = p.queue AND name = p.job LIMIT 1 FOR KEY SHARE) j
   WHERE NOT (starts_with(p.name, 'input/') AND j.state IN ('completed', 'removed'))
     AND ${APPLIES_EVENTS}
     AND (p.consumer IS NULL OR EXISTS (
       SELECT FROM mpreg.message m
-      WHERE m.queue = p.queue AND m.name = p.job AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
+      WHERE m.queue = p.queue AND m.name = p.claimed AND ${isClaimed('p.consumer', 'p.attempt', 'p.token')}
       OFFSET 0))
   ORDER BY p.queue, p.job, p.name
   ON CONFLICT DO NOTHING`)

@@ -26,7 +26,11 @@ import type { PostgresClaim } from './queue-store-types.ts'
 /** `unchanged` means that the job still has the version that the caller named. */
 export type PostgresJobReading = sql.PostgresJob | 'unchanged' | undefined
 
-type NewPart = JobPart & Partial<PostgresClaim> & { readonly queue: number; readonly id: string }
+type NewPart = JobPart & {
+  readonly queue: number
+  readonly id: string
+  readonly claim: PostgresClaim | undefined
+}
 
 interface Reading {
   readonly queue: number
@@ -75,9 +79,10 @@ export class PostgresJobTables {
         ids: parts.map(({ id }) => id),
         names: parts.map(({ name }) => name),
         values: parts.map(({ value }) => value),
-        consumers: parts.map(({ consumer }) => consumer ?? null),
-        attempts: parts.map(({ attempt }) => attempt ?? null),
-        tokens: parts.map(({ token }) => token ?? null),
+        claimedIds: parts.map(({ claim }) => claim?.id ?? null),
+        consumers: parts.map(({ claim }) => claim?.consumer ?? null),
+        attempts: parts.map(({ claim }) => claim?.attempt ?? null),
+        tokens: parts.map(({ claim }) => claim?.token ?? null),
       })
       return calls.map(() => undefined)
     },
@@ -148,7 +153,7 @@ export class PostgresJobTables {
     parts: readonly (JobPart & { id: string })[],
     claim?: PostgresClaim,
   ): Promise<void> {
-    await this.#addParts(parts.map((part) => ({ ...claim, ...part, queue })))
+    await this.#addParts(parts.map((part) => ({ ...part, claim, queue })))
   }
 
   async removeParts(queue: number, parts: readonly { id: string; name: string }[]): Promise<void> {

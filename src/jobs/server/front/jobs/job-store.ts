@@ -148,7 +148,8 @@ export interface JobStore {
 
   /**
    * Stores named parts under jobs that exist. Each name is written once.
-   * @param claim If given, nothing is stored unless that delivery is in flight.
+   * @param claim If given, nothing is stored unless that delivery is in flight. It may be that of
+   *   another job if the parts are never encrypted.
    */
   addParts(parts: readonly (JobPart & { readonly id: string })[], claim?: StepClaim): Promise<void>
   removeParts(parts: readonly { readonly id: string; readonly name: string }[]): Promise<void>
