@@ -3,6 +3,7 @@
  * is first stored as a step of the event's job. Only the attempt that is in flight can store it,
  * and every later attempt follows it. So neither a crash nor a frozen process repeats an effect.
  */
+import { mapConcurrently } from '../../../core/base/index.ts'
 import { type EventEffect, JOB_PLACE_MAX, type StepRecord } from '../../wire/index.ts'
 import { isInFlight, type StepClaim } from '../front/jobs/step-store.ts'
 import { Burst, type BurstParts } from './bursts.ts'
@@ -28,6 +29,9 @@ export interface DeliveryPlan {
   /** The collector that takes the event as input. */
   readonly place?: Tally | undefined
 }
+
+/** A key can have thousands of failed runs, each of which keeps the event for its retry. */
+const CALLS_AT_ONCE = 500
 
 export const LOST = 'the delivery of the event has timed out, or its job was cancelled'
 
@@ -58,9 +62,10 @@ export async function reachAll(
 ): Promise<EventEffect[]> {
   const { claim, event } = attempt
   if (!event.cancels) return event.signals ? signalAll(parts, attempt, plan) : []
+  const planned = new Set(plan.runs)
   return all([
-    ...plan.runs.map((id) => parts.runs.cancel(event, id, claim, plan.runs)),
-    ...plan.collectors.map((id) => parts.collectors.discard(event, id)),
+    ...plan.runs.map((id) => () => parts.runs.cancel(event, id, claim, planned)),
+    ...plan.collectors.map((id) => () => parts.collectors.discard(event, id)),
   ])
 }
 
@@ -75,8 +80,8 @@ async function signalAll(
       ? [{ workflow, effect: 'collected', runId }]
       : runs.signal(event, runId)
   const effects = await all([
-    ...plan.runs.map((id) => runs.signal(event, id, claim)),
-    ...plan.collectors.map(keep),
+    ...plan.runs.map((id) => () => runs.signal(event, id, claim)),
+    ...plan.collectors.map((id) => () => keep(id)),
   ])
   return starts && effects.length === 0 ? [await runs.startOrSignal(event)] : effects
 }
@@ -151,7 +156,14 @@ async function planOf(
 }
 
 /** No call may still be under way when the next attempt, or the next event of the lane, begins. */
-async function all(calls: readonly Promise<EventEffect[]>[]): Promise<EventEffect[]> {
-  await Promise.allSettled(calls)
-  return (await Promise.all(calls)).flat()
+async function all(calls: readonly (() => Promise<EventEffect[]>)[]): Promise<EventEffect[]> {
+  const errors: unknown[] = []
+  const effects = await mapConcurrently(calls, CALLS_AT_ONCE, (call) =>
+    call().catch((error: unknown): EventEffect[] => {
+      errors.push(error)
+      return []
+    }),
+  )
+  if (errors.length > 0) throw errors[0]
+  return effects.flat()
 }

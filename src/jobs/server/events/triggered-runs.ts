@@ -73,6 +73,7 @@ interface CancelAnswer {
 }
 
 const CALL = { timeoutMs: 15_000 }
+/** Failed runs do not count, or an outage would make the key's open runs miss their events too. */
 const RUNS_PER_KEY_MAX = 500
 const FIRST_PAGE_SIZE = 50
 const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode>([
@@ -252,12 +253,12 @@ export class TriggeredRuns {
     event: DeliveredEvent,
     runId: string,
     claim: StepClaim,
-    planned: readonly string[] = [],
+    planned: ReadonlySet<string> = new Set(),
   ): Promise<EventEffect[]> {
     const effects = await this.#withKnownOption(event, () => this.#cancel(event, runId, claim))
     if (!this.#mayBeKept(event, runId)) return effects
     for (const { job_id: id } of await this.#unfinished(event, { kept_from: runId }))
-      if (!planned.includes(id)) effects.push(...(await this.#cancel(event, id, claim)))
+      if (!planned.has(id)) effects.push(...(await this.#cancel(event, id, claim)))
     return effects
   }
 
