@@ -30,8 +30,6 @@ export class Application {
 
   /** The first deploy after version 0 renames a workflow, and each one changes a debounce. */
   async deploy(host: Host, version: number): Promise<void> {
-    // Release 0.7.0 has no `match`, and its manual translates that option into `key`.
-    const byUser = this.#product.defaults === '0.7' ? { key: 'user' } : { match: 'user' }
     const debounce = { quietMs: version % 2 === 0 ? 600 : 150, maxMs: 900 }
     const batch = { max: 4, maxMs: 700 }
     const byKey = { key: 'key', fairKey: 'key' }
@@ -40,11 +38,7 @@ export class Application {
     host.consume<Task>('tasks', ({ messageId, payload }) => this.#perform([payload], messageId))
     await Promise.all([
       define(host, 'task', (run, tasks: Task[]) => this.#step(run, 'work', tasks)),
-      define(host, 'order', (run, item: Item) => this.#order(run, item), {
-        on: { event: 'order.placed', key: 'key' },
-        receives: ['order.noted', 'order.closed', { event: 'user.moved', ...byUser }],
-        cancelOn: ['order.paid', { event: 'user.deleted', ...byUser }],
-      }),
+      this.defineOrder(host, 'order').ready,
       define(host, 'chat', (run, item: Item) => this.#chat(run, item), {
         on: { event: 'chat.said', key: 'key' },
         receives: 'chat.said',
@@ -75,17 +69,29 @@ export class Application {
     return define(host, name, this.#single(name), { on: 'login.seen', queue: { maxSize } })
   }
 
-  async #order(run: EventRunContext, first: Item): Promise<void> {
+  defineOrder(host: Host, name: 'order' | 'shipment', more?: Pick<WorkflowOptions, 'queue'>) {
+    // Release 0.7.0 has no `match`, and its manual translates that option into `key`.
+    const byUser = this.#product.defaults === '0.7' ? { key: 'user' } : { match: 'user' }
+    const triggers: TriggerOptions = {
+      on: { event: 'order.placed', key: 'key' },
+      receives: ['order.noted', 'order.closed', { event: 'user.moved', ...byUser }],
+      cancelOn: ['order.paid', { event: 'user.deleted', ...byUser }],
+    }
+    const work = (run: EventRunContext, item: Item) => this.#order(name, run, item)
+    return host.workflow<Item, false>(name, work, { onError() {}, ...triggers, ...more })
+  }
+
+  async #order(workflow: string, run: EventRunContext, first: Item): Promise<void> {
     try {
       for (let [count, item] = [0, first]; ; count++) {
-        await this.#handle(run, `work-${count}`, taskOf('order', run, first, item))
+        await this.#handle(run, `work-${count}`, taskOf(workflow, run, first, item))
         if (item.name === 'order.closed') return
         item = (await run.waitFor(ORDER_SIGNALS, { step: `wait-${count}` })).value as Item
       }
     } catch (error) {
       if (run.isCancelled)
         await run.step('clean up', () => {
-          const task = taskOf('order', run, first)
+          const task = taskOf(workflow, run, first)
           this.#note(task, 'is cancelled').cancellations.push(task)
         })
       throw error

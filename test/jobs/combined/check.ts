@@ -16,6 +16,7 @@ const POLL_MS = 500
 /** Polls are counted instead of seconds, so that a busy machine gets more time. */
 const IDLE_POLLS_MAX = 150
 const FLOOD = { tags: { tenant: 'neighbour' }, calls: 12, length: 100 }
+const CROWD = { messages: 500, delaySeconds: 86_400 }
 
 /** Rejects with the broken rules and the history of each seed that has failed. */
 export async function checkGroup(setUp: SetUp, group: number): Promise<void> {
@@ -28,7 +29,7 @@ export async function checkGroup(setUp: SetUp, group: number): Promise<void> {
   if (reports.length > 0) throw new Error(`Group ${group} has failed.\n${reports.join('\n\n')}`)
 }
 
-/** Group 1 has the seeds from 1 on. Odd groups are encrypted, and two of nine have a flood. */
+/** Group 1 has the seeds from 1 on. Odd groups are encrypted, and four of nine have a neighbour. */
 export async function playGroup(
   setUp: SetUp,
   group: number,
@@ -47,7 +48,7 @@ export async function playGroup(
   const application = new Application(site.env, product, histories)
   const fleet = new Fleet(site, application, histories)
   const operator = new Operator(fleet, application, histories)
-  const stage = { ...options, env: site.env, fleet, operator }
+  const stage = { ...options, application, env: site.env, fleet, operator }
   try {
     await site.settle(play(stage, histories).finally(() => fleet.stop()))
   } finally {
@@ -73,12 +74,20 @@ async function play(stage: Stage, histories: readonly History[]): Promise<void> 
   await fleet.start()
   const hasFlood = [3, 6].includes(group % 9)
   if (hasFlood) await flood(stage, { exceedsQueue: group % 9 === 6 })
+  const isCrowded = [5, 8].includes(group % 9)
+  if (isCrowded) await crowd(stage, histories)
   await Promise.all(players.map((player) => player.play()))
   await fleet.deployed()
   await waitUntil(async () => isDone('before repair'))
   const late = histories.map((history) => owed(history, 'before repair'))
+  if (isCrowded) {
+    await waitUntil(() => operator.hasEventBehindShedOne())
+    if (!(await operator.hasEventBehindShedOne()))
+      histories[0]?.violations.push({ rule: 3, text: 'no event has failed behind a shed start' })
+  }
 
-  if (hasFlood) await fleet.ask((host) => host.erase({ tags: FLOOD.tags }, { cleanupMs: 1_000 }))
+  if (hasFlood || isCrowded)
+    await fleet.ask((host) => host.erase({ tags: FLOOD.tags }, { cleanupMs: 1_000 }))
   await operator.repair()
   await waitUntil(
     async () =>
@@ -118,6 +127,21 @@ async function flood(
   // The rules allow the neighbour's own events to be refused.
   for (let call = 0; call < FLOOD.calls; call++)
     await fleet.ask((host) => host.events.sendMany(events).catch(() => {}))
+}
+
+/** Keeps the queue of events half full, so that it sheds the starts that a full workflow refuses. */
+async function crowd({ application, fleet }: Stage, histories: readonly History[]): Promise<void> {
+  for (const history of histories) history.isCrowded = true
+  const options = { delaySeconds: CROWD.delaySeconds, tags: FLOOD.tags }
+  await fleet.ask(async (host) => {
+    await host.declareQueue('mpreg.events', { maxSize: 2 * CROWD.messages })
+    const worker = application.defineOrder(host, 'shipment', { queue: { maxSize: 1 } })
+    await worker.ready
+    await worker.stop()
+    await Promise.all(
+      Array.from({ length: CROWD.messages }, () => host.send('mpreg.events', null, options)),
+    )
+  })
 }
 
 function keysOf(isLost: (id: string) => boolean): EncryptionOptions {

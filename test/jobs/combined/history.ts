@@ -38,6 +38,8 @@ export class History {
   readonly unreadable = new Set<string>()
   readonly violations: Violation[] = []
   readonly lines: string[] = []
+  /** Whether the queue of events is half full, and each order also starts a full workflow. */
+  isCrowded = false
   readonly #nowMs: () => number
 
   constructor(seed: number, nowMs: () => number) {

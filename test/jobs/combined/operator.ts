@@ -24,11 +24,14 @@ export class Operator {
     this.#histories = histories
   }
 
-  /** Gives back the lost keys, and starts a worker for the old name of the renamed workflow. */
+  /** Gives back the lost keys, and starts workers for the workflows that have none. */
   async repair(): Promise<void> {
     for (const history of this.#histories) history.note('the operator repairs everything')
     this.#application.isRepaired = true
     await this.#fleet.ask((host) => this.#application.defineAudit(host, 'audit', 1_000))
+    const room = { queue: { maxSize: 1_000 } }
+    if (this.#histories.some(({ isCrowded }) => isCrowded))
+      await this.#fleet.ask((host) => this.#application.defineOrder(host, 'shipment', room).ready)
   }
 
   /** Resolves with whether anything needed help. */
@@ -62,6 +65,12 @@ export class Operator {
       this.#historyOf(own)?.note(`the retry of '${workflow}' ${id} (${error}) gives ${answer}`)
     }
     return parents.length
+  }
+
+  async hasEventBehindShedOne(): Promise<boolean> {
+    const query = { ...PAGE, state: 'failed' } as const
+    const { jobs } = await this.#fleet.ask((host) => host.jobs.list(EVENTS, query))
+    return jobs.some(({ error }) => error?.includes('must follow job'))
   }
 
   async openEvents(): Promise<OpenWork[]> {

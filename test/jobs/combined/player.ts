@@ -1,7 +1,7 @@
 /** Makes the requests of one seed, one after another, and records what was confirmed. */
 import type { Env } from '../../../src/core/base/index.ts'
 import { pause } from '../workflows/generated/worlds.ts'
-import { taskOf } from './application.ts'
+import { type Application, taskOf } from './application.ts'
 import { type Fleet, unlessUnknown } from './fleet.ts'
 import { describeItem, type History, type Task } from './history.ts'
 import type { Operator } from './operator.ts'
@@ -9,6 +9,7 @@ import { type Action, drawScript, type Item } from './script.ts'
 import type { Host, SiteOptions } from './set-ups.ts'
 
 export interface Stage extends SiteOptions {
+  readonly application: Application
   readonly env: Env
   readonly fleet: Fleet
   readonly operator: Operator

@@ -12,6 +12,9 @@ export const RULES = {
   4: 'one key, tenant or workflow never holds up another',
 } as const
 
+/** These workflows have the same code and the same triggers. */
+const ORDERS = ['order', 'shipment']
+
 /** An effect that a request may have, at most once. Any other effect is forbidden. */
 export interface Duty {
   readonly workflow: string
@@ -97,8 +100,11 @@ function dutiesFor(history: History, request: Request): Duty[] {
   const author = `${tags.tenant} ${tags.agent}`
   switch (name) {
     case 'order.placed':
+      return (history.isCrowded ? ORDERS : ['order']).flatMap((workflow) =>
+        dutiesOfOrder(history, request, workflow),
+      )
     case 'start':
-      return dutiesOfOrder(history, request)
+      return dutiesOfOrder(history, request, 'order')
     case 'chat.said':
     case 'startOrSignal': {
       // A direct call can overtake an event that is still on its way.
@@ -119,9 +125,12 @@ function dutiesFor(history: History, request: Request): Duty[] {
     case 'api.used':
       return [{ workflow: 'bill', request, sequence: author }]
     case 'export.asked': {
-      const mayWait = history.requests.some(
-        (one) => one.trouble === 'sticks' && one.tags.tenant === tags.tenant,
+      const own = history.requests.filter(
+        (one) => one.name === name && one.tags.tenant === tags.tenant,
       )
+      // A half full queue of events sheds the exports for which their tenant has no room.
+      const mayBeShed = history.isCrowded && own.length > 1
+      const mayWait = mayBeShed || own.some((one) => one.trouble === 'sticks')
       return [{ workflow: 'export', request, mayWait, sequence: key }]
     }
     case 'login.seen':
@@ -137,9 +146,9 @@ function dutiesFor(history: History, request: Request): Duty[] {
 }
 
 /** An order gets what is sent to its key, its user or its id, until it is cancelled or erased. */
-function dutiesOfOrder(history: History, order: Request): Duty[] {
-  const run = order.n
-  const cancellations = cancellationsOf(history, { workflow: 'order', run })
+function dutiesOfOrder(history: History, order: Request, workflow: string): Duty[] {
+  const [run, mayWait] = [order.n, workflow === 'shipment']
+  const cancellations = cancellationsOf(history, { workflow, run })
   const isCancelled = cancellations.length > 0 || !order.isConfirmed
   const isMeant = ({ key, n, name, target, user }: Request): boolean => {
     const follows = (...names: string[]) =>
@@ -147,13 +156,13 @@ function dutiesOfOrder(history: History, order: Request): Duty[] {
     if (name === 'order.noted') return key === order.key && !follows('order.paid')
     if (name === 'user.moved') return user === order.user && !follows('user.deleted')
     if (name === 'order.closed') return key === order.key && !follows('order.paid', 'user.deleted')
-    return n === run || target === run
+    return n === run || (target === run && workflow === 'order')
   }
   return history.requests
     .slice(run, erasureAfter(history, order))
     .filter(isMeant)
     .map((request) => {
-      return { workflow: 'order', request, run, isCancelled, sequence: `${run} ${request.name}` }
+      return { workflow, request, run, isCancelled, mayWait, sequence: `${run} ${request.name}` }
     })
 }
 
@@ -161,7 +170,7 @@ function cancellationsOf(
   { requests }: History,
   { run, workflow }: Pick<Task, 'run' | 'workflow'>,
 ): Request[] {
-  const [order, ...later] = workflow === 'order' ? requests.slice(run) : []
+  const [order, ...later] = ORDERS.includes(workflow) ? requests.slice(run) : []
   return later.filter(
     ({ key, name, user }) =>
       (name === 'order.paid' && key === order?.key) ||
@@ -206,7 +215,7 @@ function mayBeInFailedRun(
 
 /** A signal becomes part of its run, whichever of the tenant's agents has sent it. */
 function hasFittingTags({ item, runTags, workflow }: Task): boolean {
-  return ['chat', 'order'].includes(workflow)
+  return ['chat', ...ORDERS].includes(workflow)
     ? runTags?.tenant === item.tags.tenant
     : hasTagsOf(runTags, item)
 }

@@ -28,6 +28,7 @@ export type Host = Pick<
   | 'events'
   | 'job'
   | 'jobs'
+  | 'send'
   | 'submit'
   | 'workflow'
   | 'workflows'
