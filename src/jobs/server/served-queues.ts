@@ -19,6 +19,7 @@ import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { createCatalog, isShared } from './engine-choice.ts'
 import type { Erasures } from './erasure/erasures.ts'
 import type { EventDispatcher } from './events/event-dispatcher.ts'
+import { LaneLines } from './events/lane-lines.ts'
 import type { KnownConsumer } from './front/counts/known-consumer.ts'
 import { measuredSend } from './front/counts/measured-sends.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
@@ -278,6 +279,7 @@ export class ServedQueues implements QueueApi {
       queues: local,
       claims,
       encryptionMark: new EncryptionMark(() => this.storage(), { hasKeys: keyring !== undefined }),
+      laneLines: () => new LaneLines(env.clock, this.erasures.host.keys()),
       ask: joined.ask,
       announce: (queue: Queue) => this.offers.announce(queue),
       follow: (queue: string) =>

@@ -163,9 +163,9 @@ export class EventDispatcher {
   }
 
   #sweepIfDue(queue: Queue, signal: AbortSignal): void {
-    const { env, keys } = this.#deps
+    const { access, env, keys } = this.#deps
     const nowMs = env.clock.monotonic()
-    if (nowMs < this.#sweepAtMs) return
+    if (nowMs < this.#sweepAtMs || access.isMerging(queue)) return
     this.#sweepAtMs = nowMs + SWEEP_MS.next
     // An outage of the storage is reported elsewhere, and the next sweep makes up for this one.
     new FailedLanes(env.clock, keys(), queue).sweep(signal).catch(() => {})
@@ -229,7 +229,9 @@ export class EventDispatcher {
   }
 
   async #handleInOrder(job: ReceivedJob): Promise<void> {
-    const [{ lanes }, holder] = [job, holderOf(job)]
+    const [{ lanes, queue }, holder] = [job, holderOf(job)]
+    // This comes first, because a member that has yet to arrive would seem to have left its line.
+    if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
     if (lanes === undefined || holder === undefined) return void (await this.#handle(job))
     const admission = await lanes.admit(holder)
     if (admission === 'free') await this.#handle(job)
@@ -252,7 +254,6 @@ export class EventDispatcher {
     const origin = eventOriginIn(message.options.headers)
     if (origin === undefined)
       throw new UndeliverableEventError('this message is no event: use events.send')
-    if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
     const complete = async (outcome: EventOutcome): Promise<boolean> => {
       if (member !== undefined) await lanes?.redriveBehind(member)
       return queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)

@@ -3,7 +3,7 @@
  * key-value store, because a dead letter outlives the record of its job.
  */
 import type { Clock } from '../../../core/base/index.ts'
-import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+import type { KeyValue, KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { shortDigest } from './event-jobs.ts'
 
 export interface LineMember {
@@ -15,7 +15,7 @@ export interface LineMember {
   readonly values: readonly string[]
 }
 
-/** The places of a line, some of which may be empty. Only the holder of the lane moves its ends. */
+/** The places of a line, some of which may be empty. Only its lane's holder or a merge changes it. */
 export interface Line {
   readonly lane: string
   readonly first: number
@@ -36,7 +36,7 @@ const DAY_MS = 86_400_000
 /** This limit applies if nothing sweeps any longer, as after a rollback. */
 const KEPT_MS = 365 * DAY_MS
 const READ_AT_ONCE = 6
-const SWEPT_AT_ONCE = 1_000
+const PAGE_SIZE = 1_000
 
 /** Promises reject with `StorageError`. */
 export class LaneLines {
@@ -69,6 +69,12 @@ export class LaneLines {
     return found.map((entry) => JSON.parse(entry.value) as LineMember)
   }
 
+  /** Yields the members of all lines, each line in its order. */
+  async *all(): AsyncGenerator<LineMember> {
+    for await (const { value } of this.#entries(KEYS.line('')))
+      yield* this.members(JSON.parse(value) as Line)
+  }
+
   /** Gives a job the last place, unless it has one. A repetition completes an interrupted call. */
   async add(job: Omit<LineMember, 'place'>): Promise<void> {
     const { id, lane } = job
@@ -83,6 +89,8 @@ export class LaneLines {
     const member = { ...job, place }
     await Promise.all([
       line === undefined && this.#put(KEYS.any, true),
+      // A sweep would remove a line that has no member yet.
+      line === undefined && this.#put(KEYS.at(lane, place), member),
       ...job.values.map((one) => this.#put(KEYS.match(one, id), member)),
     ])
     // A repetition notices if any of these is missing, so they need no order.
@@ -106,25 +114,37 @@ export class LaneLines {
   /** Removes former members and empty lines, unless a process has done so within a day. */
   async sweep(hasLeft: (member: LineMember) => Promise<boolean>): Promise<void> {
     if (!(await this.#get<boolean>(KEYS.any)) || (await this.#get<boolean>(KEYS.swept))) return
-    for (let after: string | undefined = ''; after !== undefined; ) {
-      after = await this.#sweepPage(after, hasLeft)
-    }
-    await this.#put(KEYS.swept, true, DAY_MS)
-  }
-
-  async #sweepPage(
-    after: string,
-    hasLeft: (member: LineMember) => Promise<boolean>,
-  ): Promise<string | undefined> {
-    const page = await this.#keys.page(NAMESPACE, after, SWEPT_AT_ONCE, this.#nowMs)
-    for (const { key, value } of page.filter((one) => one.value.startsWith('{'))) {
+    for await (const { key, value } of this.#entries('')) {
+      if (!value.startsWith('{')) continue
       const entry = JSON.parse(value) as Line | LineMember
       const isOver = 'id' in entry ? await hasLeft(entry) : (await this.members(entry).next()).done
       // The holder of the lane may have written the entry since the page was read.
       if (isOver && (await this.#keys.get(NAMESPACE, key, this.#nowMs)) === value)
         await this.#keys.remove(NAMESPACE, key)
     }
-    return page[SWEPT_AT_ONCE - 1]?.key
+    await this.#put(KEYS.swept, true, DAY_MS)
+  }
+
+  /** Removes all lines. Call it when another node has taken them over. */
+  async clear(): Promise<void> {
+    for (;;) {
+      const page = await this.#keys.page(NAMESPACE, '', PAGE_SIZE, this.#nowMs)
+      if (page.length === 0) return
+      await Promise.all(page.map(({ key }) => this.#keys.remove(NAMESPACE, key)))
+    }
+  }
+
+  async *#entries(prefix: string): AsyncGenerator<KeyValue> {
+    for (let after: string | undefined = prefix; after?.startsWith(prefix); ) {
+      const page: readonly KeyValue[] = await this.#keys.page(
+        NAMESPACE,
+        after,
+        PAGE_SIZE,
+        this.#nowMs,
+      )
+      yield* page.filter(({ key }) => key.startsWith(prefix))
+      after = page[PAGE_SIZE - 1]?.key
+    }
   }
 
   get #nowMs(): number {

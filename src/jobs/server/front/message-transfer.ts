@@ -23,9 +23,13 @@ export interface MessageTransfer {
   cancel(): void
   /**
    * Returns the next batch to transfer. Waiting messages come first, in delivery order, and dead
-   * letters follow.
+   * letters follow, unless `lettersFirst` is set.
    */
-  next(max: number, bytesMax: number): Promise<readonly LeavingMessage[]>
+  next(
+    max: number,
+    bytesMax: number,
+    options?: { readonly lettersFirst: boolean },
+  ): Promise<readonly LeavingMessage[]>
   /**
    * Removes messages that the other node has accepted. Resolves once the removal is stored, and
    * rejects with `StorageError` if that fails.

@@ -6,6 +6,7 @@ import { type DeadLetter, JOB_RELAY_PREFIX, type QueueMessage } from '../../../w
 import { ARRIVING, type DescribedCopy } from '../../front/jobs/job-copies.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import { isJob } from '../../front/jobs/job-store.ts'
+import { orderKeyIn } from '../../front/key-options.ts'
 import { messageBytes } from '../../front/message-size.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
@@ -84,7 +85,12 @@ export class LocalTransfer implements MessageTransfer {
     this.#state.rounds.schedule()
   }
 
-  async next(max: number, bytesMax: number): Promise<readonly LeavingMessage[]> {
+  async next(
+    max: number,
+    bytesMax: number,
+    { lettersFirst } = { lettersFirst: false },
+  ): Promise<readonly LeavingMessage[]> {
+    if (lettersFirst && this.#state.deadLetters.size > 0) return this.#nextLetters(max, bytesMax)
     this.#found = this.#found.filter((stored) => this.#contents.isWaiting(stored))
     if (this.#found.length === 0) await this.#find()
     const out: LeavingMessage[] = []
@@ -94,7 +100,12 @@ export class LocalTransfer implements MessageTransfer {
       if (bytes > bytesMax && out.length > 0) break
       out.push(this.#leavingMessage(stored, message))
     }
-    if (out.length > 0) return out
+    return out.length > 0 ? out : this.#nextLetters(max, bytesMax)
+  }
+
+  #nextLetters(max: number, bytesMax: number): LeavingMessage[] {
+    const out: LeavingMessage[] = []
+    let bytes = 0
     for (const { letter, number } of this.#state.deadLetters.first(max)) {
       bytes += messageBytes(letter.message)
       if (bytes > bytesMax && out.length > 0) break
@@ -218,7 +229,9 @@ export class LocalTransfer implements MessageTransfer {
       const waiting = this.#contents.waiting()
       const ready = inOrder(waiting)
       const end = ready.findIndex((stored) => backlog?.goesBefore(stored) === true)
-      this.#found = end === -1 ? ready : ready.slice(0, end)
+      this.#found = waiting
+        .filter(holdsKeyUntilRetry)
+        .concat(end === -1 ? ready : ready.slice(0, end))
       if (this.#found.length > 0) return
       if (backlog === undefined || (backlog.size === 0 && backlog.fetching === undefined)) {
         this.#found = waiting.sort((a, b) => a.readyMs - b.readyMs)
@@ -230,9 +243,19 @@ export class LocalTransfer implements MessageTransfer {
 
   #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {
     const { order: number, place, readyMs } = stored
-    const delay_seconds =
-      place === 'delayed' ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000) : 0
+    const isDelayed = place === 'delayed' && !holdsKeyUntilRetry(stored)
+    const delay_seconds = isDelayed
+      ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000)
+      : 0
     const options = { ...message.options, delay_seconds }
     return { number, message: { ...message, options }, letter: undefined, stored }
   }
+}
+
+/**
+ * Such a message leaves first, and without its delay. It is new to the other queue, where a delay
+ * would let the later messages of its order key pass it.
+ */
+function holdsKeyUntilRetry({ hasReturned, message, place }: StoredMessage): boolean {
+  return place === 'delayed' && hasReturned && orderKeyIn(message.options) !== undefined
 }

@@ -7,7 +7,8 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import { KeyedMutex, type LogScope } from '../../../../core/base/index.ts'
 import { encodeJson, errorLine, RawJson } from '../../../../core/wire/index.ts'
-import type { QueueMessage } from '../../../wire/index.ts'
+import { EVENTS_QUEUE, type QueueMessage } from '../../../wire/index.ts'
+import type { LineMember } from '../../events/lane-lines.ts'
 import { JobMovingError } from '../../front/jobs/job-errors.ts'
 import type { MessageTransfer } from '../../front/message-transfer.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -18,7 +19,7 @@ import type { SetAsideJobs } from './set-aside-jobs.ts'
 import type { TransferredMessages } from './transferred-messages.ts'
 
 interface MergeReceiverDeps
-  extends Pick<QueueTransferDeps, 'claims' | 'encryptionMark' | 'env' | 'queues'> {
+  extends Pick<QueueTransferDeps, 'claims' | 'encryptionMark' | 'env' | 'laneLines' | 'queues'> {
   readonly fabric: Pick<FabricHost, 'synced'>
   readonly asideJobs: SetAsideJobs
   readonly sources: MergeSources
@@ -81,6 +82,7 @@ export class MergeReceiver {
     }
     if (request.kind === 'keys') {
       await moves.takeOverKeys(request.keys)
+      await this.#extendLines(request.line_members)
       return 'done'
     }
     if (request.kind === 'jobs') {
@@ -109,6 +111,12 @@ export class MergeReceiver {
     if (request.is_paused) await queue.pause()
     if (!request.is_update) this.#log.info(`queue merged name=${name} from=${request.node}`)
     return 'done'
+  }
+
+  /** Two sources may have lines of the same lane, so they take turns. */
+  async #extendLines(members: readonly LineMember[] = []): Promise<void> {
+    for (const member of members)
+      await this.#turns.run(EVENTS_QUEUE, async () => this.#deps.laneLines?.().add(member))
   }
 
   async #take(

@@ -9,8 +9,9 @@
 import type { FabricHost } from '../../../../cluster/contract/index.ts'
 import type { Env, LogScope } from '../../../../core/base/index.ts'
 import type { QueueEntry, RawJson } from '../../../../core/wire/index.ts'
-import { KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
+import { EVENTS_QUEUE, KNOWS_ENCRYPTION_TAG } from '../../../wire/index.ts'
 import type { HeldQueue } from '../../diagnosis/division-doctor.ts'
+import type { LaneLines, LineMember } from '../../events/lane-lines.ts'
 import type { JobEntry } from '../../front/jobs/job-entries.ts'
 import type { LeavingMessage, MessageTransfer } from '../../front/message-transfer.ts'
 import type { Queue } from '../../front/queue.ts'
@@ -46,7 +47,12 @@ export type MoveRequest = {
       readonly is_update?: true
     }
   /** The keys by which repeats of messages that the source queue accepted are recognised. */
-  | { readonly kind: 'keys'; readonly keys: readonly string[] }
+  | {
+      readonly kind: 'keys'
+      readonly keys: readonly string[]
+      /** The events in the lines of failed lanes, in order. Release 0.7.0 ignores this field. */
+      readonly line_members?: readonly LineMember[]
+    }
   | { readonly kind: 'messages'; readonly messages: readonly MovedMessage[] }
   | {
       readonly kind: 'jobs'
@@ -85,6 +91,8 @@ export interface QueueTransferDeps {
   readonly claims: MergeClaims
   readonly encryptionMark: EncryptionMark
   readonly ask: AskNode
+  /** Returns this node's lines of failed events, which move with the queue of events. */
+  laneLines?(): LaneLines
   /** Announces a queue again after its metadata has changed. */
   announce(queue: Queue): void
   /** Subscribes to a queue that has moved, on behalf of an application on this node. */
@@ -95,6 +103,8 @@ export interface QueueTransferDeps {
 
 const MESSAGES_AT_ONCE = 200
 const KEYS_AT_ONCE = 2_000
+/** The target stores the members of lines one by one, so a request has only a few. */
+const LINE_BYTES_MAX = 16 * 1024
 const RETRY_MS = 1_000
 /** The interval for checking whether consumers have settled their messages. */
 const POLL_MS = 100
@@ -123,6 +133,8 @@ export class QueueTransfer {
   #isUndecided: boolean
   /** If true, the transfer does not wait for an unreachable target. */
   #isForced = false
+  /** If so, the dead letters go first, so that no event passes them in an interrupted merge. */
+  #hasFailedLanes = false
   /** Since when the target has not been answering, in monotonic milliseconds. */
   #silentSinceMs: number | undefined
   /** The claim of the queue that gets the messages, once this run has seen it. */
@@ -213,6 +225,7 @@ export class QueueTransfer {
       await this.#giveUpSources({ hidesQueue: false })
       if (this.#mayTakeJobs) await this.#sendOutcomes()
       await this.#sendKeys()
+      await this.#sendLines()
     }
     const isPossible = begun === 'done' || (this.#isUndecided && !this.#isForced)
     const isMoved = isPossible && (await this.#sendContents())
@@ -226,6 +239,8 @@ export class QueueTransfer {
     queues.end(this.#queue)
     await claims.drop(name)
     await this.#deps.ask(this.target, this.#about('end'))
+    // Lines without their events hold up nothing, and expire by themselves.
+    await this.#lines?.clear().catch(() => {})
   }
 
   #checkTargetReadsCiphertexts(): void {
@@ -248,6 +263,22 @@ export class QueueTransfer {
       }))
   }
 
+  get #lines(): LaneLines | undefined {
+    return this.#queue.name === EVENTS_QUEUE ? this.#deps.laneLines?.() : undefined
+  }
+
+  /** Returns false if the target does not accept the lines. It skips the members that it has. */
+  async #sendLines(): Promise<boolean> {
+    const members = this.#lines?.all()
+    if (members === undefined) return true
+    for await (const batch of batchesOf(members, Math.min(LINE_BYTES_MAX, this.#deps.bytesMax))) {
+      this.#hasFailedLanes = true
+      const request = { ...this.#about('keys'), keys: [], line_members: batch }
+      if ((await this.#answerTo(() => request)) !== 'done') return false
+    }
+    return true
+  }
+
   /**
    * Returns false if the target does not accept the contents. The queue is hidden before its last
    * jobs leave, but a sender that has already found it may still add a message meanwhile.
@@ -257,6 +288,8 @@ export class QueueTransfer {
       if (!(await this.#sendMessages())) return false
       if (!(await this.#giveUpSources({ hidesQueue: true }))) return false
       if (!(await this.#sendRemainingJobs())) return false
+      // An event that was in flight may have joined a line since the lines were first sent.
+      if (!(await this.#sendLines())) return false
     } while (!this.#moves.isEmpty)
     return true
   }
@@ -289,7 +322,9 @@ export class QueueTransfer {
     const { bytesMax } = this.#deps
     while (!this.#stopping.aborted && !this.#isDeleted) {
       await this.#followRunningJobs()
-      const batch = await this.#moves.next(MESSAGES_AT_ONCE, bytesMax)
+      const batch = await this.#moves.next(MESSAGES_AT_ONCE, bytesMax, {
+        lettersFirst: this.#hasFailedLanes,
+      })
       if (batch.length === 0) {
         if (this.#moves.isEmpty) return true
         if (this.#deps.fabric.nodeProblem(this.target) === undefined)
@@ -308,7 +343,7 @@ export class QueueTransfer {
     const { bytesMax } = this.#deps
     // Hide the queue before the last batch, so that local senders use the target queue. Otherwise
     // this one might never become empty.
-    const isLast = this.#moves.isEmptyBut(batch.length)
+    const isLast = this.#moves.isEmptyBut(batch.filter(({ stored }) => stored).length)
     if (isLast && !(await this.#giveUpSources({ hidesQueue: true }))) return false
     if (this.#mayTakeJobs && !(await this.#sendJobs(this.#moves.queuedJobs(bytesMax, batch))))
       return false
@@ -474,8 +509,8 @@ function isMoveAnswer(answer: unknown): answer is MoveAnswer {
   return (MOVE_ANSWERS as readonly unknown[]).includes(answer)
 }
 
-async function* batchesOf(jobs: AsyncIterable<JobEntry>, bytesMax: number) {
-  let batch: JobEntry[] = []
+async function* batchesOf<T>(jobs: AsyncIterable<T>, bytesMax: number): AsyncGenerator<T[]> {
+  let batch: T[] = []
   let bytes = 0
   for await (const job of jobs) {
     const size = Buffer.byteLength(JSON.stringify(job))
