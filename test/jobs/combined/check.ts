@@ -129,7 +129,7 @@ async function flood(
     await fleet.ask((host) => host.events.sendMany(events).catch(() => {}))
 }
 
-/** Keeps the queue of events half full, so that it sheds the starts that a full workflow refuses. */
+/** Keeps the queue of events half full, so that it sheds the starts of a full workflow. */
 async function crowd({ application, fleet }: Stage, histories: readonly History[]): Promise<void> {
   for (const history of histories) history.isCrowded = true
   const options = { delaySeconds: CROWD.delaySeconds, tags: FLOOD.tags }

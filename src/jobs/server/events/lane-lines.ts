@@ -15,7 +15,7 @@ export interface LineMember {
   readonly values: readonly string[]
 }
 
-/** The places of a line, some of which may be empty. Only its lane's holder or a merge changes it. */
+/** The places of a line, some of which may be empty. Its lane's holder and merges change it. */
 export interface Line {
   readonly lane: string
   readonly first: number
