@@ -10,6 +10,7 @@ import {
   type Tags,
   tagsText,
 } from '../../wire/index.ts'
+import type { ErasureHost } from './erasure-host.ts'
 
 export const ORDERS = 'queue.erasures'
 export const CLEANUP_MS = { default: 10_000, max: 3_600_000 }
@@ -44,6 +45,8 @@ export interface StoredOrder {
   readonly touched: readonly string[]
   /** The queues outside the shared database that a node has seen. */
   readonly outside: readonly string[]
+  /** The id under which any replica records the success. Release 0.7.0 does not store it. */
+  readonly recordId?: string | undefined
 }
 
 const NOTHING: Erased = {
@@ -58,19 +61,23 @@ const NOTHING: Erased = {
 export class ErasureOrder {
   readonly id: string
   readonly request: ErasureRequest
+  #recordId: string | undefined
   #untilMs: number
   #stage: OrderStage = { is: 'running' }
   #outside: readonly string[]
   readonly #clock: Clock
   readonly #keys: Promised<KeyValueStore>
+  readonly #isShared: boolean
   readonly #erased: Record<keyof Erased, number>
+  /** The counts that this process has last read or written. */
+  #saved: Erased
   readonly #touched: Set<string>
   /** The writes keep their order, so that none follows the removal. */
   #written: Promise<unknown> = Promise.resolve()
 
   constructor(
     clock: Clock,
-    keys: Promised<KeyValueStore>,
+    host: Pick<ErasureHost, 'isShared' | 'keys'>,
     id: string,
     stored: Pick<StoredOrder, 'request'> & Partial<StoredOrder>,
   ) {
@@ -80,14 +87,22 @@ export class ErasureOrder {
     this.#outside = stored.outside ?? []
     this.#untilMs = stored.untilMs ?? Number.MAX_SAFE_INTEGER
     this.#clock = clock
-    this.#keys = keys
+    this.#keys = host.keys()
+    this.#isShared = host.isShared
+    this.#recordId = stored.stage?.is === 'erased' ? stored.stage.recordId : stored.recordId
     this.#erased = { ...NOTHING, ...stored.erased }
+    this.#saved = this.erased
     this.#touched = new Set(stored.touched ?? ('tags' in target ? [] : [target.queue_name]))
   }
 
   /** What was submitted after this time is erased only if it descends from something older. */
   get untilMs(): number {
     return this.#untilMs
+  }
+
+  /** Set only if another process may complete this order too. */
+  get recordId(): string | undefined {
+    return this.#isShared ? this.#recordId : undefined
   }
 
   get outside(): readonly string[] {
@@ -153,9 +168,30 @@ export class ErasureOrder {
     return this.save()
   }
 
+  recordUnder(id: string): Promise<void> {
+    this.#recordId = id
+    return this.save()
+  }
+
   save(): Promise<void> {
+    return this.#write(async () => {
+      if (this.#isShared) await this.#addCountsOfOthers()
+      this.#saved = this.erased
+      await this.#keys.put(ORDERS, this.id, JSON.stringify(this.#stored()), null)
+    })
+  }
+
+  /** Of two replicas that work on one order, only the first to finish records the counts. */
+  async #addCountsOfOthers(): Promise<void> {
+    const text = await this.#keys.get(ORDERS, this.id, 0)
+    const { erased = NOTHING }: Partial<StoredOrder> = JSON.parse(text ?? '{}')
+    for (const name of Object.keys(NOTHING) as (keyof Erased)[])
+      if (erased[name] > this.#saved[name]) this.#erased[name] += erased[name] - this.#saved[name]
+  }
+
+  #stored(): StoredOrder {
     const savedMs = Math.ceil(this.#clock.wall() * 1000)
-    const stored: StoredOrder = {
+    return {
       request: this.request,
       erased: this.erased,
       savedMs,
@@ -163,8 +199,8 @@ export class ErasureOrder {
       stage: this.#stage,
       outside: this.#outside,
       touched: [...this.#touched],
+      recordId: this.recordId,
     }
-    return this.#write(() => this.#keys.put(ORDERS, this.id, JSON.stringify(stored), null))
   }
 
   remove(): Promise<void> {

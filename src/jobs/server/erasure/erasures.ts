@@ -1,6 +1,5 @@
 /** Runs the erasures of a process, records them, and continues those that were left unfinished. */
 import { type Cancel, describeThrown, type Env } from '../../../core/base/index.ts'
-import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import { type AuditRecord, errorLine } from '../../../core/wire/index.ts'
 import { type Erased, ErasureIncompleteError } from '../../wire/index.ts'
 import type { NodeJobs } from '../jobs/node-jobs.ts'
@@ -80,7 +79,8 @@ export class Erasures {
    * @param options.isRecorded Set if the caller writes the outcome to the audit log, under this id.
    */
   async erase(id: string, request: ErasureRequest, { isRecorded = false } = {}): Promise<Erased> {
-    const order = new ErasureOrder(this.#deps.env.clock, this.host.keys(), id, { request })
+    const { clock, random } = this.#deps.env
+    const order = new ErasureOrder(clock, this.host, id, { request, recordId: id })
     if (!request.isDryRun) await this.#absorbEarlier(order)
     const problem = await this.#attempt(order)
     if (request.isDryRun && problem !== undefined)
@@ -96,7 +96,11 @@ export class Erasures {
     }
     const text = `${targetText(request.target)} is not completely erased: ${problem}. Erased so far: ${erasedText(order.erased)}. The erasure continues in the background; repeat it to check that it is complete`
     this.#sweepLater()
-    if (!isRecorded) await this.#record(order, { id, outcome: 'refused', text }).catch(() => {})
+    // The records of this failure and of the later success need different ids.
+    const recording = isRecorded
+      ? order.recordUnder(random.ulid())
+      : this.#record(order, { id: random.ulid(), outcome: 'refused', text })
+    await recording.catch(() => {})
     throw new ErasureIncompleteError(text)
   }
 
@@ -158,9 +162,14 @@ export class Erasures {
   }
 
   /** Records a complete erasure. If the record is not stored, a later sweep writes it again. */
-  async #conclude(order: ErasureOrder, id = this.#deps.env.random.ulid()): Promise<void> {
+  async #conclude(
+    order: ErasureOrder,
+    id = order.recordId ?? this.#deps.env.random.ulid(),
+  ): Promise<void> {
     const since = this.#deps.env.clock.wall() - CLOCK_SLACK_SECONDS
     await order.enter({ is: 'erased', recordId: id })
+    // Another replica may have completed the order while this one was frozen.
+    if (this.host.isShared && (await this.host.isAudited(id, 0))) return order.remove()
     await this.#record(order, { id, outcome: 'done', text: doneText(order) })
     if (await this.host.isAudited(id, since)) await order.remove()
   }
@@ -188,7 +197,7 @@ export class Erasures {
       let found = await next('')
       if (found === undefined && !this.host.isShared) return
       for (; resumes && found !== undefined; found = await next(found.key))
-        await this.#resume(keys, found.key, JSON.parse(found.value))
+        await this.#resume(found.key, JSON.parse(found.value))
     } catch (error) {
       // An outage of the storage is reported elsewhere.
       this.#deps.env.log.scope('queue').debug(`erasures not continued ${errorLine(error)}`)
@@ -196,13 +205,13 @@ export class Erasures {
     this.#sweepLater(nextInMs)
   }
 
-  async #resume(keys: Promised<KeyValueStore>, id: string, stored: StoredOrder): Promise<void> {
+  async #resume(id: string, stored: StoredOrder): Promise<void> {
     const { clock } = this.#deps.env
     const isHandedOver = this.host.isNode && stored.stage.is === 'leftToNode'
     if (!isHandedOver && Math.abs(clock.wall() * 1000 - stored.savedMs) < 3 * RENEWAL_MS) return
-    if (this.#resumed.has(id)) return
+    if (this.#resumed.has(id) || this.#running.keys().some((order) => order.id === id)) return
     this.#resumed.add(id)
-    await this.#finish(new ErasureOrder(clock, keys, id, stored), stored).finally(() =>
+    await this.#finish(new ErasureOrder(clock, this.host, id, stored), stored).finally(() =>
       this.#resumed.delete(id),
     )
   }

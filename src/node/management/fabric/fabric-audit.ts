@@ -60,10 +60,26 @@ export function createFabricAudit({ asking, audit, clusterId, nodeId, others }: 
         )
         .sort((a, b) => b.at - a.at || (a.id < b.id ? 1 : -1))
       return {
-        rows: withTakenBack(rows),
+        rows: withTakenBack(withoutRepeats(rows)),
         asked: asked.length + 1 + silent,
         answered: answered.size,
       }
     },
   }
+}
+
+/**
+ * Two replicas can record the success of one erasure under the same id, for example if one freezes
+ * just before its write. The earliest record counts, with the details of an operator's action.
+ */
+function withoutRepeats(newestFirst: readonly AuditRecord[]): AuditRecord[] {
+  const successes = Map.groupBy(
+    newestFirst.filter(({ outcome }) => outcome === 'done'),
+    ({ id }) => id,
+  )
+  return newestFirst.flatMap((row): AuditRecord[] => {
+    const same = successes.get(row.id) ?? []
+    if (row.outcome !== 'done' || same.every(({ action }) => action !== undefined)) return [row]
+    return row === same.at(-1) ? [Object.assign({}, ...same)] : []
+  })
 }
