@@ -129,3 +129,14 @@ it('keeps a run until the clone of its job can be erased too', async () => {
   await clone.call('queue_merge', 'gone')
   expect(await erase()).toMatchObject({ runs: 1, jobs: 1 })
 })
+
+it('leaves an erasure incomplete that begins on a node with older defaults', async () => {
+  const { front, machine, setAside } = await takeSnapshot(['gone'])
+  const clone = await machine('clone')
+  await expect.poll(setAside, WAIT).toContain('clone,gone')
+  const settings = { ...SETTINGS, defaults: '0.6', peers: [front.url, clone.url] } as const
+  const older = await createNode(settings, { logSink() {} })
+  onTestFinished(() => older.stop())
+  await older.start()
+  await expect.poll(() => older.erase({ tags }).then(String, String), WAIT).toContain('set aside')
+})

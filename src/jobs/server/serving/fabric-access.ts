@@ -353,7 +353,7 @@ export class FabricAccess extends QueueAccess {
 
   override async ownerlessClones(): Promise<CloneProblem[]> {
     const { joined } = this
-    if (joined === undefined || this.#deps.claims?.mergesOnRequest !== true) return []
+    if (joined === undefined) return []
     const siblings = joined.fabric.siblings()
     const nodes = joined.fabric.catalog
       .functionsNamed(EXCHANGE_FUNCTION)
