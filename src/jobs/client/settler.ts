@@ -18,6 +18,7 @@ import {
   retryAfterMs,
   storedError,
 } from '../../core/wire/browser.ts'
+import { keyIdInToken } from '../wire/browser.ts'
 import { retryOf } from './backoff.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
@@ -179,7 +180,9 @@ export class Settler<T> {
     if (done.length === 0) return
     this.#completed = []
     this.#completedCharacters = 0
-    void this.#completeAll(done)
+    // A request has one reply, which would wait for the slowest lookup of an encryption key.
+    const batches = this.#calls.flags?.passesSlowKeyLookups ? byEncryptionKey(done) : [done]
+    for (const batch of batches) void this.#completeAll(batch)
   }
 
   /** Completes jobs in one request if possible, or else individually. Never rejects. */
@@ -334,6 +337,11 @@ export class Settler<T> {
   #warnUnknown(messageId: unknown): void {
     this.#calls.log.warn(problemText('acknowledgement may be lost', this.#calls.queue, messageId))
   }
+}
+
+function byEncryptionKey(done: readonly Completion[]): Iterable<readonly Completion[]> {
+  const keyOf = ({ work }: Completion) => keyIdInToken(work.token ?? '')
+  return done.some(keyOf) ? Map.groupBy(done, keyOf).values() : [done]
 }
 
 function withToken(entry: unknown[], { token }: DeliveryClaim): unknown[] {

@@ -62,6 +62,7 @@ export {
   PAST_VERSION,
 } from './jobs.ts'
 export { firstIdOf } from './kept-runs.ts'
+export { keyIdInToken } from './key-tokens.ts'
 export type { QueueConfig, QueueInfo, QueueSchedule, RouteStrategy } from './queue.ts'
 export type {
   ListedQueueMessage,

@@ -1,8 +1,11 @@
 /** Lists and polls that cover several tenants while the key service of one hangs. */
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { isEncryptionError } from '../../../src/index.ts'
+import { ConsumerCalls } from '../../../src/jobs/client/consumer-calls.ts'
 import { reportEvents } from '../../../src/jobs/server/events/events-report.ts'
+import { endsWait } from '../../../src/jobs/server/jobs/job-reports.ts'
 import { queueSystem } from '../../../src/jobs/server/system.ts'
+import type { JobReport } from '../../../src/jobs/wire/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { secretOf } from './keys.ts'
 
@@ -10,7 +13,7 @@ const TENANTS = ['slow', 'quick']
 const HANGING_MS = 3_600_000
 const SOON_MS = 1_000
 
-async function setUp(defaults: '0.7' | '0.8' = '0.8') {
+async function setUp(defaults: '0.7' | '0.8' = '0.8', nodes = 1) {
   let slowMs = 0
   const keys = (id: string): Promise<Buffer> =>
     new Promise((resolve) => {
@@ -18,7 +21,7 @@ async function setUp(defaults: '0.7' | '0.8' = '0.8') {
     })
   const lines: string[] = []
   const fabric = await createTestFabric({
-    nodes: 1,
+    nodes,
     seed: 1,
     encryption: { current: 'shared', keyFor: ({ tags }) => tags.tenant, keys },
     log: (line) => void lines.push(JSON.stringify(line)),
@@ -121,4 +124,67 @@ it('the log says that a send without its key was refused', async () => {
   await expect(fabric.settle(node.send('work', 1, { tags: { tenant: 'slow' } }))).rejects.toThrow()
   expect(lines.join()).toContain('queue work has refused a new message, and has not stored it')
   expect(lines.join()).not.toContain('cannot go on')
+})
+
+it.each([
+  ['0.8', ['slow', 'quick'], { result: null, unreadable: expect.stringContaining('ask again') }],
+  ['0.8', ['slow', 'slow'], { result: 'Ada of slow' }],
+  ['0.7', ['slow', 'quick'], { result: 'Ada of slow' }],
+] as const)('with %s, the status of %j has each job in its place', async (defaults, ids, slow) => {
+  const { fabric, list, node, slowDown } = await setUp(defaults)
+  node.consume('work', ({ payload }) => payload)
+  await slowDown(3_000)
+  const asking = list('queue_job_status', { job_ids: ids })
+  const text = await fabric.settle(asking, slow.result === null ? SOON_MS : 4_000)
+  expect(JSON.parse(text)).toMatchObject([slow, { result: `Ada of ${ids[1]}` }])
+})
+
+it('a late key is no change for a node that searches several queues before it waits', async () => {
+  const { fabric, list, node, slowDown } = await setUp()
+  node.consume('work', ({ payload }) => payload)
+  await slowDown(3_000)
+  const versions = { slow: '', quick: '' }
+  const asking = list('queue_job_status', { job_ids: TENANTS, local_only: true })
+  const reports: JobReport[] = JSON.parse(await fabric.settle(asking, SOON_MS))
+  const request = { ids: TENANTS, versions, waitMs: 1, bytesMax: 1 }
+  expect(reports.map((report) => endsWait(report, request))).toEqual([false, true])
+})
+
+it.each([0, 1])('a poll of node %i that cannot wait gets no error for a late key', async (at) => {
+  const { fabric, node, slowDown } = await setUp('0.8', at + 1)
+  node.consume('work', ({ payload }) => payload)
+  await slowDown(3_000)
+  const kwargs = { queue_name: 'work', job_ids: TENANTS, versions: { slow: '' } }
+  const asking = fabric.node(at).callWith({ kwargs }, 'queue_job_status')
+  expect(await fabric.settle(asking, SOON_MS)).toMatchObject([{ result: 'Ada of quick' }])
+})
+
+it('a node of an earlier release, which would take a late key for missing, waits', async () => {
+  const { fabric, list, node, slowDown } = await setUp()
+  node.consume('work', ({ payload }) => payload)
+  await slowDown(3_000)
+  const asking = list('queue_job_status', { job_ids: TENANTS, versions: {}, local_only: true })
+  expect(await fabric.settle(asking)).toContain('Ada of slow')
+})
+
+it("a worker's result is confirmed without waiting for another tenant's key", async () => {
+  const { fabric, node, slowDown } = await setUp()
+  const finished = Promise.withResolvers<number>()
+  node.consume('work', () => finished.promise, { concurrency: 2 })
+  await slowDown(3_000)
+  using asked = vi.spyOn(ConsumerCalls.prototype, 'ask')
+  const confirmed = () =>
+    asked.mock.calls
+      .filter(
+        ([fun], at) =>
+          fun.startsWith('queue_job_complete') &&
+          asked.mock.settledResults[at]?.type === 'fulfilled',
+      )
+      .map(([, { job_id }]) => job_id)
+  finished.resolve(7)
+  await fabric.advance(SOON_MS)
+  expect(confirmed()).toEqual(['quick'])
+  await fabric.advance(3_000)
+  expect(confirmed()).toEqual(TENANTS)
+  expect(await fabric.settle(node.job('work', 'slow').result())).toBe(7)
 })

@@ -18,7 +18,7 @@ import {
   mergedEffects,
   type StoredTrigger,
 } from '../../wire/index.ts'
-import { jobReport } from '../front/jobs/job-store.ts'
+import { lateReport } from '../front/encryption/late-keys.ts'
 import type { Queue } from '../front/queue.ts'
 import { type EventPayload, idOfEvent, laneOf } from './event-jobs.ts'
 import type { TriggersByEvent } from './trigger-table.ts'
@@ -88,9 +88,7 @@ async function reportsOf(
   queue: Queue | undefined,
 ): Promise<JobReport[]> {
   const areLate = await Promise.all(ids.map((id) => queue?.encryption.hasLateKey(id)))
-  const late = ids
-    .filter((_, at) => areLate[at])
-    .map((id) => ({ ...jobReport(id, 'waiting'), unreadable: 'its key is late' }))
+  const late = ids.filter((_, at) => areLate[at]).map(lateReport)
   const others = ids.filter((_, at) => !areLate[at])
   if (others.length === 0) return late
   // A call about a single job would reject if the key of its result is missing.

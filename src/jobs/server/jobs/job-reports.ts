@@ -6,6 +6,7 @@
 import type { Env } from '../../../core/base/index.ts'
 import { encodeJson, withoutStacks } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReport, PAST_VERSION } from '../../wire/index.ts'
+import { isLateReport, lateReport } from '../front/encryption/late-keys.ts'
 import { mayBeEncrypted } from '../front/encryption/queue-encryption.ts'
 import type { DescribedCopy } from '../front/jobs/job-copies.ts'
 import { type JobStore, type JobWatcher, jobReport } from '../front/jobs/job-store.ts'
@@ -37,6 +38,8 @@ export interface StatusRequest {
   readonly withErrors?: boolean
   /** Whether the reports may be compared with those of another queue with the same name. */
   readonly withCopies?: boolean
+  /** Whether the caller must not get a {@link lateReport}. */
+  readonly awaitsKeys?: boolean
 }
 
 /** The report that a node gives if it is asked about its own queue alone. */
@@ -74,7 +77,7 @@ export class JobReports {
   async status(queue: Queue, request: StatusRequest, signal: AbortSignal): Promise<CopyReport[]> {
     const reports =
       request.waitMs === 0
-        ? await this.now(queue, request.ids)
+        ? await this.#inTime(queue, request)
         : await this.#awaitChange(queue, request, signal)
     // A result that the caller has already must not take the room of other reports.
     const brief = reports.map((one) => (isSeenEnd(one, request) ? { ...one, result: null } : one))
@@ -84,6 +87,18 @@ export class JobReports {
       sent = fitting(await withErrorDetails(queue.jobs, sent), request.bytesMax)
     for (const { job_id: id, state } of sent) if (state === 'completed') queue.jobs.noteRead?.(id)
     return request.withCopies === true ? this.#withCopies(queue, sent, request.bytesMax) : sent
+  }
+
+  /** Like {@link now}, but a late key does not hold up the reports of other keys. */
+  async #inTime(queue: Queue, { awaitsKeys, ids }: StatusRequest): Promise<JobReport[]> {
+    const mayPass = ids.length > 1 && !awaitsKeys && queue.encryption.cipher.readsPastLateKeys
+    // Before a merge, the true state of a job decides which of its copies counts.
+    if (!mayPass || (queue.moves !== undefined && this.#access.willMerge(queue.name)))
+      return this.now(queue, ids)
+    const reports = await this.now(queue, ids, () => {})
+    if (reports.length === 0) return this.now(queue, ids)
+    const byId = new Map(reports.map((report) => [report.job_id, report]))
+    return ids.map((id) => byId.get(id) ?? lateReport(id))
   }
 
   /** A caller of an earlier release asks again at once, so it has to be slowed down. */
@@ -199,6 +214,7 @@ export class JobReports {
 export function endsWait(report: JobReport, request: StatusRequest): boolean {
   const { job_id: id, state, version } = report
   if (!isOpenJob(state)) return !isSeenEnd(report, request)
+  if (isLateReport(report)) return false
   return Object.hasOwn(request.versions, id) && request.versions[id] !== version
 }
 

@@ -16,6 +16,7 @@ import {
 import { conditionOf } from '../events/match-tags.ts'
 import { checkMessageId, isMessageId } from '../front/config.ts'
 import { measuredSend } from '../front/counts/measured-sends.ts'
+import { isLateReport } from '../front/encryption/late-keys.ts'
 import { JobArgumentError, JobMovingError } from '../front/jobs/job-errors.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import { rawOf } from '../front/message-format.ts'
@@ -167,6 +168,8 @@ function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       waitMs: waitMsOf(call, waitSeconds),
       versions: versions ?? {},
       bytesMax: access.bytesFor(call, bytes),
+      // A node of release 0.7.0 always sends versions, and would take a late key for missing.
+      awaitsKeys: isLocal && Boolean(versions),
     }
     try {
       const reports = await jobs.search.status(queueName, isLocal, call, request)
@@ -174,9 +177,9 @@ function statusOperation(access: QueueAccess, jobs: NodeJobs): Operation {
       const unreadable = ids.length === 1 && !isLocal && reports[0]?.unreadable
       if (unreadable) throw new ReportedEncryptionError(unreadable)
       // In the answer to a wait, an end that the caller has seen says that no node could wait.
-      return isLocal || waitSeconds > 0
-        ? reports
-        : reports.filter((one) => !isSeenEnd(one, request))
+      if (isLocal || waitSeconds > 0) return reports
+      // A caller with versions is polling over HTTP, and an unreadable report would end its wait.
+      return reports.filter((one) => !isSeenEnd(one, request) && !(versions && isLateReport(one)))
     } catch (error) {
       const why = await whyMissing(error, { access, jobs }, input, call)
       return why === undefined ? [] : ids.map((id) => jobReport(id, 'unknown', { error: why }))

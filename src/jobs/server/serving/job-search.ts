@@ -15,7 +15,7 @@ import {
   scanArray,
   sliceAt,
 } from '../../../core/wire/index.ts'
-import type { JobReport, QueueOperationName } from '../../wire/index.ts'
+import { type JobReport, PAST_VERSION, type QueueOperationName } from '../../wire/index.ts'
 import { jobReport } from '../front/jobs/job-store.ts'
 import type { Queue } from '../front/queue.ts'
 import type { JobAddress, JobFinder } from '../jobs/job-finder.ts'
@@ -295,7 +295,8 @@ export class JobSearch implements JobFinder {
       const withErrors = knownUser(call.caller) === undefined
       return this.#reports.status(holder.queue, { ...request, withErrors }, call.signal)
     }
-    const { bytesMax, ids, versions, waitMs } = request
+    const { bytesMax, ids, waitMs } = request
+    const versions = versionsToSend(request)
     const kwargs = { job_ids: ids, wait_seconds: waitMs / 1000, versions, max_bytes: bytesMax }
     const asked = call.fun === STATUS ? call : this.#subcall(call, call.signal)
     return reportsIn(encodeJson(await this.#askNode(holder.entry, asked, kwargs)))
@@ -305,6 +306,15 @@ export class JobSearch implements JobFinder {
   #subcall(call: Call, signal: AbortSignal, limitMs = call.remainingMs()): Call {
     return ownCall(this.#env, call.caller, STATUS, limitMs, signal)
   }
+}
+
+/**
+ * Without a wait, only the versions of seen ends matter to the other node. Sending none tells it
+ * that this node understands the report of a late encryption key.
+ */
+function versionsToSend({ versions, waitMs }: StatusRequest): StatusRequest['versions'] | null {
+  const isEnd = (version: unknown) => String(version).startsWith(PAST_VERSION)
+  return waitMs > 0 || Object.values(versions).some(isEnd) ? versions : null
 }
 
 function withoutCopy(report: CopyReport): JobReport {

@@ -2,7 +2,7 @@
  * Wraps an engine for a process that has keys, or for a queue that requires them. It covers
  * everything but sends and deliveries, which every process must check.
  */
-import type { DeadLetter, QueueMessage } from '../../../wire/index.ts'
+import { type DeadLetter, type QueueMessage, storedToken } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { ListOptions } from '../jobs/job-store.ts'
@@ -20,7 +20,7 @@ import {
 import { encryptedFollowers } from './encrypted-followers.ts'
 import { encryptedJobs } from './encrypted-jobs.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
-import { type JobKeys, storedToken, withStoredToken } from './job-keys.ts'
+import { type JobKeys, withStoredToken } from './job-keys.ts'
 import { decryptList } from './late-keys.ts'
 import { OrderedLines } from './ordered-lines.ts'
 import { overriding } from './overriding.ts'

@@ -11,6 +11,8 @@ import {
   JOB_RELAY_PREFIX,
   type JobReport,
   type JobState,
+  storedToken,
+  tokenWithKey,
 } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
@@ -32,7 +34,7 @@ import {
   keyIdOf,
 } from './encrypted-content.ts'
 import { ciphertextInJson, decryptPart, JobEncrypter, needsNoKey } from './encrypted-parts.ts'
-import { type JobKeys, storedToken, tokenWithKey, withStoredToken } from './job-keys.ts'
+import { type JobKeys, withStoredToken } from './job-keys.ts'
 import { decryptInTime, decryptList } from './late-keys.ts'
 import { OrderedLines } from './ordered-lines.ts'
 import { overriding, type Wrappers } from './overriding.ts'

@@ -9,7 +9,7 @@
  */
 
 import { CONSUMER_STOPPED } from '../../../../core/wire/index.ts'
-import { EncryptionError, EVENTS_QUEUE } from '../../../wire/index.ts'
+import { EncryptionError, EVENTS_QUEUE, keyIdInToken, storedToken } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
 import type { StoredJob } from '../jobs/job-store.ts'
@@ -18,26 +18,11 @@ import { keyIdOf } from './encrypted-content.ts'
 import { JobEncrypter } from './encrypted-parts.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
-const SEPARATOR = '~'
-
 export interface Delivered {
   readonly id: string
   readonly consumer: string
   readonly attempt?: number | undefined
   readonly token?: string | undefined
-}
-
-export function tokenWithKey<T extends string | undefined>(token: T, keyId: string | undefined): T {
-  return token === undefined || keyId === undefined ? token : (`${token}${SEPARATOR}${keyId}` as T)
-}
-
-export function keyIdInToken(token: string): string | undefined {
-  return token.split(SEPARATOR)[1]
-}
-
-/** Returns the token as the engine knows it. */
-export function storedToken(token: string | undefined): string | undefined {
-  return token?.split(SEPARATOR)[0]
 }
 
 export function withStoredToken<T extends Pick<Delivered, 'token'> | undefined>(claim: T): T {

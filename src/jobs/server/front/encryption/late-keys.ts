@@ -1,8 +1,20 @@
 /** Keeps the late key of one tenant from holding up a read that also covers other tenants. */
+import type { JobReport } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
 import type { MaybePromise } from '../intake.ts'
-import type { ListOptions } from '../jobs/job-store.ts'
+import { jobReport, type ListOptions } from '../jobs/job-store.ts'
 import type { QueueCipher } from './queue-cipher.ts'
+
+const LATE_KEY = 'its encryption key is still being looked up; ask again, or for this job alone'
+
+/** Takes the place of a report whose key is late. It has the form of one whose key is missing. */
+export function lateReport(id: string): JobReport {
+  return { ...jobReport(id, 'waiting'), unreadable: LATE_KEY }
+}
+
+export function isLateReport({ unreadable }: JobReport): boolean {
+  return unreadable === LATE_KEY
+}
 
 /**
  * Decrypts a list. An entry whose key is late stays as it is stored, as if the key were missing.

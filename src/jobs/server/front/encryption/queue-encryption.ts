@@ -10,6 +10,7 @@ import {
   type JobHistoryPage,
   type JobReport,
   type ReceivedQueueMessage,
+  tokenWithKey,
 } from '../../../wire/index.ts'
 import type { DeliverMessage } from '../handler-timeout.ts'
 import { jobReport, type StoredJob } from '../jobs/job-store.ts'
@@ -18,7 +19,7 @@ import type { QueueState } from '../queue-state.ts'
 import { ciphertextOf, decryptContent, isEncrypted, keyIdOf } from './encrypted-content.ts'
 import { encryptedEngine } from './encrypted-engine.ts'
 import { ciphertextInJson, unreadIn } from './encrypted-parts.ts'
-import { type Delivered, JobKeys, tokenWithKey } from './job-keys.ts'
+import { type Delivered, JobKeys } from './job-keys.ts'
 import { PlainRecords, REFUSED_TEXT } from './plain-records.ts'
 import type { QueueCipher } from './queue-cipher.ts'
 
