@@ -221,24 +221,34 @@ export class LocalTransfer implements MessageTransfer {
 
   /**
    * Finds the next messages to transfer. It selects only messages in memory that come before all
-   * those that are only in the store.
+   * those that are only in the store. A message stays while another of its order key is being
+   * handled, because the other queue would deliver it at once.
    */
   async #find(): Promise<void> {
     const backlog = this.#store?.backlog
     for (;;) {
+      const busyKeys = this.#busyKeys()
+      const isFree = ({ message }: StoredMessage): boolean =>
+        !busyKeys.has(orderKeyIn(message.options))
       const waiting = this.#contents.waiting()
       const ready = inOrder(waiting)
       const end = ready.findIndex((stored) => backlog?.goesBefore(stored) === true)
-      this.#found = waiting
+      const next = waiting
         .filter(holdsKeyUntilRetry)
         .concat(end === -1 ? ready : ready.slice(0, end))
-      if (this.#found.length > 0) return
+      this.#found = next.filter(isFree)
+      if (next.length > 0) return
       if (backlog === undefined || (backlog.size === 0 && backlog.fetching === undefined)) {
-        this.#found = waiting.sort((a, b) => a.readyMs - b.readyMs)
+        this.#found = waiting.filter(isFree).sort((a, b) => a.readyMs - b.readyMs)
         return
       }
       await backlog.fetchAny()
     }
+  }
+
+  #busyKeys(): ReadonlySet<string | undefined> {
+    const running = this.#state.messages.values().filter((one) => !this.#contents.isWaiting(one))
+    return new Set(running.flatMap(({ message }) => orderKeyIn(message.options) ?? []))
   }
 
   #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {

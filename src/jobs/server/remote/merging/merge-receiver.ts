@@ -98,6 +98,7 @@ export class MergeReceiver {
   async #begin(queue: Queue, request: MoveRequest & { readonly kind: 'begin' }): Promise<'done'> {
     const { fabric, queues, sources, stops } = this.#deps
     const { queue: name, source } = request
+    if (request.requires_encryption) queues.update(name, () => ({ require_encryption: true }))
     stops.expect(queue, source)
     await sources.begin(name, source, request.node)
     if (request.is_update) {

@@ -40,6 +40,8 @@ export type MoveRequest = {
       readonly node: string
       readonly sources: QueueSources
       readonly is_paused: boolean
+      /** Release 0.7.0 ignores this field. */
+      readonly requires_encryption?: true
       /**
        * Set if `sources` were added or changed after the first request, so that they replace those
        * of the target. Release 0.5.0 ignores this field, and takes only the new ones.
@@ -215,8 +217,13 @@ export class QueueTransfer {
     let sources = queues.sourcesOf(name)
     const begun = await this.#answerTo(() => {
       sources = queues.sourcesOf(name)
-      const { isPaused } = this.#moves
-      return { ...this.#about('begin'), node: fabric.nodeId, sources, is_paused: isPaused }
+      return {
+        ...this.#about('begin'),
+        node: fabric.nodeId,
+        sources,
+        is_paused: this.#moves.isPaused,
+        ...(this.#queue.config.require_encryption && { requires_encryption: true }),
+      }
     })
     if (begun === 'done') {
       // Drop the routes and schedules only now. Any earlier, publications would reach neither queue
