@@ -17,7 +17,7 @@ export {
 export { isNothingToReplace, isOfOneCall, StorageError, type StorageErrorCode } from './errors.ts'
 export { intactEntries, readIntact } from './intact.ts'
 export { journalsOf } from './journal/place.ts'
-export type { KeyValueStore } from './key-value-store.ts'
+export type { KeyValue, KeyValueStore } from './key-value-store.ts'
 export type { LogBounds, LogStore } from './log-store.ts'
 export type { LeasePlace, LeaseRequest } from './postgres/leases.ts'
 export type { LastingEvent, LockingSession, LockQueues } from './postgres/lock-queues.ts'

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
 
 /** Node 1 has the newer of two queues, and has yet to meet node 0. */
-async function setUp(options = {}) {
+async function setUp() {
   const fabric = await createTestFabric({
     nodes: 2,
     seed: 1,
@@ -17,7 +17,7 @@ async function setUp(options = {}) {
   await fabric.settle(fabric.node(0).declareQueue('q'))
   await fabric.advance(1_000)
   await fabric.start(1)
-  await fabric.settle(fabric.node(1).declareQueue('q', options))
+  await fabric.settle(fabric.node(1).declareQueue('q'))
   return fabric
 }
 
@@ -28,7 +28,8 @@ it.each(['succeeds', 'fails'])('keeps a key behind a running message that %s', a
   const begun: unknown[] = []
   for (const name of ['a1', 'a2', 'b1'])
     await fabric.settle(node.send('q', name, { orderKey: name.charAt(0) }))
-  const handle = (name: unknown) => (begun.push(name) === 1 ? first.promise : undefined)
+  const handle = ({ payload }: { payload: unknown }) =>
+    begun.push(payload) === 1 ? first.promise : undefined
   node.consume('q', handle, { concurrency: 1 })
   fabric.node(0).consume('q', handle)
   await fabric.advance(1_000)
@@ -46,7 +47,8 @@ it.each(['succeeds', 'fails'])('keeps a key behind a running message that %s', a
 })
 
 it('still requires encryption if only the merged queue did', async () => {
-  const fabric = await setUp({ requireEncryption: true })
+  const fabric = await setUp()
+  await fabric.settle(fabric.node(1).call('queue_update', 'q', { require_encryption: true }))
   fabric.heal()
   expect(await fabric.until(() => !fabric.node(1).queues?.get('q'), 120_000)).toBe(true)
   expect(fabric.node(0).queues?.get('q')?.config.require_encryption).toBe(true)
