@@ -179,6 +179,13 @@ export const DEFAULT_FLAGS = {
     on: 'A debounce that is due first ends those with older events, so the last run has the latest event.',
     off: 'Each ends at its own time. A process warns if it starts their runs in the wrong order.',
   },
+  ordersMergedKeys: {
+    since: '0.8',
+    subject:
+      'A message with an `orderKey` that is running or waits for a retry while its queue is [merged](queues.md#how-queues-of-the-same-name-are-merged)',
+    on: 'The later messages of its key stay behind it. Its retry is not delayed any further.',
+    off: 'They can pass it, and its node logs a warning. Events keep their order.',
+  },
   defersBulkEvents: {
     since: '0.8',
     subject: 'A [flood of events](events.md#a-flood-of-events), such as an import',

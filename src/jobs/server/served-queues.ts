@@ -280,6 +280,7 @@ export class ServedQueues implements QueueApi {
       claims,
       encryptionMark: new EncryptionMark(() => this.storage(), { hasKeys: keyring !== undefined }),
       laneLines: () => new LaneLines(env.clock, this.erasures.host.keys()),
+      ordersKeys: defaultFlagsOf(settings.defaults).ordersMergedKeys,
       ask: joined.ask,
       announce: (queue: Queue) => this.offers.announce(queue),
       follow: (queue: string) =>

@@ -21,6 +21,8 @@ import type { MessageLifecycle } from './message-lifecycle.ts'
 import type { MessageStore } from './storage/message-store.ts'
 
 const ENDED = ['cancelled', 'completed', 'failed', 'expired', 'removed']
+/** A search reads this many messages of busy order keys into memory, and then waits for them. */
+const PASSED_MAX = 10_000
 
 export class LocalTransfer implements MessageTransfer {
   readonly #state: LocalQueueState
@@ -38,6 +40,7 @@ export class LocalTransfer implements MessageTransfer {
   #deadLettersTaken = 0
   /** When {@link endedJobs} was last called for all jobs. */
   #endedJobsMs = 0
+  #ordersKeys = false
 
   constructor(
     state: LocalQueueState,
@@ -72,7 +75,13 @@ export class LocalTransfer implements MessageTransfer {
     return limits.inFlight === 0 && reserved.size === 0 && this.#enqueuer.backlogSize <= messages
   }
 
-  begin(): void {
+  begin({ ordersKeys } = { ordersKeys: false }): void {
+    const { log, messages, name } = this.#state
+    this.#ordersKeys = ordersKeys
+    if (!ordersKeys && messages.values().some(({ place }) => place === 'blocked'))
+      log.warn(
+        `queue ${name} is being merged, so a message may pass an earlier one with its order key; set defaults: '0.8' to prevent that`,
+      )
     this.#state.gate.stop('transferring')
     // End the pending receives, so that those consumers ask the other node.
     this.#state.receivers.answerAllEmpty()
@@ -229,15 +238,15 @@ export class LocalTransfer implements MessageTransfer {
     for (;;) {
       const busyKeys = this.#busyKeys()
       const isFree = ({ message }: StoredMessage): boolean =>
-        !busyKeys.has(orderKeyIn(message.options))
+        !(this.#ordersKeys && busyKeys.has(orderKeyIn(message.options)))
       const waiting = this.#contents.waiting()
       const ready = inOrder(waiting)
       const end = ready.findIndex((stored) => backlog?.goesBefore(stored) === true)
       const next = waiting
-        .filter(holdsKeyUntilRetry)
+        .filter((stored) => this.#ordersKeys && holdsKeyUntilRetry(stored))
         .concat(end === -1 ? ready : ready.slice(0, end))
       this.#found = next.filter(isFree)
-      if (next.length > 0) return
+      if (this.#found.length > 0 || next.length > PASSED_MAX) return
       if (backlog === undefined || (backlog.size === 0 && backlog.fetching === undefined)) {
         this.#found = waiting.filter(isFree).sort((a, b) => a.readyMs - b.readyMs)
         return
@@ -253,7 +262,7 @@ export class LocalTransfer implements MessageTransfer {
 
   #leavingMessage(stored: StoredMessage, message: QueueMessage): LeavingMessage {
     const { order: number, place, readyMs } = stored
-    const isDelayed = place === 'delayed' && !holdsKeyUntilRetry(stored)
+    const isDelayed = place === 'delayed' && !(this.#ordersKeys && holdsKeyUntilRetry(stored))
     const delay_seconds = isDelayed
       ? Math.max(0, (readyMs - this.#state.env.clock.monotonic()) / 1000)
       : 0

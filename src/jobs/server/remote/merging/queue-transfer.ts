@@ -93,6 +93,8 @@ export interface QueueTransferDeps {
   readonly claims: MergeClaims
   readonly encryptionMark: EncryptionMark
   readonly ask: AskNode
+  /** The flag `ordersMergedKeys`. */
+  readonly ordersKeys?: boolean | undefined
   /** Returns this node's lines of failed events, which move with the queue of events. */
   laneLines?(): LaneLines
   /** Announces a queue again after its metadata has changed. */
@@ -167,7 +169,9 @@ export class QueueTransfer {
     this.#stopping = stopping
     this.#isLasting = isLasting
     this.target = target
-    this.#moves.begin()
+    this.#moves.begin({
+      ordersKeys: this.#deps.ordersKeys === true || this.#queue.name === EVENTS_QUEUE,
+    })
     this.done = this.#run().catch((error: unknown) => this.#failed(error))
   }
 
