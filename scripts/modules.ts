@@ -253,6 +253,7 @@ const node: Feature = {
         clients: 'The connected clients',
         jobs: 'The jobs of this node',
         nodes: 'The list of nodes, with their details, logs and settings',
+        logs: 'Reads the logs of all nodes from cursors, and leases scopes to their followers',
         fabric:
           'The lists of the whole fabric: clusters, catalog, clients, tokens, changes and audit records',
         queues: 'The messages and statistics of queues',

@@ -26,6 +26,8 @@ interface Expected {
 const EXPECTED: Readonly<Record<string, Expected>> = {
   'mpreg doctor': { printed: /policy_blocks_peer/, code: 1 },
   'mpreg investigate': { printed: /^Problem /m },
+  'mpreg logs --text started': { printed: /working .*node started/ },
+  'mpreg logs --follow --scope fabric.router --for 5s': { printed: /^Following working\./m },
   'mpreg monitor log --scope fabric.router --for 10m': { printed: /debug_scopes.*fabric\.router/ },
   'mpreg monitor log-lines': { printed: /node started/ },
   'mpreg --verbose server start': { printed: /MPREG_URL=ws:/, isEndless: true },

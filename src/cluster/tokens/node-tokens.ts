@@ -81,6 +81,11 @@ export class NodeTokens {
     return this.#host.settings.tokenKeyFiles.length > 0
   }
 
+  /** Identifies the keys with which this node verifies tokens. */
+  get keyDigests(): readonly string[] {
+    return this.#keys?.digests ?? []
+  }
+
   /** The revoked tokens, including those revoked on other nodes. */
   get revoked(): readonly RevokedToken[] {
     return this.#revocations.all

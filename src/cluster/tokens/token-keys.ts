@@ -6,7 +6,7 @@
  * an Ed25519 key in PEM format, whose public half can only verify. The JWT library is loaded with
  * the first key, so nodes without keys do not pay for it.
  */
-import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
+import { createHash, createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
 import type { JWTPayload } from 'jose'
 import { FileError, readTextFile } from '../../core/files/index.ts'
 import { AccessSettingsError } from '../../core/transport/index.ts'
@@ -72,6 +72,15 @@ export class TokenKeys {
     this.#audience = audience
     this.#jose = jose
     this.#keys = keys
+  }
+
+  /** Identifies each key. The two halves of a pair have the same digest. */
+  get digests(): readonly string[] {
+    return this.#keys.map(({ check }) =>
+      createHash('sha256')
+        .update('export' in check ? check.export({ type: 'spki', format: 'der' }) : check)
+        .digest('hex'),
+    )
   }
 
   /**

@@ -67,6 +67,11 @@ export const diagnosticSwitches: readonly DiagnosticSwitch[] = diagnosticChannel
   (channel) => SWITCHES[channel],
 )
 
+/** Returns the scope under which a channel writes, or undefined if there is no such channel. */
+export function componentOfChannel(name: string): string | undefined {
+  return diagnosticSwitches.find(({ channel }) => channel === name)?.component
+}
+
 export interface DiagnosticsDeps {
   /**
    * The environment variables. They are read on every use, so that changes within the process take

@@ -36,6 +36,7 @@ export {
   stepBand,
 } from './alerts/thresholds.ts'
 export {
+  componentOfChannel,
   createDiagnostics,
   type Diagnostics,
   type DiagnosticsDeps,

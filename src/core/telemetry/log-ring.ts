@@ -21,6 +21,22 @@ export interface LogLinesQuery {
   readonly limit?: number
 }
 
+export interface LogFilter {
+  /** A line must match one of these prefixes, unless the list is empty. */
+  readonly scopes: readonly string[]
+  readonly level?: LogLevel | undefined
+  /** Text that the scope, the message or the error must contain, in any case. */
+  readonly text?: string | undefined
+}
+
+export interface LogExcerpt {
+  readonly lines: readonly LogLine[]
+  /** The position after the newest line, which is the number of lines written so far. */
+  readonly end: number
+  /** The number of lines after the given position that have been evicted. */
+  readonly lost: number
+}
+
 export const LOG_LINES_MAX = 1_000
 /** @internal */
 export const LOG_LINES_CHARACTERS_MAX = 256 * 1024
@@ -30,9 +46,28 @@ const LINE_CHARACTERS_MAX = 8 * 1024
 export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
   const kept = new BoundedQueue<LogLine>(LOG_LINES_MAX, (line) => (characters -= size(line)))
   let characters = 0
+  let written = 0
+
+  function linesAfter(position: number, filter: LogFilter): LogExcerpt {
+    const { level = 'TRACE', scopes: wanted } = filter
+    const text = filter.text?.toLowerCase()
+    const all = [...kept]
+    const evicted = written - all.length
+    const lines = all
+      .slice(Math.max(0, position - evicted))
+      .filter((line) => severity[line.level] >= severity[level])
+      .filter(
+        (line) => wanted.length === 0 || wanted.some((one) => scopes.selects(one, line.scope)),
+      )
+      .filter((line) => text === undefined || mentions(line, text))
+    return { lines, end: written, lost: Math.max(0, evicted - position) }
+  }
 
   return {
+    linesAfter,
+
     keep(line: LogLine) {
+      written++
       const short = cut(line)
       characters += size(short)
       kept.push(short)
@@ -41,15 +76,14 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
 
     /** Returns the matching lines, oldest first. */
     lines({ level, limit = LOG_LINES_MAX, scope }: LogLinesQuery = {}): readonly LogLine[] {
-      const floor = level === undefined ? Number.NEGATIVE_INFINITY : severity[level]
-      const found = [...kept].filter(
-        (line) =>
-          severity[line.level] >= floor &&
-          (scope === undefined || scopes.selects(scope, line.scope)),
-      )
-      return found.slice(-limit)
+      const filter = { level, scopes: scope === undefined ? [] : [scope] }
+      return linesAfter(0, filter).lines.slice(-limit)
     },
   }
+}
+
+function mentions({ error = '', message, scope }: LogLine, lowerCase: string): boolean {
+  return [scope, message, error].some((part) => part.toLowerCase().includes(lowerCase))
 }
 
 function cut(line: LogLine): LogLine {

@@ -30,7 +30,7 @@ import {
 } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
 import { severity } from './log-levels.ts'
-import { createLogRing, type LogLinesQuery } from './log-ring.ts'
+import { createLogRing, type LogExcerpt, type LogFilter, type LogLinesQuery } from './log-ring.ts'
 import { createLogScopes, type DiagnosticChannel, type LogScopes, moduleName } from './scopes.ts'
 
 export type LogFormat = 'text' | 'json'
@@ -72,6 +72,10 @@ export interface Log {
   readonly root: LogScope
   setLevel(level: LogLevel): void
   setDebugScopes(scopes: readonly string[]): void
+  /** Sets further debug scopes, which are no part of the log's settings or its snapshot. */
+  setFollowedScopes(scopes: readonly string[]): void
+  /** Whether the DEBUG lines of a scope are written now. */
+  debugs(scope: string): boolean
   /** Whether a diagnostic channel is among the debug scopes. */
   channelOn(channel: DiagnosticChannel): boolean
   /**
@@ -81,6 +85,8 @@ export interface Log {
   always(level: LogLevel, scope: string, message: string): void
   /** The latest lines that were written, oldest first. */
   lines(query?: LogLinesQuery): readonly LogLine[]
+  /** The kept lines after a position, which is 0 or the `end` of an earlier excerpt. */
+  linesAfter(position: number, filter: LogFilter): LogExcerpt
   /** Calls the listener for each record that the sink loses. */
   onLost(listener: () => void): void
   snapshot(): LogSnapshot
@@ -99,6 +105,8 @@ export function createLog(options: LogOptions): Log {
     CRITICAL: 0,
   }
   let { level, debugScopes } = options
+  let followedScopes: readonly string[] = []
+  let scopesOn = debugScopes
   let dropped = 0
   let lost: () => void = () => {}
   const scopes = new Map<string, ComponentLog>()
@@ -109,7 +117,7 @@ export function createLog(options: LogOptions): Log {
     admits: (wanted) => severity[wanted] >= severity[level],
     admitsDebugOf: (scope) =>
       severity.DEBUG >= severity[level] ||
-      debugScopes.some((configured) => names.selects(configured, scope)),
+      scopesOn.some((configured) => names.selects(configured, scope)),
     write(recordLevel, scope, message, cause) {
       lines[recordLevel]++
       const line: LogLine = {
@@ -137,6 +145,7 @@ export function createLog(options: LogOptions): Log {
   }
 
   function refresh(): void {
+    scopesOn = [...debugScopes, ...followedScopes]
     for (const scope of scopes.values()) scope.refresh()
   }
 
@@ -151,9 +160,15 @@ export function createLog(options: LogOptions): Log {
       debugScopes = [...wanted]
       refresh()
     },
-    channelOn: (channel) => debugScopes.some((configured) => configured.trim() === channel),
+    setFollowedScopes(wanted) {
+      followedScopes = wanted
+      refresh()
+    },
+    debugs: core.admitsDebugOf,
+    channelOn: (channel) => scopesOn.some((configured) => configured.trim() === channel),
     always: (recordLevel, scope, message) => core.write(recordLevel, scope, message),
     lines: ring.lines,
+    linesAfter: ring.linesAfter,
     onLost(listener) {
       lost = listener
     },

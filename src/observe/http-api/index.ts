@@ -19,6 +19,7 @@ export type {
   ReaderRights,
 } from './management/investigation-views.ts'
 export type { JobViews, QueueAddress } from './management/job-views.ts'
+export type { FabricLogViews, LogsCaller, LogsQuestion } from './management/log-views.ts'
 export type { MountedDashboard, MountPlace } from './management/mounted.ts'
 export type { ProfileViews } from './management/profile-views.ts'
 export { systemRowKey } from './management/routes/catalog.ts'

@@ -73,6 +73,7 @@ export const mainCommands: readonly string[] = [
   'dashboard',
   'work',
   'trace',
+  'logs',
   'profile',
   'what',
   'explain',
@@ -82,7 +83,6 @@ export const mainCommands: readonly string[] = [
   'debug',
   'node',
   'act',
-  'storage',
   'token',
 ]
 
@@ -321,6 +321,12 @@ export const topCommands: readonly TopCommand[] = [
       open: 'mpreg work open',
       resources: 'mpreg work resources',
     },
+  },
+  {
+    name: 'logs',
+    summary: 'Read or follow the logs of all nodes in one stream.',
+    declare: async (command) => (await import('./logs/command.ts')).declareLogsCommand(command),
+    examples: { '': 'mpreg logs --level warning' },
   },
   {
     name: 'profile',

@@ -23,6 +23,7 @@ import { healthOf } from './management-health.ts'
 import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'
 import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
+import { fabricLog } from './management-logs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { queueDetail, queueRow } from './management-queues.ts'
@@ -123,6 +124,8 @@ export const managementAnswers = {
   /** `debug` is included only on request, and is null if the node does not answer. */
   '/nodes/{id}': answer({ node: nodeDetail, debug: optional(anything) }),
   '/nodes/{id}/log': answer({ log: nodeLog }),
+  '/logs': answer({ ...fabricLog.properties }),
+  '/logs/local-token': answer({ file: text }),
   '/nodes/{id}/settings': answer({ settings: nodeSettings }),
   /** `unknown` lists the nodes that do not answer or that run an older version. */
   '/settings/differences': answer({ differences: list(settingDifference), unknown: list(text) }),

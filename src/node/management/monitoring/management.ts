@@ -43,6 +43,7 @@ import { clusterEdges, clusterRows } from '../fabric/clusters.ts'
 import { FabricChanges } from '../fabric/fabric-changes.ts'
 import { FabricClients } from '../fabric/fabric-clients.ts'
 import { ownJobAnswers } from '../jobs/own-jobs.ts'
+import { FabricLogs } from '../logs/fabric-logs.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import { pagesOfNeighbours } from '../nodes/neighbour-dashboards.ts'
 import { followNodes } from '../nodes/node-changes.ts'
@@ -78,6 +79,7 @@ export class NodeManagement {
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
+  readonly #logs: FabricLogs
   readonly #records: NodeRecords
   readonly #actions: OwnActions
   readonly #changes: FabricChanges
@@ -127,7 +129,9 @@ export class NodeManagement {
     })
     const { commands, orders: actions, table: actionTable } = this.#actions
     const cluster = createClusterViews({ ...parts, others })
+    this.#logs = new FabricLogs(running, table, { ...parts, env, log: log.log, monitoringUrl })
     const orders = {
+      ...this.#logs.answers,
       ...actions.answers,
       ...acknowledgements.answers,
       ...cluster.answers,
@@ -146,6 +150,7 @@ export class NodeManagement {
     const unavailable = new GoneQueues({ clock, catalog, table })
     this.work = new FabricWork({ clock, details, history, asking, problems, others })
     this.views = {
+      logs: this.#logs,
       profiles: this.profiles,
       work: this.work,
       ...this.#inquiryViews(sources, clock.wall, host.work.errors),
@@ -232,6 +237,7 @@ export class NodeManagement {
     this.#records.stop()
     this.#acknowledgements.stop()
     this.#changes.stop()
+    this.#logs.stop()
   }
 
   /** Publishes problems and audit records to the event stream. */

@@ -95,13 +95,13 @@ export function createNodeLogs({ asking, log, nodeId, settings, table }: NodeLog
 }
 
 /** Returns whether the caller could read the log at a monitoring service with these settings. */
-function isOpenTo(asker: LogAsker, settings: ServiceSettings): boolean {
+export function isOpenTo(asker: LogAsker, settings: ServiceSettings): boolean {
   if (asker === 'holder') return true
   const { host, monitoringHost, monitoringLocalAccess, monitoringRequireToken } = settings
   if (!isLoopbackHost(monitoringHost ?? host)) return !monitoringRequireToken
   return asker === 'machine' && (monitoringLocalAccess || !monitoringRequireToken)
 }
 
-function hostOf(nodeId: string): string | undefined {
+export function hostOf(nodeId: string): string | undefined {
   return URL.parse(nodeId)?.hostname
 }

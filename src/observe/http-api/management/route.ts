@@ -24,6 +24,10 @@ export interface ManagementRoute
   readonly method: 'GET' | 'POST' | 'DELETE'
   /** The permission that the actor must have, or null if the route is public. */
   readonly permission: string | null
+  /** Marks a POST that clients poll, and that has the rate limit of reads. */
+  readonly isPolled?: boolean
+  /** Whether the local token is accepted (local-token.ts). */
+  readonly takesLocalToken?: boolean
   /** Called when an actor without the permission requests the route. */
   denied?(order: Pick<ManagementOrder, 'actor' | 'address' | 'params'>, why: string): void
   /**

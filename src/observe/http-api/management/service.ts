@@ -35,6 +35,7 @@ import { type ActorOptions, Actors } from './actors.ts'
 import { sendAnswer, sendRefusal, sendText } from './answers.ts'
 import { ACKNOWLEDGE, commandRoute } from './command-route.ts'
 import { createEventStream, type EventStream } from './event-stream.ts'
+import { LOCAL_TOKEN_HOLDER, LocalToken } from './local-token.ts'
 import { browserPrefix, type PageFolder, servePage } from './page-files.ts'
 import { createRates, type Rates } from './rates.ts'
 import { type ManagementContext, type ManagementRoute, queryTexts } from './route.ts'
@@ -47,6 +48,7 @@ import { healthRoute } from './routes/health.ts'
 import { historyRoutes } from './routes/history.ts'
 import { investigationRoutes } from './routes/investigation.ts'
 import { jobRoutes } from './routes/jobs.ts'
+import { logsRoutes } from './routes/logs.ts'
 import { messageRoutes } from './routes/messages.ts'
 import { nodeLogRoute } from './routes/node-log.ts'
 import { nodeRoutes } from './routes/nodes.ts'
@@ -108,6 +110,7 @@ class ManagementService {
   readonly #failures: OncePer
   readonly #answers: Pick<Env, 'clock' | 'random'>
   readonly #actors: Actors
+  readonly #localToken: LocalToken
   readonly #rates: Rates
   readonly #stream: EventStream
   readonly #routes: readonly ManagementRoute[]
@@ -132,6 +135,7 @@ class ManagementService {
         ...(options.showsProgress ? ['read_progress'] : []),
       ],
     })
+    this.#localToken = new LocalToken(options)
     this.#rates = createRates(clock)
     this.#stream = createEventStream(env, views.events)
     const context: ManagementContext = {
@@ -147,6 +151,7 @@ class ManagementService {
       healthRoute(context),
       ...nodeRoutes(context),
       nodeLogRoute(context),
+      ...logsRoutes(context, this.#localToken, options.host),
       ...settingsRoutes(context),
       ...clusterRoutes(context),
       ...routingRoutes(context),
@@ -211,6 +216,7 @@ class ManagementService {
       this.#stream.close()
       done()
     })
+    app.addHook('onClose', async () => this.#localToken.removeFile())
   }
 
   addRoutes(app: FastifyInstance): void {
@@ -277,10 +283,12 @@ class ManagementService {
     credentials: Credentials,
     permission: string,
     denied?: (actor: string, why: string) => void,
+    route?: ManagementRoute,
   ): Actor {
     const { changesEnabled, views } = this.#options
-    const actor = this.#actors.identify(credentials)
-    this.#rates.admit(actor, credentials.isChange && credentials.isDryRun !== true)
+    const hasLocalToken = route?.takesLocalToken && this.#localToken.admits(credentials)
+    const actor = hasLocalToken ? LOCAL_TOKEN_HOLDER : this.#actors.identify(credentials)
+    this.#rates.admit(actor, credentials.isChange && !credentials.isDryRun && !route?.isPolled)
     if (actor.permissions.includes(permission)) return actor
     const isOrder =
       permission !== ACKNOWLEDGE &&
@@ -306,7 +314,9 @@ class ManagementService {
     const denied = (actor: string, why: string) =>
       route.denied?.({ actor, address: credentials.address, params: asked.params }, why)
     const actor =
-      route.permission === null ? undefined : this.#authorize(credentials, route.permission, denied)
+      route.permission === null
+        ? undefined
+        : this.#authorize(credentials, route.permission, denied, route)
     refuseUnknownParameters(
       { path: MANAGEMENT_ROOT + route.path, ...(route.query && { query: route.query }) },
       Object.keys(asked.query),

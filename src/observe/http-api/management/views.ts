@@ -46,12 +46,15 @@ import type {
 import type { Tags } from '../../../jobs/wire/index.ts'
 import type { InvestigationViews } from './investigation-views.ts'
 import type { JobViews } from './job-views.ts'
+import type { FabricLogViews } from './log-views.ts'
 import type { ProfileViews } from './profile-views.ts'
 import type { WorkViews } from './work-views.ts'
 
 export interface ManagementViews {
   readonly problems: ProblemViews
   readonly profiles: ProfileViews
+  /** Without this view, `/logs` is not served. */
+  readonly logs?: FabricLogViews | undefined
   readonly work: WorkViews
   readonly investigations: InvestigationViews
   readonly jobs: JobViews

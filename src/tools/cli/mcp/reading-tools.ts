@@ -5,6 +5,7 @@ import { LOG_LINES_MAX, logLevels } from '../../../core/telemetry/index.ts'
 import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index.ts'
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
+import { askLogs, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
 import { answerFailure, bodyIfAny, queryOf } from '../monitoring/answers.ts'
 import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
@@ -184,14 +185,19 @@ const logs = readingTool({
   name: 'logs',
   title: 'Read a log',
   description:
-    "Reads the latest lines of one node's log, newest first, and names the other nodes. It has what MPREG logged, but not the application's console output. Use it after investigate, to look for a warning or an error text.",
+    "Reads the latest lines of one node's log, or with all_nodes of the whole cluster, newest first. It switches no scope on. It has what MPREG logged, but not the application's console output. Use it after investigate, to look for a warning or an error text.",
   input: {
     node: textInput('The name or URL of a node; default: the node that is asked').optional(),
+    all_nodes: z.boolean().optional().describe('Read all nodes, and name those that are missing'),
+    scope: textInput('Only lines of this component, such as fabric.router').optional(),
     level: z.enum(logLevels).optional().describe('Only lines of at least this level'),
     contains: textInput('Only lines that contain this text, in any case').optional(),
     limit: z.int().min(1).max(LOG_LINES_MAX).optional().describe(`Default ${LOG_LINES}`),
   },
-  async ask(client, { contains = '', level, limit = LOG_LINES, node }) {
+  async ask(client, { all_nodes, contains = '', level, limit = LOG_LINES, node, scope }) {
+    if (all_nodes && node !== undefined) throw new ToolFailure('Pass either node or all_nodes.')
+    if (all_nodes)
+      return logsOfAll(client, { level, limit, scopes: scope ? [scope] : [], text: contains })
     const nodes = listAt(await read(client, '/nodes', { limit: 1_000 }), 'nodes')
     const id =
       node === undefined
@@ -201,7 +207,7 @@ const logs = readingTool({
             'node_id',
           ) ?? node)
     const path = `/nodes/${encodeURIComponent(id)}/log`
-    const log = objectAt(await read(client, path, { level, limit: LOG_LINES_MAX }), 'log')
+    const log = objectAt(await read(client, path, { level, scope, limit: LOG_LINES_MAX }), 'log')
     const lines = listAt(log, 'lines').filter((line) => mentions(line, contains))
     const names = nodes.map((one) => textAt(one, 'name') ?? textAt(one, 'node_id'))
     return {
@@ -224,6 +230,24 @@ export const READING_TOOLS: readonly Tool[] = [
   trace,
   logs,
 ]
+
+async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply> {
+  const { lines, missing, nodes, omitted } = await askLogs(client, query).catch(
+    (cause: unknown) => {
+      if (statusOf(cause) !== 404) throw cause
+      throw new ToolFailure('The node runs an older release. Call again without all_nodes.')
+    },
+  )
+  return {
+    data: { missing, nodes: nodes.map(({ name }) => name), omitted, lines: lines.toReversed() },
+    notes: [
+      missing.length > 0 && 'The logs of the nodes in "missing" could not be read.',
+      omitted > 0 && 'Older lines also match. To read them, raise "limit".',
+      nodes.some(({ scopes_on }) => !scopes_on) &&
+        'DEBUG lines of this scope are off on some nodes. The user can switch them on with mpreg logs --follow --scope.',
+    ],
+  }
+}
 
 function mentions(line: unknown, text: string): boolean {
   return ['scope', 'message', 'error'].some((name) =>

@@ -51,9 +51,9 @@ const ANSWER_BYTES_MAX = 512 * 1024 * 1024
 const URL_SHOWN = 300
 
 /**
- * Matches the POST requests that change nothing: dry runs, sign-in codes and profiles.
+ * Matches the POST requests that change nothing: dry runs, sign-in codes, profiles and logs.
  */
-const CHANGES_NOTHING = /\?dry_run=true$|^\/mgmt\/v1\/(?:session\/|profiles\?)/
+const CHANGES_NOTHING = /\?dry_run=true$|^\/mgmt\/v1\/(?:session\/|profiles\?|logs[?/])/
 
 /**
  * The message for a change request that got no answer. Even a node that was killed may still apply

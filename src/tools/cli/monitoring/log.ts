@@ -11,7 +11,7 @@ import {
 } from '../options/monitoring-options.ts'
 import { anyCase, collectNames, positiveInteger, timeSpan } from '../options/option-values.ts'
 import { type FormatFlags, formatOption, printBody, printShort } from '../output/body-output.ts'
-import { listAt, textAt } from '../output/json-value.ts'
+import { listAt, numberAt, textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { colored, localTime } from '../output/table.ts'
@@ -115,12 +115,16 @@ async function requireTemporaryChanges(client: MonitorClient): Promise<void> {
     )
 }
 
-function lineText(line: unknown): string {
+/** @param prefix What precedes the level. It must be safe to print. */
+export function lineText(
+  line: unknown,
+  prefix: string = localTime(numberAt(line, 'timestamp')),
+): string {
   const level = textAt(line, 'level') ?? ''
   const kind = LEVEL_COLOURS.get(level)
   const padded = level.padEnd(8)
   const error = textAt(line, 'error')
-  const head = `${localTime((line as { timestamp?: unknown }).timestamp)} ${kind === undefined ? printable(padded) : colored(kind, padded)}`
+  const head = `${prefix} ${kind === undefined ? printable(padded) : colored(kind, padded)}`
   const message = printable(`${textAt(line, 'scope') ?? ''}: ${textAt(line, 'message') ?? ''}`)
   const trace =
     error === undefined ? [] : error.split(/\r\n|[\r\n]/).map((one) => `  ${printable(one)}`)

@@ -1,0 +1,33 @@
+/** What `/logs` needs from a node. */
+import type { LogLevel } from '../../../core/base/index.ts'
+import type { FabricLog, LogCursor, ManagementRole } from '../../../core/wire/index.ts'
+
+export interface FabricLogViews {
+  /** Rejects with `RequestRefusal` if a first request has a scope that no node knows. */
+  read(question: LogsQuestion, caller: LogsCaller): Promise<FabricLog>
+}
+
+export interface LogsQuestion {
+  /** An empty list selects all scopes. */
+  readonly scopes: readonly string[]
+  readonly level: LogLevel | undefined
+  readonly text: string | undefined
+  /** Names or URLs. An empty list selects all nodes. */
+  readonly nodes: readonly string[]
+  readonly limit: number
+  /** The cursors of earlier answers by node id, or undefined in a first request. */
+  readonly after: Readonly<Record<string, LogCursor>> | undefined
+  /** The id under which the caller leases `scopes`. Without scopes, its lease ends. */
+  readonly follower: string | undefined
+}
+
+export interface LogsCaller {
+  readonly name: string
+  readonly address: string
+  /** The role of the caller's token, or null if it has shown none. */
+  readonly role: ManagementRole | null
+  /** Whether the caller is known to run on the node's host. */
+  readonly isLocal: boolean
+  /** The local token is valid for the serving node alone. */
+  readonly hasLocalToken: boolean
+}

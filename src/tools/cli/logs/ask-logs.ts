@@ -1,0 +1,38 @@
+/** Sends one request for the logs of all nodes. */
+import type { FabricLog, LogCursor } from '../../../core/wire/index.ts'
+import { AnswerFailure, answerFailure, queryOf } from '../monitoring/answers.ts'
+import type { MonitorClient } from '../monitoring/client.ts'
+import { CommandFailure } from '../output/outcome.ts'
+
+export interface LogsQuery {
+  readonly scopes?: readonly string[] | undefined
+  readonly nodes?: readonly string[] | undefined
+  readonly level?: string | undefined
+  readonly text?: string | undefined
+  readonly limit?: number | undefined
+  readonly follower?: string | undefined
+  readonly after?: Readonly<Record<string, LogCursor>> | undefined
+}
+
+/** @throws {CommandFailure} If the node does not answer, or refuses. */
+export async function askLogs(client: MonitorClient, asked: LogsQuery): Promise<FabricLog> {
+  const { after, nodes = [], scopes = [], ...others } = asked
+  const query = queryOf(others)
+  for (const scope of scopes) query.append('scope', scope)
+  for (const node of nodes) query.append('node', node)
+  const answer = await client.postJson(`/mgmt/v1/logs?${query}`, { after })
+  if (answer.status === 404)
+    throw new AnswerFailure(
+      `Error: ${client.url} cannot gather logs, because it runs an older release or is a Python node. Ask another node, or read an older node's own log with mpreg monitor log-lines.`,
+      answer.status,
+    )
+  if (answer.status !== 200) throw answerFailure(answer)
+  if (['lines', 'nodes', 'missing', 'unknown'].every((name) => Array.isArray(answer.body[name])))
+    return answer.body as FabricLog
+  throw new CommandFailure(`Error: ${client.url} sent no log. Is it a node's monitoring service?`)
+}
+
+/** Returns the HTTP status with which a node has refused a request, or 0 for any other error. */
+export function statusOf(error: unknown): number {
+  return error instanceof AnswerFailure ? error.status : 0
+}

@@ -1,0 +1,142 @@
+/**
+ * `mpreg logs` reads and follows the logs of all nodes in one stream. Lines go to standard output,
+ * and notices about them to standard error.
+ */
+import { randomUUID } from 'node:crypto'
+import type { Command } from 'commander'
+import { logLevels } from '../../../core/telemetry/index.ts'
+import type { FabricLog } from '../../../core/wire/index.ts'
+import { lineText } from '../monitoring/log.ts'
+import { type MonitoringFlags, serviceOptions } from '../options/monitoring-options.ts'
+import { anyCase, collectNames, positiveInteger, timeSpan } from '../options/option-values.ts'
+import { isJsonMode } from '../output/json-mode.ts'
+import { printable } from '../output/lines.ts'
+import { CommandFailure, UsageError } from '../output/outcome.ts'
+import { notice } from '../output/remark.ts'
+import { localTime } from '../output/table.ts'
+import { pause } from '../terminal/watch.ts'
+import { type LogsQuery, statusOf } from './ask-logs.ts'
+import { linesText, stateNotices } from './log-notices.ts'
+import { LogPosition } from './log-position.ts'
+import { LogSource } from './log-source.ts'
+
+interface LogsFlags extends MonitoringFlags {
+  readonly follow?: boolean
+  /** How long to follow, in seconds. */
+  readonly for?: number
+  readonly scope?: readonly string[]
+  readonly node?: readonly string[]
+  readonly level?: string
+  readonly text?: string
+  readonly limit?: number
+}
+
+const POLL_MS = 500
+const LINES_BEFORE_FOLLOWING = 10
+const DAY_SECONDS = 86_400
+const NAME_WIDTH_MAX = 24
+
+export function declareLogsCommand(command: Command): void {
+  serviceOptions(command)
+    .option('-f, --follow', 'keep printing new lines, and keep the scopes switched on meanwhile')
+    .option('--for <time>', 'follow for this long, such as 90s or 10m; at most a day', timeSpan)
+    .option('--scope <scope>', 'only lines of these components; repeatable', collectNames)
+    .option('--level <level>', 'only lines of this level and above', anyCase(logLevels))
+    .option('--node <name>', 'only lines of these nodes, by name or URL; repeatable', collectNames)
+    .option('--text <text>', 'only lines that contain this text, in any case')
+    .option(
+      '--limit <n>',
+      `number of past lines; default: 200, or ${LINES_BEFORE_FOLLOWING} when following`,
+      positiveInteger,
+    )
+    .action(async (flags: LogsFlags) => {
+      const { for: seconds, level, limit, node: nodes, scope: scopes, text } = flags
+      if ((seconds ?? 0) > DAY_SECONDS)
+        throw new UsageError('--for takes at most 24h. Use --follow to follow without an end.')
+      const source = new LogSource(flags)
+      const query = { scopes, nodes, level, text, limit }
+      if (flags.follow || seconds !== undefined) await follow(source, query, seconds)
+      else await readOnce(source, query)
+    })
+}
+
+async function readOnce(source: LogSource, query: LogsQuery): Promise<void> {
+  const reading = await source.read(query, new AbortController().signal)
+  const { lines, nodes, omitted, remarks } = reading
+  const notices = [...stateNotices(reading), ...remarks]
+  if (nodes.length === 0) throw new CommandFailure(['Error: No log could be read.', ...notices])
+  printLines(reading)
+  if (lines.length === 0) notices.unshift('None of the lines that the nodes keep matches.')
+  if (omitted > 0) notices.push(`Left out ${linesText(omitted)} before these. Raise --limit.`)
+  tell(notices)
+}
+
+async function follow(source: LogSource, filter: LogsQuery, seconds?: number): Promise<void> {
+  const stopping = new AbortController()
+  const { signal } = stopping
+  const stop = (): void => stopping.abort()
+  const query = { ...filter, follower: filter.scopes && randomUUID() }
+  const position = new LogPosition()
+  // A second signal finds no listener here, and aborts the command.
+  process.once('SIGINT', stop).once('SIGTERM', stop)
+  try {
+    const first = await source.read(
+      { ...query, limit: query.limit ?? LINES_BEFORE_FOLLOWING },
+      signal,
+    )
+    printLines(first)
+    tell(position.advance(first))
+    const endMs = performance.now() + (seconds ?? Number.POSITIVE_INFINITY) * 1000
+    while (performance.now() < endMs && (await pause(POLL_MS, signal))) {
+      // A slow reader loses lines at the nodes, where they are counted, and fills no buffer here.
+      await drained(signal)
+      await poll(source, query, position, signal)
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error
+  } finally {
+    process.off('SIGINT', stop).off('SIGTERM', stop)
+    if (query.follower !== undefined) await source.release(query)
+  }
+}
+
+async function poll(
+  source: LogSource,
+  query: LogsQuery,
+  position: LogPosition,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    const reading = await source.read({ ...query, limit: undefined, after: position.after }, signal)
+    tell(position.advance(reading))
+    printLines(reading)
+  } catch (error) {
+    // Waiting does not bring back a token, and does not make the request smaller.
+    if (!(error instanceof CommandFailure) || [400, 401, 413].includes(statusOf(error))) throw error
+    tell(position.interrupt(error.lines))
+  }
+}
+
+/** It adds no listener for errors, so that a closed pipe ends this command like any other. */
+async function drained(signal: AbortSignal): Promise<void> {
+  while (process.stdout.writableNeedDrain && !signal.aborted) await pause(POLL_MS, signal)
+}
+
+function printLines({ lines, nodes }: FabricLog): void {
+  const width = Math.min(NAME_WIDTH_MAX, Math.max(...nodes.map(({ name }) => name.length)))
+  const texts = lines.map((line) =>
+    isJsonMode()
+      ? JSON.stringify(line)
+      : lineText(line, `${preciseTime(line.timestamp)} ${printable(line.node).padEnd(width)}`),
+  )
+  if (texts.length > 0) process.stdout.write(`${texts.join('\n')}\n`)
+}
+
+function preciseTime(seconds: number): string {
+  const ms = Math.round(seconds * 1000)
+  return `${localTime(Math.floor(ms / 1000))}.${String(ms % 1000).padStart(3, '0')}`
+}
+
+function tell(notices: readonly string[]): void {
+  if (notices.length > 0) notice(...notices)
+}
