@@ -10,6 +10,7 @@ import { tokensSystem } from '../../../src/cluster/tokens/system.ts'
 import type { FabricLog } from '../../../src/core/wire/index.ts'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
 import { localClient } from '../../../src/tools/cli/logs/local-client.ts'
+import { freePorts } from '../../../src/tools/testing/free-ports.ts'
 import { connectAgent } from '../../support/mcp-client.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { endLeftovers, mpreg, type Running, startMpreg } from '../../support/run-mpreg.ts'
@@ -64,7 +65,8 @@ function told(command: Running, pattern: RegExp): Promise<void> {
 }
 
 it('follows nodes that join or restart without a token, and switches the scope off again', async () => {
-  const oak = await start('oak')
+  const [port = 0] = await freePorts(1)
+  const oak = await start('oak', { port })
   const command = startMpreg(['logs', '-f', '--scope', SCOPE], { MPREG_URL: oak.node.url })
   const shows = async (one: MonitoredNode, name: string) => {
     await scopeIs(true, one)
@@ -76,7 +78,6 @@ it('follows nodes that join or restart without a token, and switches the scope o
   await shows(elm, 'second')
   await oak.stop()
   await told(command, /The stream is interrupted/)
-  const port = Number(new URL(oak.node.url).port)
   const again = await start('oak', { port, peers: [elm.node.url] })
   await shows(again, 'third')
   await told(command, /oak has restarted/)
@@ -120,7 +121,7 @@ it('filters the lines of all nodes, keeps them text, and names the nodes that it
   onTestFinished(() => agent.client.close())
   await vi.waitFor(async () => {
     const { data } = await agent.call('logs', { all_nodes: true, contains: 'needle' })
-    expect(data).toMatchObject({ lines: [{ node: 'elm' }], missing: [{ name: 'far' }] })
+    expect(data.answer).toMatchObject({ lines: [{ node: 'elm' }], missing: [{ name: 'far' }] })
   }, WAIT)
 })
 
