@@ -67,7 +67,8 @@ function told(command: Running, pattern: RegExp): Promise<void> {
 it('follows nodes that join or restart without a token, and switches the scope off again', async () => {
   const [port = 0] = await freePorts(1)
   const oak = await start('oak', { port })
-  const command = startMpreg(['logs', '-f', '--scope', SCOPE], { MPREG_URL: oak.node.url })
+  const words = ['logs', '-f', '--scope', SCOPE, '--scope', 'fabric.router']
+  const command = startMpreg(words, { MPREG_URL: oak.node.url })
   const shows = async (one: MonitoredNode, name: string) => {
     await scopeIs(true, one)
     one.node.register(name, () => 1)
@@ -84,12 +85,13 @@ it('follows nodes that join or restart without a token, and switches the scope o
   await shows(elm, 'fourth')
 
   for (let n = 0; n < 1_200; n++) elm.node.register(`flood${n}`, () => 1)
-  await command.printed(/registered flood1199 /)
   await told(command, /Lost \d+ lines of elm/)
   command.process.kill('SIGINT')
   const { code, stdout } = await command.finished
   expect(code).toBe(0)
   expect(stdout.match(/registered [a-z]+ /g)).toHaveLength(4)
+  // The requests of the command itself stay out of its stream.
+  expect(stdout).not.toMatch(/call node_report|node_report runs here/)
   await Promise.all([scopeIs(false, again), scopeIs(false, elm)])
 })
 

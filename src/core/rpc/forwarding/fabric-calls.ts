@@ -17,6 +17,7 @@ import {
   type FabricScan,
   metadataOfHops,
   metadataOfTraces,
+  NODE_QUESTIONS,
   OutboundFrame,
   type PayloadScan,
   RawJson,
@@ -214,11 +215,11 @@ export function pathText({ federation_path, routing_path }: FabricHeaders): stri
 }
 
 /**
- * Whether a routine step of a call is logged. Nodes keep asking each other for their problems, and
- * those calls would bury the ones that the operator is looking for.
+ * Whether a routine step of a call is logged. Nodes keep asking each other for their problems,
+ * measurements and logs, and those calls would bury the ones that the operator is looking for.
  */
 export function isWorthLogging(command: string): boolean {
-  return command !== 'node_problems'
+  return !NODE_QUESTIONS.has(command)
 }
 
 export function failure(error: RawJson): ForwardedOutcome {

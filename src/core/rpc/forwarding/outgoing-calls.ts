@@ -480,7 +480,7 @@ export class OutgoingCalls {
     const next = call.isOnly
       ? undefined
       : this.#parts.placements.next(selectorOf(call.command), call.tried)
-    if (this.#log.debugOn)
+    if (this.#log.debugOn && isWorthLogging(call.command.fun))
       this.#log.debug(
         `call ${call.command.fun} on ${call.target} ${why}; ${next ? `next ${next.node_id}` : 'no other node'}`,
       )
