@@ -217,6 +217,12 @@ export const DEFAULT_FLAGS = {
     on: 'Triggers see the value that the schema returns. The flag of the sender decides.',
     off: 'Triggers see the value as it was sent. A sender warns if that affects one of its own workflows.',
   },
+  describesRequests: {
+    since: '0.8',
+    subject: 'A query or another request in a [kept trace](measurements.md#requests-in-a-trace)',
+    on: 'It has its verb and tables, its Redis command or its HTTP method, and the kind of its answer.',
+    off: 'It has only its host and port.',
+  },
   describesRunsToUsers: {
     since: '0.8',
     subject: 'The tags and the event key of a run that a [user follows](users.md#lists-of-runs)',

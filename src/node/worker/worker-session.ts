@@ -3,7 +3,7 @@
  * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
  */
 
-import type { Cancel, Env, Timers } from '../../core/base/index.ts'
+import { type Cancel, defaultFlagsOf, type Env, type Timers } from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
 import { type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
@@ -74,7 +74,12 @@ export class WorkerSession implements OwnNode {
     this.#storage = storage
     this.#work = work
     this.#detectsDependencies = options.detectDependencies !== false
-    this.dependencies = new DependencyMeters(env, work, release)
+    this.dependencies = new DependencyMeters(
+      env,
+      work,
+      release,
+      defaultFlagsOf(options.program.defaults),
+    )
     this.#origin = work.origins.of({ program: program.program, release })
     this.#tracer = options.program.tracer
     this.queues = new WorkerQueues({ ...options, clusterId, env, name, storage, work })

@@ -2,9 +2,9 @@
  * Records the requests that the application makes to other services, such as APIs and databases.
  */
 import {
-  beginStep,
   type Cancel,
   currentScope,
+  type DefaultFlags,
   type Env,
   type WorkScope,
 } from '../../core/base/index.ts'
@@ -28,6 +28,7 @@ import {
   type ResponseTimes,
   watchOutgoingRequests,
 } from './outgoing-requests.ts'
+import { RequestStep } from './request-step.ts'
 
 const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
@@ -35,6 +36,7 @@ const HOSTS_MAX = 1_000
 const BODY_MS_MIN = 10
 /** Further failures within one caller count as if they had made it fail. */
 const FAILURES_MAX = 1_000
+const POOL_SUMMARY = 'wait for a connection'
 
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
 export const UNRECORDED = 'unrecorded'
@@ -55,6 +57,8 @@ interface EndDetails {
 }
 
 interface BeginDetails {
+  /** What the request asks for. It must contain no value of the application. */
+  readonly summary?: string | undefined
   readonly waitsFor?: RequestWait | undefined
   /** If this is false, the operation adds nothing to the nested time of its caller. */
   readonly isStep?: boolean
@@ -77,6 +81,7 @@ function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
 
 export class DependencyMeters {
   readonly env: Env
+  readonly describesRequests: boolean
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
   /** A series is fastest if it is asked for the same row each time, so each operation has one. */
@@ -88,8 +93,9 @@ export class DependencyMeters {
   readonly #wrappedCounts = new WeakMap<WorkScope, number>()
   #stopWatching: Cancel | undefined
 
-  constructor(env: Env, work: WorkTable, release: string | undefined) {
+  constructor(env: Env, work: WorkTable, release: string | undefined, flags?: DefaultFlags) {
     this.env = env
+    this.describesRequests = flags?.describesRequests === true
     this.#release = release
     this.#examples = work.examples
     this.#series = {
@@ -142,8 +148,13 @@ export class DependencyMeters {
     return (this.#wrappedCounts.get(scope) ?? 0) > 0
   }
 
-  begin(name: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest {
-    const end = this.callerIn(scope).begin(name, 'request', { waitsFor })
+  begin(
+    name: string,
+    scope: WorkScope | undefined,
+    waitsFor?: RequestWait,
+    summary?: string,
+  ): EndRequest {
+    const end = this.callerIn(scope).begin(name, 'request', { waitsFor, summary })
     return (failure, response) => end(failure, { response }, response?.answer)
   }
 
@@ -184,10 +195,7 @@ export class DependencyMeters {
       pool: begun?.pool,
       connection: begun?.connection,
     })
-    const endStep =
-      operation !== 'hold' && begun?.isStep !== false && scope?.site !== undefined
-        ? beginStep(scope, stepName(name, operation), '', begun?.agoMs)
-        : undefined
+    const step = this.#beginStep(scope, name, operation, begun)
     let hasEnded = false
     return (outcome, details, answer) => {
       if (hasEnded) return
@@ -195,8 +203,8 @@ export class DependencyMeters {
       this.#open.remove(open)
       const finalName = details?.name?.slice(0, NAME_CHARACTERS_MAX) ?? name
       const agoMs = details?.agoMs ?? 0
-      const late = details && { name: stepName(finalName, operation), agoMs }
-      endStep?.(outcome === UNRECORDED ? undefined : outcome, '', late)
+      const lateName = details?.name && stepName(finalName, operation)
+      step?.end({ name: lateName, error: outcome === UNRECORDED ? '' : outcome, answer, agoMs })
       if (outcome === UNRECORDED) return
       const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
       const ms = Math.max(0, endedMs - sinceMs) + (details?.setupMs ?? 0)
@@ -210,6 +218,19 @@ export class DependencyMeters {
       this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
       if (outcome === undefined && answer !== undefined) noteAnswer(meter, scope, answer)
     }
+  }
+
+  #beginStep(
+    scope: WorkScope | undefined,
+    name: string,
+    operation: Operation,
+    begun: BeginDetails | undefined,
+  ): RequestStep | undefined {
+    if (operation === 'hold' || begun?.isStep === false || scope?.site === undefined)
+      return undefined
+    const summary = operation === 'acquire' ? POOL_SUMMARY : begun?.summary
+    const shown = this.describesRequests ? summary : undefined
+    return new RequestStep(scope, stepName(name, operation), shown, begun?.agoMs ?? 0)
   }
 
   #record(meter: WorkMeter, scope: WorkScope | undefined, ms: number, failure?: string): void {
@@ -248,6 +269,11 @@ export class Caller {
     this.node = node
     this.scope = scope
     this.labels = labels
+  }
+
+  /** Whether a trace could show the summary of a request, so that it is worth computing. */
+  get wantsSummary(): boolean {
+    return this.scope !== undefined && this.node.describesRequests
   }
 
   begin(given: string, operation: Operation = 'request', details?: BeginDetails): EndOperation {

@@ -7,6 +7,7 @@ import {
   type Cancel,
   type Clock,
   callerLabel,
+  defaultFlagsOf,
   type Env,
   postgresServers,
   recordClaims,
@@ -133,7 +134,7 @@ export class Meters implements RequestObserver {
     this.#clusterId = clusterId
     this.admissions = new AdmissionMeters(work, release)
     this.connections = new ConnectionMeters(clock, work, this.admissions)
-    this.dependencies = new DependencyMeters(env, work, release)
+    this.dependencies = new DependencyMeters(env, work, release, defaultFlagsOf(settings.defaults))
     this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
     const claims = new OpenClaims(clock)

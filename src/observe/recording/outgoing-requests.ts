@@ -1,6 +1,6 @@
 /**
  * Observes the requests of the whole process through `node:diagnostics_channel`, and passes each
- * one to a single node. Only the host, the status and the code of an error leave this file.
+ * one to a single node. Only the host, the method, the status and an error's code leave this file.
  *
  * A request lasts to the end of its body, as far as response-body.ts finds that the host sets the
  * pace. WebSocket handshakes and the tunnels of proxies are not requests in this sense.
@@ -41,7 +41,12 @@ export const RECEIVING = 'receiving'
 
 interface RequestRecorder {
   readonly env: Env
-  begin(host: string, scope: WorkScope | undefined, waitsFor?: RequestWait): EndRequest
+  begin(
+    host: string,
+    scope: WorkScope | undefined,
+    waitsFor?: RequestWait,
+    method?: string,
+  ): EndRequest
   /** Records the failure of a request that has already been counted. */
   failedLater(host: string, caller: string | undefined, failure: string): void
 }
@@ -74,6 +79,10 @@ interface RunningRequest {
 
 /** Other statuses below 500 concern one request, and say nothing about the service. */
 const FAILURE_STATUSES: ReadonlySet<number> = new Set([401, 403, 429])
+/** An application can send any word as its method. */
+const METHODS: ReadonlySet<string> = new Set(
+  'GET HEAD POST PUT PATCH DELETE OPTIONS TRACE QUERY'.split(' '),
+)
 const TIMEOUT = /time[ _]?d?[ _]?out|deadline/i
 /** The errors that undici raises itself, other than for an abort. */
 const UNDICI_FAILURE = /^(?:UND_ERR_(?!ABORT)|ERR_HTTP2_|HPE_)/
@@ -236,11 +245,15 @@ export function isTimeout(error: unknown): boolean {
 }
 
 /** A request belongs to the node whose function or handler makes it, or else to the first node. */
-function begin(request: object, host: string, waitsFor?: RequestWait): void {
+function begin(request: { readonly method: string }, host: string, waitsFor?: RequestWait): void {
   const scope = currentScope()
   const site = scope?.site
   const recorder = recorders.find(({ env }) => env === site?.env) ?? recorders[0]
   if (recorder === undefined) return
+  const awaited: RequestWait = () => {
+    if (known.body === undefined) return waitsFor?.()
+    return known.body.isStalled ? undefined : RECEIVING
+  }
   const known: RunningRequest = {
     recorder,
     host,
@@ -250,10 +263,12 @@ function begin(request: object, host: string, waitsFor?: RequestWait): void {
     response: undefined,
     body: undefined,
     answer: undefined,
-    end: recorder.begin(host, scope, () => {
-      if (known.body === undefined) return waitsFor?.()
-      return known.body.isStalled ? undefined : RECEIVING
-    }),
+    end: recorder.begin(
+      host,
+      scope,
+      awaited,
+      METHODS.has(request.method) ? request.method : 'HTTP',
+    ),
   }
   running.set(request, known)
 }

@@ -4,6 +4,7 @@
  * instead.
  */
 import type { TraceHop } from '../../client.ts'
+import { type CallSpan, traceRowDetails, traceRows, traceRowTitle } from '../../core/wire/index.ts'
 import { bodyOf } from './monitoring/answers.ts'
 import { defaultNodes } from './options/default-nodes.ts'
 import { firstNode } from './options/first-node.ts'
@@ -12,18 +13,6 @@ import { isMonitoringNamed, monitorClient } from './options/monitoring-options.t
 import { environmentText } from './options/option-values.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { type Cell, colors, tableText } from './output/table.ts'
-
-/** One bar of the waterfall, as `/mgmt/v1/timelines/{id}` returns it. */
-export interface CallSpan {
-  readonly name: string
-  readonly node_name: string
-  /** Unix seconds, by the clock of its node. */
-  readonly started_at: number
-  readonly duration_ms: number
-  readonly depth: number
-  /** Empty if the work succeeded. */
-  readonly error: string
-}
 
 export interface WaterfallSource {
   readonly url?: string
@@ -66,13 +55,15 @@ function executionIn({ hops }: TraceHop): TraceHop | undefined {
 
 export function waterfallText(spans: readonly CallSpan[]): string {
   const startedAt = spans[0]?.started_at ?? 0
-  const rows = spans.map(({ depth, duration_ms, error, name, node_name, started_at }): Cell[] => {
-    const text = `${'· '.repeat(depth)}${name}`
+  const rows = traceRows(spans).map((row): Cell[] => {
+    const { depth, duration_ms, error, node_name, repeats, started_at } = row
+    const details = traceRowDetails(row)
+    const text = `${'· '.repeat(depth)}${traceRowTitle(row)}${details && ` (${details})`}`
     return [
       error === '' ? text : { text: `${text} ${error}`, paint: colors.red },
       node_name,
       ((started_at - startedAt) * 1000).toFixed(2),
-      duration_ms.toFixed(2),
+      (repeats?.total_ms ?? duration_ms).toFixed(2),
     ]
   })
   return tableText({ head: ['work', 'node', 'offset ms', 'took ms'], rows })

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../../client.ts'
+import { type CallSpan, traceRows } from '../../core/wire/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
 import { bodyOf } from './monitoring/answers.ts'
 import {
@@ -16,7 +17,7 @@ import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
 import { type Cell, colors, tableText } from './output/table.ts'
-import { type CallSpan, waterfallOf, waterfallText } from './trace-jobs.ts'
+import { waterfallOf, waterfallText } from './trace-jobs.ts'
 import { type TimelineRow, timelineOf } from './trace-timeline.ts'
 
 interface TraceFlags extends CallFlags, FormatFlags {
@@ -135,11 +136,19 @@ function compactText(rows: readonly TimelineRow[]): string {
 }
 
 function compactWaterfall(spans: readonly CallSpan[]): string {
-  return spans
-    .map(({ depth, duration_ms, error, name, node_name }) => {
-      const line = `depth=${depth} node=${compactWord(node_name)} work=${compactWord(name)} took_ms=${shown(duration_ms)}`
-      return error === '' ? line : `${line} error=${compactWord(error)}`
-    })
+  return traceRows(spans)
+    .map(({ answer, depth, duration_ms, error, name, node_name, repeats, summary }) =>
+      [
+        `depth=${depth} node=${compactWord(node_name)} work=${compactWord(name)}`,
+        `took_ms=${shown(repeats?.total_ms ?? duration_ms)}`,
+        summary && `summary=${compactWord(summary)}`,
+        answer && `answer=${compactWord(answer)}`,
+        repeats && `count=${repeats.count} longest_ms=${shown(repeats.longest_ms)}`,
+        error && `error=${compactWord(error)}`,
+      ]
+        .filter(Boolean)
+        .join(' '),
+    )
     .join('\n')
 }
 

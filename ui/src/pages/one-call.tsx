@@ -2,7 +2,12 @@
  * Shows one call as a timeline with a bar for each span and node, so that the user can see where
  * the time was spent.
  */
-import type { CallSpan } from '../../../src/core/wire/monitoring/management-history.ts'
+import {
+  type TraceRow,
+  traceRowDetails,
+  traceRows,
+  traceRowTitle,
+} from '../../../src/core/wire/monitoring/trace-rows.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'
@@ -33,7 +38,7 @@ export function OneCall({ id }: { readonly id: string }) {
               Its path is not known, because only the latest calls are kept in detail.
             </p>
           ) : (
-            <Spans spans={spans} />
+            <Spans spans={traceRows(spans)} />
           )}
         </>
       )}
@@ -41,7 +46,7 @@ export function OneCall({ id }: { readonly id: string }) {
   )
 }
 
-function Spans({ spans }: { readonly spans: readonly CallSpan[] }) {
+function Spans({ spans }: { readonly spans: readonly TraceRow[] }) {
   const start = Math.min(...spans.map((span) => span.started_at))
   const end = Math.max(...spans.map((span) => span.started_at + span.duration_ms / 1000))
   const length = Math.max(end - start, 1e-6)
@@ -51,14 +56,16 @@ function Spans({ spans }: { readonly spans: readonly CallSpan[] }) {
         {spans.map((span, index) => {
           const left = ((span.started_at - start) / length) * 100
           const width = Math.max(0.3, (span.duration_ms / 1000 / length) * 100)
+          const details = traceRowDetails(span)
           return (
             <li
-              key={`${span.node_id} ${span.name} ${span.started_at} ${span.depth}`}
+              key={`${span.node_id} ${span.name} ${span.summary} ${span.started_at} ${span.depth}`}
               class="lane timed"
             >
               <span style={{ paddingLeft: `${span.depth * 12}px` }}>
-                <bdi>{named(span.name)}</bdi>
+                <bdi>{span.summary ? visible(traceRowTitle(span)) : named(span.name)}</bdi>
                 <span class="faint">{` on ${named(span.node_name)}`}</span>
+                {details !== '' && <div class="faint">{visible(details)}</div>}
                 {span.error !== '' && span.error !== spans[index + 1]?.error && (
                   <div class="crit">{visible(span.error)}</div>
                 )}
@@ -66,10 +73,14 @@ function Spans({ spans }: { readonly spans: readonly CallSpan[] }) {
               <div class="bar" title={visible(span.error)}>
                 <i
                   class={span.error === '' ? '' : 'critical'}
-                  style={{ left: `${left}%`, right: `${100 - left - width}%` }}
+                  style={{
+                    left: `${left}%`,
+                    right: `${100 - left - width}%`,
+                    opacity: span.repeats ? 0.45 : 1,
+                  }}
                 />
               </div>
-              <span class="num">{`${amount(span.duration_ms)} ms`}</span>
+              <span class="num">{`${amount(span.repeats?.total_ms ?? span.duration_ms)} ms`}</span>
             </li>
           )
         })}

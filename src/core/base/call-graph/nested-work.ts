@@ -10,10 +10,32 @@ export interface NestedStep {
   /** Null until it has ended. */
   ms: number | null
   error: string
+  /** What a request to a dependency has asked for, such as `SELECT orders`. It has no values. */
+  summary?: string
+  /** The kind of that request's answer, such as `no row` or `HTTP 200`. */
+  answer?: string
+  /** The last step of a full list counts the requests that came after it. */
+  unlisted?: UnlistedRequests[]
+}
+
+/** Equal requests for which the list of steps had no room. A text that is unknown is empty. */
+export interface UnlistedRequests {
+  readonly name: string
+  readonly summary: string
+  readonly answer: string
+  readonly error: string
+  count: number
+  /** The first start and the last end, from the start of the enclosing run. */
+  offset_ms: number
+  end_ms: number
+  total_ms: number
+  longest_ms: number
 }
 
 /** Further steps count for the nested time, but are not listed. */
 export const STEPS_MAX = 50
+/** The last of this many groups of unlisted requests takes all further kinds. */
+export const UNLISTED_MAX = 20
 
 export class NestedWork {
   readonly steps: NestedStep[] = []

@@ -47,32 +47,20 @@ export function asStep<T>(
   }
 }
 
-/** Corrects a step whose name and end became known only afterwards. */
-export interface LateEnd {
-  readonly name: string
-  readonly agoMs: number
-}
-
-/**
- * Begins a step of a scope, and returns the function that ends it.
- * @param agoMs How long ago the step began. Another step must have been open since then.
- */
-export function beginStep(
+/** Begins a step of a scope, and returns the function that ends it. */
+function beginStep(
   scope: WorkScope,
   name: string,
   id: string,
-  agoMs = 0,
-): (error?: string, finalId?: string, late?: LateEnd) => void {
+): (error: string, finalId?: string) => void {
   scope.nested ??= new NestedWork()
   const { nested, outer } = scope
-  const step = nested.begin(name, id, scope.now() - scope.startedMs - agoMs)
-  const endOuter = outer && beginStep(outer, name, id, agoMs)
-  return (error = '', finalId = id, late = undefined) => {
+  const step = nested.begin(name, id, scope.now() - scope.startedMs)
+  const endOuter = outer && beginStep(outer, name, id)
+  return (error, finalId = id) => {
     step.error = error
     step.id = finalId
-    step.name = late?.name ?? name
-    const offsetMs = scope.now() - scope.startedMs - (late?.agoMs ?? 0)
-    nested.end(step, Math.max(step.offset_ms, offsetMs))
-    endOuter?.(error, finalId, late)
+    nested.end(step, Math.max(step.offset_ms, scope.now() - scope.startedMs))
+    endOuter?.(error, finalId)
   }
 }

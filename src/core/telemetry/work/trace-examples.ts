@@ -182,7 +182,10 @@ export class TraceExamples {
 function shown(span: WorkSpan, errors: ErrorForms): WorkSpan {
   const measured = <Part extends { readonly error: string }>(part: Part): Part =>
     part.error ? { ...part, error: keptError(errors, part.error, ERROR_CHARACTERS_MAX) } : part
-  return { ...measured(span), steps: span.steps.map(measured) }
+  const steps = span.steps.map((step) =>
+    measured(step.unlisted ? { ...step, unlisted: step.unlisted.map(measured) } : step),
+  )
+  return { ...measured(span), steps }
 }
 
 /** Returns the ids under which the spans directly below a span are found. */

@@ -35,6 +35,19 @@ export const callRow = record({
 })
 export type CallRow = ReadOnly<typeof callRow>
 
+/** Equal requests, from the start of the first one to the end of the last one. */
+const countedRequests = record({
+  name: text,
+  summary: text,
+  answer: text,
+  error: text,
+  started_at: time,
+  duration_ms: amount,
+  count,
+  total_ms: amount,
+  longest_ms: amount,
+})
+
 /** A span of a call: one stretch of its time on one node. */
 export const callSpan = record({
   node_id: text,
@@ -45,6 +58,12 @@ export const callSpan = record({
   /** The nesting depth of the span within the call. */
   depth: count,
   error: text,
+  /** What a request to a dependency has asked for, such as `SELECT orders` or `POST`. */
+  summary: optional(text),
+  /** The kind of that request's answer, such as `no row` or `HTTP 200`. */
+  answer: optional(text),
+  /** The requests that this span has made after its first 50 steps. */
+  unlisted: optional(list(countedRequests)),
 })
 export type CallSpan = ReadOnly<typeof callSpan>
 

@@ -3,7 +3,13 @@
  * Consumers with long-running work can extend their deadline and report progress.
  */
 
-import { copiedText, type NestedStep, STEPS_MAX } from '../../../core/base/index.ts'
+import {
+  copiedText,
+  type NestedStep,
+  STEPS_MAX,
+  UNLISTED_MAX,
+  type UnlistedRequests,
+} from '../../../core/base/index.ts'
 import { type Call, originOf, RunningCall } from '../../../core/rpc/calls.ts'
 import {
   checkedAttributes,
@@ -240,15 +246,38 @@ function noteOperation(access: QueueAccess, meters: MessageMeters | undefined): 
   })
 }
 
-function checkedStep(given: unknown): NestedStep {
-  const { error, id, ms, name, offset_ms } = (given ?? {}) as Readonly<Record<string, unknown>>
+function checkedStep(given: unknown, index: number): NestedStep {
+  const { answer, error, id, ms, name, offset_ms, summary, unlisted } = membersOf(given)
+  const hasUnlisted = index === STEPS_MAX - 1 && Array.isArray(unlisted)
   return {
     id: textIn(id),
     name: textIn(name),
     offset_ms: millisecondsIn(offset_ms),
     ms: ms === null ? null : millisecondsIn(ms),
     error: textIn(error),
+    ...(summary !== undefined && { summary: textIn(summary) }),
+    ...(answer !== undefined && { answer: textIn(answer) }),
+    ...(hasUnlisted && { unlisted: unlisted.slice(0, UNLISTED_MAX).map(checkedUnlisted) }),
   }
+}
+
+function checkedUnlisted(given: unknown): UnlistedRequests {
+  const group = membersOf(given)
+  return {
+    name: textIn(group.name),
+    summary: textIn(group.summary),
+    answer: textIn(group.answer),
+    error: textIn(group.error),
+    count: Number.isSafeInteger(group.count) ? Math.max(1, group.count as number) : 1,
+    offset_ms: millisecondsIn(group.offset_ms),
+    end_ms: millisecondsIn(group.end_ms),
+    total_ms: millisecondsIn(group.total_ms),
+    longest_ms: millisecondsIn(group.longest_ms),
+  }
+}
+
+function membersOf(given: unknown): Readonly<Record<string, unknown>> {
+  return Object(given)
 }
 
 function textIn(value: unknown): string {

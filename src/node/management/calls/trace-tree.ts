@@ -72,39 +72,47 @@ class Waterfall {
       // steps.
       const runner = forwarded && this.#spans.get(forwarded.id)?.[0]
       const nodeId = forwarded?.node_id ?? span.node_id
-      this.#add(nodeId, span.name, span.at, span.ms, depth, span.error)
+      this.#add(nodeId, {
+        name: span.name,
+        started_at: span.at,
+        duration_ms: span.ms,
+        depth,
+        error: span.error,
+        ...unlistedOf(runner ?? span),
+      })
       for (const step of (runner ?? span).steps) this.#addStep(runner ?? span, step, depth + 1)
     }
   }
 
   #addStep(parent: PlacedSpan, step: NestedStep, depth: number): void {
-    const { error, id, ms, name, offset_ms } = step
+    const { answer, error, id, ms, name, offset_ms, summary } = step
     // For a call, its own span has more detail than the step. For a send, the spans are the
     // message's deliveries.
     if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
-    const at = parent.at + offset_ms / 1000
-    this.#add(
-      parent.node_id,
+    this.#add(parent.node_id, {
       name,
-      at,
-      ms ?? parent.ms - offset_ms,
+      started_at: parent.at + offset_ms / 1000,
+      duration_ms: ms ?? parent.ms - offset_ms,
       depth,
-      ms === null ? 'not finished' : error,
-    )
+      error: ms === null ? 'not finished' : error,
+      ...(summary !== undefined && { summary }),
+      ...(answer !== undefined && { answer }),
+    })
     this.addSpans(id, depth + 1)
   }
 
-  #add(node_id: string, name: string, at: number, ms: number, depth: number, error: string): void {
+  #add(node_id: string, bar: Omit<CallSpan, 'node_id' | 'node_name'>): void {
     if (this.bars.length >= BARS_MAX) return
     const node_name = this.#nameOf(node_id)
-    this.bars.push({
-      node_id,
-      node_name,
-      name,
-      started_at: at,
-      duration_ms: Math.max(0, ms),
-      depth,
-      error,
-    })
+    this.bars.push({ node_id, node_name, ...bar, duration_ms: Math.max(0, bar.duration_ms) })
   }
+}
+
+function unlistedOf({ at, steps }: WorkSpan): Pick<CallSpan, 'unlisted'> {
+  const unlisted = steps.at(-1)?.unlisted?.map(({ end_ms, offset_ms, ...group }) => ({
+    ...group,
+    started_at: at + offset_ms / 1000,
+    duration_ms: Math.max(0, end_ms - offset_ms),
+  }))
+  return unlisted === undefined ? {} : { unlisted }
 }

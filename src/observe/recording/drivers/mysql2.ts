@@ -8,6 +8,7 @@ import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, mysqlFailure } from './failures.ts'
+import { QuerySummaries } from './query-summary.ts'
 
 interface Config {
   readonly host?: string
@@ -28,7 +29,7 @@ interface Pool {
 /** A pool passes the query to its connection as an object that holds the callback. */
 interface Command {
   onResult?: unknown
-  readonly statement?: unknown
+  readonly statement?: { readonly query?: unknown }
   readonly sql?: unknown
 }
 
@@ -42,6 +43,7 @@ const nameOf = namedOnce(({ host, port, socketPath }: Config) =>
 )
 
 export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void {
+  const summaries = new QuerySummaries('mysql')
   const measure: Wrapper<Connection> = (connection, args, send) => {
     const command = args[0] as Command | undefined
     const isCommand = typeof command?.onResult === 'function'
@@ -49,7 +51,10 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
     // Without a callback, the rows are streamed at the pace of the application.
     if (!isCommand && at < 1) return send.apply(connection, args)
     const caller = watch.caller()
-    const end = caller.begin(nameOf(connection.config), 'request', { connection })
+    const summary = caller.wantsSummary
+      ? summaries.of(command?.sql ?? command?.statement?.query ?? command)
+      : undefined
+    const end = caller.begin(nameOf(connection.config), 'request', { connection, summary })
     const settle: Settle = (error, result) =>
       error
         ? endWithError(end, error, mysqlFailure)

@@ -25,7 +25,7 @@ export function watchNodeRedis(watch: DriverWatch): void {
   let last = { host: '', port: 0 as number | undefined, name: '' }
 
   function begin(request: Request): void {
-    const { clientId, command = '', serverAddress: host, serverPort: port } = request
+    const { clientId, command = 'MULTI', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
       last = { host, port, name: driverServer(host, port, 'redis') }
     request[END] = commands.begin(

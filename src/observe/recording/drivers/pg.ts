@@ -5,6 +5,7 @@ import { pgAnswer } from './answers.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
+import { QuerySummaries } from './query-summary.ts'
 
 interface Client {
   readonly host?: string
@@ -19,6 +20,7 @@ interface Pool {
 }
 
 interface QueryConfig {
+  readonly text?: unknown
   readonly submit?: unknown
   readonly callback?: unknown
 }
@@ -26,6 +28,7 @@ interface QueryConfig {
 const nameOf = namedOnce(({ host, port }: Client) => driverServer(host, port, 'postgres'))
 
 export function wrapPgClient(watch: DriverWatch, prototype: object): void {
+  const summaries = new QuerySummaries('postgres')
   watch.wrap<Client>(prototype, 'connect', (client, args, connect) => {
     if (!isOwnConnection(client)) watch.noteServer(nameOf(client))
     return connect.apply(client, args)
@@ -38,7 +41,8 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
     if (!config || config.submit !== undefined || isOwnConnection(client))
       return query.apply(client, args)
     const caller = watch.caller()
-    const end = caller.begin(nameOf(client), 'request', { connection: client })
+    const summary = caller.wantsSummary ? summaries.of(config.text ?? config) : undefined
+    const end = caller.begin(nameOf(client), 'request', { connection: client, summary })
     const settle: Settle = (error, result) =>
       error
         ? endWithError(end, error, postgresFailure)

@@ -7,6 +7,7 @@ import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
+import { QuerySummaries } from './query-summary.ts'
 
 const MEASURED = Symbol('measured')
 const FIELD = Symbol('field')
@@ -26,7 +27,10 @@ const MISUSES: ReadonlySet<unknown> = new Set([
   'MAX_PARAMETERS_EXCEEDED',
 ])
 
+const summaries = new QuerySummaries('postgres')
+
 interface Operation {
+  readonly query?: string | null
   readonly database: string
   readonly host: string | null
   readonly port: number | null
@@ -150,10 +154,11 @@ class MeasuredOperation {
   }
 
   #connected(): void {
-    const { connection, sent } = this.#operation
+    const { connection, query, sent } = this.#operation
     const { held } = this.#servers
     const name = this.#servers.learn(this.#operation)
-    const details = { name, agoMs: sent ? performance.now() - sent : 0 }
+    const summary = this.#caller.wantsSummary ? summaries.of(query) : undefined
+    const details = { name, summary, agoMs: sent ? performance.now() - sent : 0 }
     const isInTransaction = !this.#isTransaction && held.has(connection)
     this.#endWait(isInTransaction ? UNRECORDED : undefined, details)
     if (this.#isTransaction) held.add(connection)

@@ -3,6 +3,7 @@ import { callingWork } from '../../../core/base/index.ts'
 import { blockingCommandReason } from '../../../core/wire/index.ts'
 import type { Caller, EndOperation } from '../dependency-meters.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
+import { redisSummary } from './redis-summary.ts'
 
 /** These may wait by design. The server answers in order, so later commands wait with them. */
 const BLOCKING = /^(?:B[LRZ]|WAIT)/i
@@ -44,7 +45,8 @@ export class RedisCommands {
     server: RedisServer,
   ): EndOperation {
     if (mayBlock(command)) return this.#block(connection, caller)
-    const end = caller.begin(server.name, 'request', server)
+    const summary = caller.wantsSummary ? redisSummary(command.name) : undefined
+    const end = caller.begin(server.name, 'request', { waitsFor: server.waitsFor, summary })
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
     return blocker === undefined ? end : (failure, _, answer) => end(failure, blocker, answer)
   }

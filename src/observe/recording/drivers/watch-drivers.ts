@@ -1,6 +1,6 @@
 /**
  * Measures the database and Redis drivers of the whole process, and its other sockets, while any
- * node wants that. Only the host, the port and the code of an error are recorded.
+ * node wants that. No value of a request or of its answer is recorded.
  */
 import type { Cancel } from '../../../core/base/index.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'

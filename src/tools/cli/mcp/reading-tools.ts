@@ -2,7 +2,13 @@
 import * as z from 'zod/v4'
 import { memberAt } from '../../../core/base/index.ts'
 import { LOG_LINES_MAX, logLevels } from '../../../core/telemetry/index.ts'
-import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index.ts'
+import {
+  type CallSpan,
+  traceRows,
+  WORK_KINDS,
+  WORK_SPLITS,
+  workflowQueue,
+} from '../../../core/wire/index.ts'
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
 import { askLogs, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
@@ -175,10 +181,11 @@ const trace = readingTool({
   description:
     'Shows where one slow or failed request spent its time, with its nested calls, messages and queries on all nodes. Take the id from an example in another answer. Without an id, it lists the latest calls that failed, were refused or were slow. Nodes keep only a few traces.',
   input: { id: textInput('The id of a request, message or trace').optional(), cursor },
-  ask: async (client, { cursor, id }) =>
-    id === undefined
-      ? paged(await read(client, '/calls', { cursor, limit: ROWS }))
-      : { data: await read(client, `/timelines/${encodeURIComponent(id)}`) },
+  ask: async (client, { cursor, id }) => {
+    if (id === undefined) return paged(await read(client, '/calls', { cursor, limit: ROWS }))
+    const story = await read(client, `/timelines/${encodeURIComponent(id)}`)
+    return { data: { ...story, spans: traceRows(listAt(story, 'spans') as CallSpan[]) } }
+  },
 })
 
 const logs = readingTool({
