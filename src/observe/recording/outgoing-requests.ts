@@ -17,6 +17,7 @@ import {
   type WorkScope,
 } from '../../core/base/index.ts'
 import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
+import { waitOfHost, waitOfSocket } from './http-connections.ts'
 import { type BodyOptions, ResponseBody } from './response-body.ts'
 
 /** It must be called once, without an argument if the request has succeeded. */
@@ -128,7 +129,8 @@ function undiciBegan({ request }: { readonly request: UndiciRequest }): void {
   const { method, origin, path, upgrade } = request
   if (upgrade || method === 'CONNECT') return
   const host = /\/\/(?:[^/]*@)?([^/?#]+)/.exec(String(origin))?.[1]
-  if (host !== undefined && !isOwnRequest(host, path)) begin(request, host)
+  if (host === undefined || isOwnRequest(host, path)) return
+  begin(request, host, () => (running.get(request)?.socket ? undefined : waitOfHost(host)))
 }
 
 function undiciSent(message: { readonly request: object; readonly socket: Socket }): void {
@@ -178,7 +180,7 @@ function httpBegan({ request }: { readonly request: ClientRequest }): void {
   // A caller may have passed a whole URL as the host by mistake.
   const host = /[/@?]/.test(request.host) ? '(invalid host)' : hostForUrl(request.host) + port
   if (isOwnRequest(host, request.path)) return
-  begin(request, host, () => (request.socket ? undefined : WAIT_FOR_SOCKET))
+  begin(request, host, () => (request.socket ? waitOfSocket(request.socket) : WAIT_FOR_SOCKET))
   observeEvents(request)
 }
 
@@ -245,13 +247,13 @@ export function isTimeout(error: unknown): boolean {
 }
 
 /** A request belongs to the node whose function or handler makes it, or else to the first node. */
-function begin(request: { readonly method: string }, host: string, waitsFor?: RequestWait): void {
+function begin(request: { readonly method: string }, host: string, waitsFor: RequestWait): void {
   const scope = currentScope()
   const site = scope?.site
   const recorder = recorders.find(({ env }) => env === site?.env) ?? recorders[0]
   if (recorder === undefined) return
   const awaited: RequestWait = () => {
-    if (known.body === undefined) return waitsFor?.()
+    if (known.body === undefined) return waitsFor()
     return known.body.isStalled ? undefined : RECEIVING
   }
   const known: RunningRequest = {

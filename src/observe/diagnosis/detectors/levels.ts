@@ -6,6 +6,8 @@
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   OPEN_WORK,
+  WAIT_FOR_CONNECTION,
+  WAIT_FOR_LOOKUP,
   WAIT_FOR_RESUME,
   WAIT_FOR_SLOT,
   WAIT_FOR_SOCKET,
@@ -71,11 +73,13 @@ export function judgedLevels(
   }
   if (operation === OPEN_WORK) {
     const waits = rows.filter(({ labels }) => !INTENDED_WAITS.has(labels.reason))
-    // Requests that a host does not answer are the reason why others find no socket.
-    const hasSent = waits.some(({ labels }) => labels.reason === undefined)
+    // Requests that get no answer or no connection are the reason why others find no socket.
+    const [ofHolders] = [undefined, WAIT_FOR_CONNECTION, WAIT_FOR_LOOKUP]
+      .filter((reason) => waits.some(({ labels }) => labels.reason === reason))
+      .map((reason) => (reason === undefined ? {} : { reason }))
     const merged = waits.map(
       (row): JudgedRow =>
-        hasSent && row.labels.reason === WAIT_FOR_SOCKET ? { ...row, labels: {} } : row,
+        ofHolders && row.labels.reason === WAIT_FOR_SOCKET ? { ...row, labels: ofHolders } : row,
     )
     const groups = [...Map.groupBy(merged, ({ labels }) => labels.reason).values()]
     const [largest] = groups.map((group) => added(group, 'level')).sort(descending('level'))

@@ -4,9 +4,10 @@
  */
 import { isIP, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { isOpeningOwnSocket, isOwnConnection } from '../../../core/base/index.ts'
+import { type Cancel, isOpeningOwnSocket, isOwnConnection } from '../../../core/base/index.ts'
 import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { type DriverWatch, serverName } from '../drivers/driver-watch.ts'
+import { followOpening } from '../http-connections.ts'
 import { Expectations } from './expectations.ts'
 import { asPartOfConnecting, watchNameLookups } from './name-lookups.ts'
 import { ObservedSocket, type ObservedSocketDeps } from './observed-socket.ts'
@@ -25,16 +26,22 @@ export function watchSockets(watch: DriverWatch): void {
     closings: new Expectations(),
     firstOpened: new WeakMap(),
   }
+  /** The connection that undici has announced last, until it opens the socket. */
+  let announced: Fields | undefined
 
   watch.wrap<Socket>(Socket.prototype, 'connect', (socket, args, connect) => {
     observed.get(socket)?.stop()
-    const observer = observeConnect(socket, optionsOf(args), deps)
+    const options = optionsOf(args)
+    const observer = observeConnect(socket, options, deps)
+    const stopFollowing = followIfOfHttp(socket, options, announced)
+    announced = undefined
     try {
       const result = asPartOfConnecting(() => connect.apply(socket, args))
       observer?.observeWrites()
       return result
     } catch (error) {
       observer?.stop()
+      stopFollowing?.()
       throw error
     }
   })
@@ -46,6 +53,7 @@ export function watchSockets(watch: DriverWatch): void {
   watch.onSocketClaimed((socket) => observed.get(socket)?.leaveOut())
   watch.listen<{ connectParams: Fields }>('undici:client:beforeConnect', ({ connectParams }) => {
     const { hostname, port, protocol } = connectParams
+    announced = connectParams
     watch.noteServer(serverName(hostname, port || (protocol === 'https:' ? 443 : 80), ''))
   })
   watch.listen<Fields>('undici:client:connected', ({ socket }) => watch.claimSocket(socket))
@@ -61,6 +69,15 @@ function optionsOf([first, host]: unknown[]): Fields {
   if (Array.isArray(first)) return Object(first[0])
   if (typeof first === 'object') return Object(first)
   return { port: first, host: typeof host === 'string' ? host : undefined }
+}
+
+function followIfOfHttp(socket: Socket, options: Fields, announced?: Fields): Cancel | undefined {
+  const isOfUndici = announced !== undefined && announced.hostname === options.host
+  if (!isOfUndici && !('_agentKey' in options)) return undefined
+  return followOpening(socket, {
+    host: isOfUndici ? String(announced.host) : undefined,
+    needsLookup: !options.path && typeof options.host === 'string' && isIP(options.host) === 0,
+  })
 }
 
 function observeConnect(socket: Socket, options: Fields, deps: ObservedSocketDeps) {
