@@ -28,6 +28,8 @@ export interface RankedCase extends WorkCase {
 /** One stratum, as nodes exchange it. */
 export interface CaseSample {
   readonly isFailed: boolean
+  /** It is set if refused requests stand in for the failed ones, as a query has asked. */
+  readonly isRefused?: boolean | undefined
   /** Whether its cases have all attributes, and not only the labels of their rows. */
   readonly isDetailed: boolean
   /** Unix seconds. */
@@ -60,6 +62,8 @@ const CASES_PER_STRATUM_MAX = 32
 const CASES_MAX = 12_000
 const STRATA_MAX = 3_000
 const FAILED = 0
+/** The place of the requests that were refused after an exception. No duration leads to it. */
+const REFUSED_PLACE = 2
 const SAMPLED_LABELS = ['release', 'version', 'key', 'caller', 'program'] as const
 
 export class CaseSamples {
@@ -95,6 +99,15 @@ export class CaseSamples {
   ): boolean {
     // The durations of a stratum differ by a factor of two, except for those below 8 ms.
     const place = 2 * (isFailed ? FAILED : 32 - Math.clz32(ms | 7)) + (isDetailed ? 1 : 0)
+    return this.#drawsAt(kind, name, place, nowMs)
+  }
+
+  /** Like {@link draws}, for a request that a route has refused after an exception. */
+  drawsRefused(name: string, nowMs: number): boolean {
+    return this.#drawsAt('route', name, REFUSED_PLACE, nowMs)
+  }
+
+  #drawsAt(kind: WorkKind, name: string, place: number, nowMs: number): boolean {
     const stratum =
       this.#kinds.get(kind)?.get(name)?.get(place) ?? this.#addStratum(kind, name, place, nowMs)
     if (stratum === undefined) return false
@@ -116,12 +129,25 @@ export class CaseSamples {
     this.#sweep(endMs)
   }
 
-  of({ kind, name }: WorkSubject): CaseSample[] {
+  /** @param refusedWith Adds the requests that were refused after this exception. */
+  of(subject: WorkSubject, refusedWith?: string): CaseSample[] {
+    const samples = this.#samples(subject, (place) => place !== REFUSED_PLACE)
+    if (typeof refusedWith !== 'string') return samples
+    const error = keptError(this.#errors, refusedWith, NAME_CHARACTERS_MAX)
+    for (const sample of this.#samples(subject, (place) => place === REFUSED_PLACE)) {
+      const cases = sample.cases.filter((one) => one.error === error)
+      if (cases.length > 0) samples.push({ ...sample, isFailed: true, isRefused: true, cases })
+    }
+    return samples
+  }
+
+  #samples({ kind, name }: WorkSubject, isWanted: (place: number) => boolean): CaseSample[] {
     const nowMs = this.#clock.monotonic()
     const wall = this.#clock.wall()
     const timeOf = (ms: number): number => wall + (ms - nowMs) / 1000
     const node = this.#nodeName()
-    return [...(this.#kinds.get(kind)?.get(name) ?? [])].map(([place, stratum]) => {
+    const strata = [...(this.#kinds.get(kind)?.get(name) ?? [])].filter(([at]) => isWanted(at))
+    return strata.map(([place, stratum]) => {
       this.#trim(stratum, nowMs)
       const cases = stratum.kept.map(({ endMs, rankMs, work: { labels, ...work } }) => {
         const entries = SAMPLED_LABELS.map((label) => [label, labels[label]] as const)

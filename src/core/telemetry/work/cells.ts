@@ -42,7 +42,8 @@ export function mergeCells(cells: readonly WorkCell[]): WorkCell {
     count: sum((cell) => cell.count),
     ...(failures > 0 && { failures }),
     ...(tolerated > 0 && { tolerated }),
-    ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells) }),
+    ...(cells.some((cell) => cell.errors) && { errors: mergeErrors(cells, 'errors') }),
+    ...(has('exceptions') && { exceptions: mergeErrors(cells, 'exceptions') }),
     ...(answers && { answers }),
     ...(wait && { wait }),
     ...(total && { total }),
@@ -84,10 +85,13 @@ export function groupRows<Kind extends TableKind>(
   })
 }
 
-function mergeErrors(cells: readonly WorkCell[]): Record<string, ErrorCount> {
+function mergeErrors(
+  cells: readonly WorkCell[],
+  field: 'errors' | 'exceptions',
+): Record<string, ErrorCount> {
   const errors = new Map<string, ErrorCount>()
   for (const cell of cells) {
-    for (const [fingerprint, { count, example }] of Object.entries(cell.errors ?? {}))
+    for (const [fingerprint, { count, example }] of Object.entries(cell[field] ?? {}))
       errors.set(fingerprint, { count: count + (errors.get(fingerprint)?.count ?? 0), example })
   }
   return Object.fromEntries(

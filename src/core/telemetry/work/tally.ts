@@ -49,6 +49,7 @@ export class Tally {
   #own: DurationRecorder | undefined
   #wait: DurationRecorder | undefined
   #errors: Map<string, CountedError> | undefined
+  #exceptions: Map<string, CountedError> | undefined
   #answers: Map<string, CountedAnswer> | undefined
   #slowest: WorkCell['slowest']
   #failedId: string | undefined
@@ -118,6 +119,15 @@ export class Tally {
     if (error !== undefined) this.#addError(error, times)
   }
 
+  /** @param example It has no particulars, so it is its own fingerprint. */
+  threw(example: string): void {
+    this.#exceptions ??= new Map()
+    const counted = this.#exceptions.get(example)
+    if (counted !== undefined) counted.count++
+    else if (this.#exceptions.size < ERRORS_TRACKED_MAX)
+      this.#exceptions.set(example, { count: 1, example })
+  }
+
   /** Returns the cell so far, or undefined if nothing was recorded. */
   peek(): WorkCell | undefined {
     const wait = this.#wait?.peek()
@@ -132,6 +142,7 @@ export class Tally {
       ...(this.#failures > 0 && { failures: this.#failures }),
       ...(this.#tolerated > 0 && { tolerated: this.#tolerated }),
       ...(this.#errors && { errors: mostFrequent(this.#errors) }),
+      ...(this.#exceptions && { exceptions: mostFrequent(this.#exceptions) }),
       ...(answers && { answers }),
       ...(wait && { wait }),
       ...(total && { total }),
@@ -157,6 +168,7 @@ export class Tally {
     this.#failedId = undefined
     this.#own = undefined
     this.#errors = undefined
+    this.#exceptions = undefined
     this.#answers = undefined
     this.#losses = undefined
     this.#lastError = undefined

@@ -33,6 +33,7 @@ const LISTED_MAX = 1_000
 const SLOW_COMMANDS_MAX = 100
 const RECENT_MAX = 2_000
 const KEPT_MAX = 2_000
+const REFUSED_MAX = 500
 /** A span takes as much memory as this many steps. A ring holds fewer spans if they have many. */
 const STEPS_PER_SPAN = 4
 /** Faster work is never an example of slowness. */
@@ -54,6 +55,7 @@ export class TraceExamples {
   readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
   readonly #kept = new SpanRing(KEPT_MAX)
+  readonly #refused = new SpanRing(REFUSED_MAX)
   readonly #listed = new BoundedQueue<ListedCall>(LISTED_MAX)
   readonly #slowCommands = new BoundedQueue<WorkSpan>(SLOW_COMMANDS_MAX)
   readonly #everKept = new WeakSet<WorkSpan>()
@@ -107,9 +109,16 @@ export class TraceExamples {
     meter.example({ id: kept, ms, error })
   }
 
+  /** Any stranger can cause refusals, so they cannot displace the traces of failures. */
+  keepRefused(span: WorkSpan): void {
+    this.#refused.push(span)
+  }
+
   /** Returns the spans with these ids and all the spans below them that this node has. */
   find(ids: readonly string[]): WorkSpan[] {
-    return this.#below(ids, [this.#kept, this.#recent]).map((span) => shown(span, this.#errors))
+    return this.#below(ids, [this.#kept, this.#recent, this.#refused]).map((span) =>
+      shown(span, this.#errors),
+    )
   }
 
   list(call: ListedCall): void {

@@ -116,6 +116,11 @@ export class WorkMeter {
     )
   }
 
+  /** Notes the class and code of the exception behind a refusal that has just been recorded. */
+  threw(exception: string): void {
+    this.#current(true).threw(exception)
+  }
+
   #current(isNotable: boolean): Tally {
     const tally = this.#tally
     if (tally !== undefined && !tally.isRetired && !(isNotable && this.#isFolded)) return tally

@@ -65,11 +65,14 @@ export function sizeOfResult(result: unknown): number {
  */
 export function frameOf(error: StoredError | undefined): string | undefined {
   if (error === undefined) return undefined
-  const frame = error.stack
-    ?.split('\n')
-    .find((line) => /:\d+:\d+\)?$/.test(line) && !FOREIGN_FRAME.test(line))
-  // The end has the file and the line.
-  return frameOf(error.cause) ?? frame?.replace(/^\s*at /, '').slice(-FRAME_CHARACTERS_MAX)
+  return frameOf(error.cause) ?? ownFrames(error.stack?.split('\n') ?? [])[0]
+}
+
+/** Returns the end of each frame of the application, which has the file and the line. */
+export function ownFrames(lines: readonly string[]): string[] {
+  return lines
+    .filter((line) => /:\d+:\d+\)?$/.test(line) && !FOREIGN_FRAME.test(line))
+    .map((line) => line.replace(/^\s*at /, '').slice(-FRAME_CHARACTERS_MAX))
 }
 
 export function frameAttributes(frame: string | undefined): CaseAttribute[] {

@@ -72,7 +72,7 @@ const account = record({
   amount: compared,
   /** They add up to `amount`. The largest share comes first. */
   terms: list(accountTerm),
-  /** For failures, the error that has become most frequent. */
+  /** For failures, the error that has become most frequent. For refusals, their exception. */
   error: optional(text),
   /** For open work, the highest age that a unit has reached. */
   oldest_ms: optional(amount),

@@ -89,6 +89,8 @@ export interface WorkCell {
   readonly answers?: AnswerCounts
   /** The most frequent failures, by a fingerprint that leaves out ids and numbers. */
   readonly errors?: Readonly<Record<string, ErrorCount>>
+  /** The exceptions behind the refusals of a route. Only investigations read them. */
+  readonly exceptions?: Readonly<Record<string, ErrorCount>>
   /** The time before the work began, such as the time that a message spent in its queue. */
   readonly wait?: Durations
   /** The time from the beginning of the work to its end, or to the first part of a stream. */

@@ -64,6 +64,7 @@ const cell = record({
   failures: optional(amount),
   tolerated: optional(amount),
   errors: optional(mapOf(record({ count: amount, example: text }))),
+  exceptions: optional(mapOf(record({ count: amount, example: text }))),
   answers,
   wait: durations,
   total: durations,

@@ -196,11 +196,16 @@ class FabricReadings implements InvestigationSources {
     return this.#counted(await this.#deps.work.changes(range, this.mayReadChanges)).changes
   }
 
-  cases({ kind, name }: WorkSubject, range: TimeRange, symptom: 'failed' | 'slow') {
+  cases(
+    { kind, name }: WorkSubject,
+    range: TimeRange,
+    symptom: 'failed' | 'slow',
+    refusedWith?: string,
+  ) {
     const work: WorkViews = this.#deps.work
     // Attributes are what the application has chosen to show, and a profile also names its code.
     const mayRead = this.#rights.payloads || this.#rights.profiles
-    return work.cases({ kind, name }, range, mayRead, symptom)
+    return work.cases({ kind, name }, range, mayRead, symptom, refusedWith)
   }
 
   problems(): readonly Problem[] {

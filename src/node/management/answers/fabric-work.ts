@@ -186,8 +186,9 @@ export class FabricWork implements WorkViews {
     range: TimeRange,
     mayReadPayloads: boolean,
     symptom?: 'failed' | 'slow',
+    refusedWith?: string,
   ): Promise<CaseComparison> {
-    const query = { kind, name, ...range, symptom }
+    const query = { kind, name, ...range, symptom, refusedWith }
     const { answers, ...coverage } = await this.#askAll('workCases', query)
     const now = this.#deps.clock.wall()
     const reports = answers.flatMap(({ answer }) =>

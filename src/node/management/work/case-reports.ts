@@ -16,6 +16,8 @@ export interface CaseQuery extends WorkSubject {
   readonly since: number
   readonly until: number
   readonly symptom?: 'failed' | 'slow' | undefined
+  /** The bad cases are the requests that were refused after this exception. 0.7.0 ignores it. */
+  readonly refusedWith?: string | undefined
 }
 
 export interface CaseReport {
@@ -65,10 +67,12 @@ export function atOwnTime(given: CaseReport, now: number): CaseReport {
 
 export function compareReports(
   reports: readonly CaseReport[],
-  { kind, name, ...query }: CaseQuery,
+  { kind, name, refusedWith, ...query }: CaseQuery,
   reader: { readonly now: number; readonly mayReadPayloads: boolean },
 ) {
-  const samples = reports.flatMap((one) => one.samples)
+  const samples = reports
+    .flatMap((one) => one.samples)
+    .filter(({ isFailed, isRefused }) => refusedWith === undefined || !isFailed || isRefused)
   const subject = { kind, name }
   return compareCases(samples, { ...query, ...reader, subject, slowFromMs: slowFromMs(reports) })
 }

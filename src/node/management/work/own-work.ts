@@ -89,7 +89,7 @@ export class OwnWork {
         before: await this.#durationsOf({ ...query, since: until - BASELINE_SECONDS, until }),
         during: await this.#durationsOf(query),
       }
-      const all = this.#table.cases.of(query)
+      const all = this.#table.cases.of(query, query.refusedWith)
       const samples = askingCluster === this.#clusterId ? all : withoutPayloads(all)
       return { sentAt: this.#env.clock.wall(), samples, ...durations }
     },

@@ -109,7 +109,7 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
     'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
   ),
   'route refused': lost(
-    'Compare what its clients send with what the route expects, such as a secret, a format or a rate.',
+    'Compare what its clients send with what the route expects, such as a secret, a format or a rate. If the route throws an exception, its investigation shows where.',
   ),
   'run time': acceptable(
     'work_slower',

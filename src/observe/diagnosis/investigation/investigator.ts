@@ -5,6 +5,7 @@ import {
   type CaseComparison,
   type Investigation,
   type Problem,
+  REFUSED_REQUEST,
   type WorkChange,
   type WorkSubject,
   workflowQueue,
@@ -18,7 +19,7 @@ import { chainFrom, chainThrough } from './chain.ts'
 import { changeBefore } from './change.ts'
 import { Comparison, type Link, workOf } from './comparison.ts'
 import { effectsOn } from './effects.ts'
-import { linkOf } from './links.ts'
+import { linkOf, thrownRefusalsOf } from './links.ts'
 import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
 import { leadOf, namedIn, subjectOf } from './problem-lead.ts'
@@ -112,7 +113,7 @@ export class Investigator {
       commands: [commands.workShow(subject)],
     }
     const chain = lead === undefined ? [] : chainFrom(comparison, lead)
-    if (chain.length === 0) return this.#document(unchanged(facts, comparison, subject))
+    if (chain.length === 0) return this.#document(await this.#unchanged(facts, comparison, subject))
     const unasked = at === problem?.since ? 'problem' : 'found'
     const source = since === undefined ? unasked : 'given'
     return this.#document(
@@ -215,6 +216,16 @@ export class Investigator {
     }
   }
 
+  /** An exception behind refusals may be rare, or as old as the history, and still be a bug. */
+  async #unchanged(given: Facts, comparison: Comparison, subject: WorkSubject): Promise<Facts> {
+    const facts = unchanged(given, comparison, subject)
+    const refusals = thrownRefusalsOf(comparison, subject)
+    if (refusals === undefined) return facts
+    const cases = await this.#casesOf([refusals], (facts.periods as Periods).now)
+    const not_measured = [...facts.not_measured, ...gap(cases?.is_withheld === true, 'payloads')]
+    return { ...facts, chain: [...facts.chain, refusals], cases, not_measured }
+  }
+
   #document(facts: Facts): Investigation {
     const { asked, answered } = this.#sources.coverage()
     const step = facts.periods && this.#sources.resolutionAt(facts.periods.before.since)
@@ -264,11 +275,12 @@ export class Investigator {
   /** Prefers the work whose cases differ clearly, and otherwise the work that users meet. */
   async #casesOf(chain: readonly Link[], period: Period): Promise<CaseComparison | null> {
     const all = await Promise.all(
-      chain
-        .filter(({ measure }) => measure === 'failures' || measure === 'time')
-        .map(({ measure, work }) =>
-          this.#sources.cases(workOf(work), period, measure === 'time' ? 'slow' : 'failed'),
-        ),
+      chain.flatMap(({ error, measure, work }) => {
+        if (measure === 'failures' || measure === 'time')
+          return [this.#sources.cases(workOf(work), period, measure === 'time' ? 'slow' : 'failed')]
+        const isThrown = work.operation === REFUSED_REQUEST && error !== undefined
+        return isThrown ? [this.#sources.cases(workOf(work), period, 'failed', error)] : []
+      }),
     )
     const found = all.filter(({ bad_case }) => bad_case !== null)
     return found.find(({ differences }) => differences[0]?.is_clear) ?? found[0] ?? null

@@ -1,5 +1,11 @@
 /** Puts each kind of account into the one shape that the document has for all of them. */
-import { WAIT_FOR_TIMER, type WorkRow } from '../../../core/wire/index.ts'
+import { mergeCells } from '../../../core/telemetry/index.ts'
+import {
+  REFUSED_REQUEST,
+  WAIT_FOR_TIMER,
+  type WorkRow,
+  type WorkSubject,
+} from '../../../core/wire/index.ts'
 import { type AnswerTerm, answerBehindFailures, answerBehindTime } from '../accounts/answers.ts'
 import {
   accountOfFailures,
@@ -17,6 +23,9 @@ import { amountOf } from './effects.ts'
 
 type Part = Omit<Term, 'is_cause' | 'share'>
 
+/** A rarer exception is not mentioned for a route that has not become worse. */
+const REFUSED_SHARE_MIN = 0.01
+
 /** Returns undefined if the work has nothing to divide. No term is marked as a cause yet. */
 export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
   const { measure, work } = lead
@@ -25,7 +34,7 @@ export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
     case 'time':
       return timeLink(books, lead)
     case 'failures': {
-      const error = newError(comparison, lead)
+      const error = newError(comparison, lead, 'errors')?.example
       const link = childLink(
         lead,
         accountOfFailures(books, work.operation),
@@ -57,9 +66,24 @@ export function linkOf(comparison: Comparison, lead: Lead): Link | undefined {
     }
     case 'rate': {
       const all = amountOf(comparison, lead)
-      return linked(lead, all, withRest(all, sendersOf(comparison, lead)))
+      const link = linked(lead, all, withRest(all, sendersOf(comparison, lead)))
+      const thrown = newError(comparison, lead, 'exceptions')
+      return thrown && thrown.growth >= growthOf(all) / 2
+        ? { ...link, error: thrown.example }
+        : link
     }
   }
+}
+
+/** Returns the account of a route's refusals, if one exception is behind half of them now. */
+export function thrownRefusalsOf(comparison: Comparison, subject: WorkSubject): Link | undefined {
+  const lead: Lead = { work: { ...subject, operation: REFUSED_REQUEST }, measure: 'rate' }
+  const cell = mergeCells(comparison.rowsOf('now', lead.work).map((row) => row.cell))
+  const [thrown] = Object.values(cell.exceptions ?? {})
+  const served = comparison.booksOf(subject).now.own(undefined).count
+  const least = Math.max(REFUSED_SHARE_MIN * served, (cell.losses?.refused ?? 0) / 2)
+  if (thrown === undefined || thrown.count < least) return undefined
+  return { ...(linkOf(comparison, lead) as Link), error: thrown.example }
 }
 
 export function timeLink(books: Books, lead: Lead): Link | undefined {
@@ -141,14 +165,18 @@ function linked({ measure, work }: Lead, amount: Change, parts: readonly Part[])
 }
 
 /** Returns an example of the error whose rate has grown most. */
-function newError(comparison: Comparison, { work }: Lead): string | undefined {
+function newError(
+  comparison: Comparison,
+  { work }: Lead,
+  field: 'errors' | 'exceptions',
+): { readonly example: string; readonly growth: number } | undefined {
   const errors = new Map<string, { example: string; growth: number }>()
   for (const time of ['before', 'now'] as const)
     for (const { cell } of comparison.rowsOf(time, work))
-      for (const [fingerprint, { count, example }] of Object.entries(cell.errors ?? {})) {
+      for (const [fingerprint, { count, example }] of Object.entries(cell[field] ?? {})) {
         const rate = per(time === 'now' ? count : -count, comparison[time].seconds)
         errors.set(fingerprint, { example, growth: (errors.get(fingerprint)?.growth ?? 0) + rate })
       }
   const [first] = [...errors.values()].sort((a, b) => b.growth - a.growth)
-  return first !== undefined && first.growth > 0 ? first.example : undefined
+  return first !== undefined && first.growth > 0 ? first : undefined
 }

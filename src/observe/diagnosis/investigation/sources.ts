@@ -38,7 +38,12 @@ export interface InvestigationSources {
   /** Returns the subject's rows step by step, from its first whole step with work. */
   steps(subject: WorkSubject, period: Period): Promise<MeasuredStep[]>
   changes(period: Period): Promise<readonly WorkChange[]>
-  cases(subject: WorkSubject, period: Period, symptom: 'failed' | 'slow'): Promise<CaseComparison>
+  cases(
+    subject: WorkSubject,
+    period: Period,
+    symptom: 'failed' | 'slow',
+    refusedWith?: string,
+  ): Promise<CaseComparison>
   /** Returns the ongoing problems, the most severe first. */
   problems(): readonly Problem[]
   /** Returns the first ongoing problem that is about this work. */

@@ -7,6 +7,7 @@ import {
   type InvestigatedRun,
   type Investigation,
   type NotMeasured,
+  REFUSED_REQUEST,
   type RestOfTime,
   rounded,
 } from '../../../core/wire/index.ts'
@@ -62,16 +63,21 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   const difference = clearDifference(facts.cases)
   if (run !== null && isOfRun)
     return sentences(runText(run), first && run.waits_for.length === 0 && causeOf(first))
-  if (verdict === 'finding' && problem !== null) return problem.summary
+  if (verdict === 'finding' && problem !== null)
+    return sentences(problem.summary, refusalsText(last))
   if (subject === null) return 'The fabric has no problem.'
   const what = operationsOf(workOf({ ...subject, operation: '' }))
   if (verdict === 'unchanged')
     return sentences(
       unchangedText(facts, what),
       first?.measure === 'failures' && sentences(statementOf(first), errorText(first)),
+      refusalsText(last),
     )
   if (verdict === 'unknown' || first === undefined || last === undefined)
-    return `There are too few measurements of ${what} to tell whether anything has changed.`
+    return sentences(
+      `There are too few measurements of ${what} to tell whether anything has changed.`,
+      refusalsText(last),
+    )
   return sentences(
     statementOf(first),
     last !== first && `Behind this, ${clauseOf(last)}.`,
@@ -94,9 +100,16 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   )
 }
 
-function unchangedText({ answer, chain: [first], subject }: Facts, what: string): string {
+function refusalsText(link: Link | undefined): string | undefined {
+  if (link?.work.operation !== REFUSED_REQUEST || link.error === undefined) return undefined
+  return sentences(statementOf(link), errorText(link))
+}
+
+function unchangedText({ answer, chain, subject }: Facts, what: string): string {
+  const [first] = chain
+  const those = refusalsText(chain.at(-1)) ? `the ${what} that are served` : what
   if (answer === undefined || subject === null)
-    return (first && hiddenGrowthText(first, what)) ?? `Nothing has become worse about ${what}.`
+    return (first && hiddenGrowthText(first, what)) ?? `Nothing has become worse about ${those}.`
   return `${capitalized(what)} are no slower and fail no more often, but ${shiftText(subject.name, answer, 'the')}.`
 }
 
@@ -156,7 +169,9 @@ function causeOf(link: Link): string | undefined {
   return errorText(link)
 }
 
-function errorText({ error }: Link): string | undefined {
+function errorText({ error, work }: Link): string | undefined {
+  if (work.operation === REFUSED_REQUEST)
+    return error && asSentence(`The route has refused requests after this exception: ${error}`)
   return error && asSentence(`The error is: ${error}`)
 }
 

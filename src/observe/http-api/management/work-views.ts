@@ -48,12 +48,14 @@ export interface WorkViews {
    * @param mayReadPayloads Whether the reader may see stack frames and the application's
    *   attributes.
    * @param symptom By default, failures are compared if there are enough of them.
+   * @param refusedWith The requests that were refused after this exception replace the failures.
    */
   cases(
     subject: WorkSubject,
     range: TimeRange,
     mayReadPayloads: boolean,
     symptom?: 'failed' | 'slow',
+    refusedWith?: string,
   ): Promise<CaseComparison>
   resources(): Answer<'/work/resources'>
   moment(range: TimeRange, withPrivate: boolean, newer?: NewerWork): Answer<'/work/moment'>

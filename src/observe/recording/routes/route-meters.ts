@@ -16,8 +16,14 @@ import {
   type WorkSeries,
   type WorkTable,
 } from '../../../core/telemetry/index.ts'
-import { attributesOfScope, REFUSED_REQUEST, type WorkLabels } from '../../../core/wire/index.ts'
+import {
+  attributesOfScope,
+  countAttributes,
+  REFUSED_REQUEST,
+  type WorkLabels,
+} from '../../../core/wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
+import { refusedErrorFrames, refusedErrorText } from './refused-error.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
 import { thrownText } from './thrown-text.ts'
 
@@ -77,10 +83,8 @@ export class RouteMeters implements RouteRecorder {
     const name = served.nameAfter(status)
     if (name === undefined) return
     // A refusal is quick, and would make the route look faster than it is.
-    if (status !== undefined && status >= 400 && status < 500) {
-      this.#refusals.meter(name, this.#labels).lost('refused', 1, `HTTP ${status}`)
-      return
-    }
+    if (status !== undefined && status >= 400 && status < 500)
+      return this.#refused(served, name, status)
     const { error = served.logged, nested, startedMs } = served
     const nowMs = served.now()
     const ms = nowMs - startedMs
@@ -108,6 +112,26 @@ export class RouteMeters implements RouteRecorder {
   brokeOff(served: ServedRequest): void {
     const name = served.nameAfter(undefined) as string
     this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
+  }
+
+  #refused(served: ServedRequest, name: string, status: number): void {
+    const meter = this.#refusals.meter(name, this.#labels)
+    meter.lost('refused', 1, `HTTP ${status}`)
+    const thrown = served.error ?? served.logged
+    const text = refusedErrorText(thrown)
+    if (text === undefined) return
+    const error = `HTTP ${status}${thrown === served.error ? ':' : ', after it logged'} ${text}`
+    meter.threw(error)
+
+    const { cases, examples } = this.#work
+    const nowMs = served.now()
+    if (!cases.drawsRefused(meter.name, nowMs)) return
+    const [id, ms] = [served.requestId, nowMs - served.startedMs]
+    const steps = [...(served.nested?.steps ?? [])]
+    const counts = countAttributes(steps.map((step) => step.name))
+    const attributes = [...counts, ...refusedErrorFrames(thrown)]
+    cases.keep({ id, ms, error, labels: meter.labels, attributes })
+    examples.keepRefused({ id, name, at: this.env.clock.wall() - ms / 1000, ms, error, steps })
   }
 
   #reportOpen(report: WaitReport): void {

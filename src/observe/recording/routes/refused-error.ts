@@ -1,0 +1,71 @@
+/**
+ * Describes an exception that the application has answered with a status from 400 to 499. Its
+ * message often quotes the request, so only its class, its code and its frames are kept.
+ */
+import { copiedText } from '../../../core/base/index.ts'
+import { attributesFrom, type CaseAttribute, ownFrames } from '../../../core/wire/index.ts'
+
+const { isNativeError } = process.getBuiltinModule('node:util').types
+
+const CHAIN_MAX = 5
+const FRAMES_MAX = 3
+const STACK_CHARACTERS_MAX = 4_000
+const FRAME_START = '\n    at '
+/** Some applications copy the members of their input onto an error, and `name` is a common one. */
+const ERROR_NAME = /^\w{1,48}(?:Error|Exception)$/
+const CLASS = /^\w{1,48}$/
+/** This allows constants, short numbers, and codes such as 23505 or P2025, but no ids. */
+const CODE = /^(?:[A-Z_]{1,48}|[a-z]{1,20}_[a-z_]{1,27}|-?\d{1,5}|[\dP][\dA-Z]{2}\d\d)$/
+
+/** Returns the class and code of the innermost cause, or undefined if the value is no error. */
+export function refusedErrorText(thrown: unknown): string | undefined {
+  try {
+    const [error] = chainOf(thrown)
+    if (error === undefined) return undefined
+    const { code, name } = Object(error)
+    const kind = ERROR_NAME.test(name) ? name : Object.getPrototypeOf(error).constructor.name
+    const hasCode = (typeof code === 'string' || typeof code === 'number') && CODE.test(`${code}`)
+    return `${CLASS.test(kind) ? kind : 'Error'}${hasCode ? ` ${code}` : ''}`
+  } catch {
+    // A getter has thrown, and that must not reach the application.
+    return 'Error'
+  }
+}
+
+/** Returns the top frames of the application's own code, from the innermost cause that has any. */
+export function refusedErrorFrames(thrown: unknown): CaseAttribute[] {
+  try {
+    const frames =
+      chainOf(thrown)
+        .map(framesOf)
+        .find(({ length }) => length > 0) ?? []
+    const named = (frame: string, at: number) =>
+      [at === 0 ? 'frame' : `frame ${at + 1}`, copiedText(frame)] as const
+    return attributesFrom('code', frames.slice(0, FRAMES_MAX).map(named))
+  } catch {
+    return []
+  }
+}
+
+/** A message can have lines that look like frames, so its end must be found first. */
+function framesOf({ message, stack = '' }: Error): string[] {
+  const messageAt = stack.indexOf(message + FRAME_START)
+  if (messageAt === -1) return []
+  const start = messageAt + message.length + 1
+  const lines = stack.slice(start, start + STACK_CHARACTERS_MAX).split('\n')
+  // Libraries append the messages of causes.
+  const end = lines.findIndex((line) => !line.startsWith(FRAME_START.slice(1)))
+  return ownFrames(end === -1 ? lines : lines.slice(0, end))
+}
+
+/** Returns an error and its causes, with the innermost first. */
+function chainOf(thrown: unknown): Error[] {
+  const chain: Error[] = []
+  for (let one = thrown; isError(one) && chain.length < CHAIN_MAX; one = one.cause)
+    chain.unshift(one)
+  return chain
+}
+
+function isError(value: unknown): value is Error {
+  return value instanceof Error || isNativeError(value)
+}
