@@ -254,6 +254,7 @@ const node: Feature = {
         jobs: 'The jobs of this node',
         nodes: 'The list of nodes, with their details, logs and settings',
         logs: 'Reads the logs of all nodes from cursors, and leases scopes to their followers',
+        gaps: 'Which nodes have run and when, for the gaps of answers and the targets of Prometheus',
         fabric:
           'The lists of the whole fabric: clusters, catalog, clients, tokens, changes and audit records',
         queues: 'The messages and statistics of queues',

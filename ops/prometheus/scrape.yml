@@ -15,7 +15,9 @@ scrape_configs:
     metrics_path: /metrics/prometheus
     # authorization:
     #   credentials_file: /etc/prometheus/mpreg-monitoring-token
-    static_configs:
-      - targets:
-          - 127.0.0.1:50000
-          - 127.0.0.1:50001
+    http_sd_configs:
+      # Any node lists all nodes. Add ?cluster=NAME to keep the token from other clusters.
+      - url: http://127.0.0.1:50000/metrics/targets
+        refresh_interval: 15s
+        # authorization:
+        #   credentials_file: /etc/prometheus/mpreg-monitoring-token

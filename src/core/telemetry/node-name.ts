@@ -19,6 +19,8 @@ export interface Deployment {
   readonly release?: string | undefined
   /** Whether the node's queues are those of its whole cluster, in PostgreSQL. */
   readonly sharesQueues?: boolean | undefined
+  /** Whether the node keeps its history of measurements on its own disk. */
+  readonly storesHistory?: boolean | undefined
 }
 
 /**
@@ -28,7 +30,7 @@ export interface Deployment {
 export function labelsOf(
   name: string,
   version: string,
-  { release, sharesQueues }: Deployment = {},
+  { release, sharesQueues, storesHistory }: Deployment = {},
 ): string[] {
   return [
     `${VERSION}${version}`,
@@ -38,6 +40,7 @@ export function labelsOf(
     ...(DEFAULTS.has(name.trim()) ? [] : [`${NAME}${name.slice(0, NAME_MAX)}`]),
     ...(release ? [`${RELEASE}${release.slice(0, NAME_MAX)}`] : []),
     ...(sharesQueues ? [SHARED_QUEUES] : []),
+    ...(storesHistory ? [STORED_HISTORY] : []),
   ]
 }
 
@@ -56,6 +59,7 @@ export function reportIn(labels: readonly string[]): Deployment & {
     ...(version !== undefined && { version }),
     release: after(RELEASE),
     sharesQueues: labels.includes(SHARED_QUEUES),
+    ...(labels.includes(STORED_HISTORY) && { storesHistory: true }),
     isDrained: labels.includes(DRAINED_LABEL),
     measuresWork: labels.includes(JUDGE_LABEL),
   }
@@ -72,4 +76,5 @@ const NAME = 'node-name='
 const VERSION = 'node-version='
 const RELEASE = 'node-release='
 const SHARED_QUEUES = 'node-queues=shared'
+const STORED_HISTORY = 'node-history=stored'
 const NAME_MAX = 100

@@ -45,6 +45,7 @@ export type {
 export type { NewerWork, TimeRange, WorkFilter, WorkViews } from './management/work-views.ts'
 export type { NodeFigures, StoreFigures, WorkTotal } from './prometheus/figures.ts'
 export { renderMetricsGuide } from './prometheus/guide.ts'
+export type { ScrapedNode } from './prometheus/targets.ts'
 export { bearerOf } from './secret.ts'
 export {
   createMonitorService,

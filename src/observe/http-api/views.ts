@@ -47,6 +47,7 @@ import type {
   UnifiedMetrics,
 } from '../../core/wire/index.ts'
 import type { NodeFigures } from './prometheus/figures.ts'
+import type { ScrapedNode } from './prometheus/targets.ts'
 import type { Asker } from './route.ts'
 
 export interface MonitorViews {
@@ -107,6 +108,8 @@ export interface MonitorViews {
   readonly evidence?: EvidenceViews
   /** Returns the counters that the Prometheus metrics read. */
   figures(): NodeFigures
+  /** Lists the nodes for Prometheus. Unlike the other views, it may have to ask other nodes. */
+  scrapedNodes?(): Promise<readonly ScrapedNode[]>
 }
 
 export interface NodeIdentity {

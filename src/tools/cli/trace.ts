@@ -12,6 +12,7 @@ import {
 } from './options/monitoring-options.ts'
 import { positiveSeconds } from './options/option-values.ts'
 import { compactWord, type FormatFlags, formatOption, printJson } from './output/body-output.ts'
+import { noticeGaps } from './output/gap-notice.ts'
 import { indentJson } from './output/json-output.ts'
 import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
@@ -52,6 +53,7 @@ export function declareTraceCommands(trace: Command): void {
         monitorClient(flags),
         `/mgmt/v1/timelines/${encodeURIComponent(id)}`,
       )
+      noticeGaps(body)
       if (flags.format === 'json') return printJson(body)
       const text = flags.format === 'compact' ? compactWaterfall : waterfallText
       process.stdout.write(`${text(body.spans as CallSpan[])}\n`)

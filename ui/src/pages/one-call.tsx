@@ -11,18 +11,14 @@ import {
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { Asked } from '../parts/asked.tsx'
+import { GapNotice } from '../parts/gap-notice.tsx'
 import { amount, capitalized, clock, named, visible } from '../words.ts'
 import { Missing } from './missing.tsx'
 
 export function OneCall({ id }: { readonly id: string }) {
   const state = useAnswer('/timelines/{id}', { parts: { id } }, 5_000)
   return (
-    <Asked
-      state={state.value}
-      missing={
-        <Missing what="call" name={id} known={[{ name: 'the latest calls', href: '/calls' }]} />
-      }
-    >
+    <Asked state={state.value} missing={<UnknownCall id={id} />}>
       {({ call, spans, trace_id: trace }) => (
         <>
           <h1>
@@ -43,6 +39,16 @@ export function OneCall({ id }: { readonly id: string }) {
         </>
       )}
     </Asked>
+  )
+}
+
+function UnknownCall({ id }: { readonly id: string }) {
+  const { answer } = useAnswer('/calls', { query: { limit: 1 } }, 0).value
+  return (
+    <>
+      <Missing what="call" name={id} known={[{ name: 'the latest calls', href: '/calls' }]} />
+      <GapNotice answer={answer} />
+    </>
   )
 }
 

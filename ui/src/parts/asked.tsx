@@ -8,6 +8,7 @@ import { Refusal } from '../data/api.ts'
 import { now } from '../data/fabric.ts'
 import { connection } from '../data/live.ts'
 import { clock, visible } from '../words.ts'
+import { GapNotice } from './gap-notice.tsx'
 
 interface AskedProps<T> {
   readonly state: Answered<T>
@@ -35,6 +36,7 @@ export function Asked<T>({ children, missing, state: { answer, at, problem } }: 
           class="warn"
         >{`As of ${clock(at, now.value, true)}: ${visible(problem.message)}.`}</p>
       )}
+      <GapNotice answer={answer} />
       {children(answer)}
     </>
   )

@@ -3,6 +3,7 @@
  * can also be viewed as a table.
  */
 import { useSignal } from '@preact/signals'
+import { isInGap } from '../../../src/core/wire/monitoring/gap-display.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
 import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
@@ -13,6 +14,7 @@ import { everyMsOf, useChanges, type WorkScope } from '../data/work-changes.ts'
 import { rangeQuery, rangeTitle } from '../range.ts'
 import { clock, visible } from '../words.ts'
 import { Chart } from './chart.tsx'
+import { GapNotice } from './gap-notice.tsx'
 import { knownPart } from './known-part.ts'
 import { type Shown, shownOf, WORK_METRICS } from './metrics.ts'
 
@@ -70,6 +72,7 @@ export function Charts({
       {kinds?.map((kind) => (
         <WorkRow key={kind} kind={kind} {...common} />
       ))}
+      <GapNotice answer={shown} />
       {shown === undefined && metrics.length > 0 && (
         <p class="charts-wait faint">
           {timeline === undefined ? whyUnknown(problem) : 'There is no data for this time range.'}
@@ -100,16 +103,23 @@ function WorkRow({ kind, ...common }: CommonProps & { readonly kind: keyof typeo
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   if (answer === undefined) return <p class="charts-wait faint">{whyUnknown(problem)}</p>
   const { operations, step_seconds: step, times } = answer
+  const isKnown = (end: number) =>
+    end > answer.known_since && !isInGap(answer.gaps, end - step, end)
   const lines = (['per_second', 'failed_percent', 'p95_ms', 'level'] as const).map((measure) => {
     const series = operations.find((one) => one.operation === (measure === 'level' ? 'open' : ''))
     // A step without work has no row. Its counts are zero, but it has no share and no duration.
     const idle = measure === 'level' || measure === 'per_second' ? 0 : null
     const values = times.map(
-      (time, at) => series?.all.values[measure]?.[at] ?? (time > answer.known_since ? idle : null),
+      (time, at) => series?.all.values[measure]?.[at] ?? (isKnown(time) ? idle : null),
     )
     return { shown: WORK_METRICS[kind][measure], values }
   })
-  return <Row {...common} {...{ lines, step, times }} />
+  return (
+    <>
+      <GapNotice answer={answer} />
+      <Row {...common} {...{ lines, step, times }} />
+    </>
+  )
 }
 
 interface RowProps extends CommonProps {

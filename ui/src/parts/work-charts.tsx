@@ -32,6 +32,7 @@ import {
 } from '../words.ts'
 import { Chart, Swatch } from './chart.tsx'
 import { whyUnknown } from './charts.tsx'
+import { GapNotice } from './gap-notice.tsx'
 import { Listing } from './listing.tsx'
 import type { Shown } from './metrics.ts'
 import { DependsOn, ExampleTraces, LevelsTable } from './work-evidence.tsx'
@@ -150,6 +151,7 @@ export function WorkCharts(props: WorkChartsProps) {
           ))}
         </nav>
       </div>
+      <GapNotice answer={answer} />
       {gauges}
       {operations.length === 0 && (
         <p class="faint">
@@ -180,7 +182,7 @@ export function WorkCharts(props: WorkChartsProps) {
           <ChangeList changes={changes} />
           <Listing
             title="Errors"
-            none="None in this time."
+            none={answer?.gaps ? 'None in the remaining data.' : 'None in this time.'}
             heads={[['Example'], ['Times', 'num w-number']]}
           >
             {errors.map(({ count, example }) => (

@@ -5,6 +5,7 @@ import { everyMsOf, WORK_EVERY_MS } from '../data/work-changes.ts'
 import { rangeTitle, wholeRangeQuery } from '../range.ts'
 import { named, whole } from '../words.ts'
 import { isFound } from './filter.tsx'
+import { GapNotice } from './gap-notice.tsx'
 import { Listing } from './listing.tsx'
 import { mostlyFails } from './recent-work.ts'
 import { useOrder } from './still.ts'
@@ -56,6 +57,7 @@ export function Subjects({ head, kind, operation, recent = [], title }: Subjects
   return (
     <section>
       <h2>{`${title}: ${rangeTitle().toLowerCase()}`}</h2>
+      <GapNotice answer={answer} />
       <NumbersTable head={head} rows={rows} />
       {sorted.length > ROWS_MAX && (
         <p class="faint">{`${whole(sorted.length - ROWS_MAX)} more: the filter finds them.`}</p>

@@ -19,6 +19,7 @@ import {
 } from './management.ts'
 import { actionResult, offeredAction, REFUSAL_REASONS } from './management-actions.ts'
 import { clientRow } from './management-clients.ts'
+import { gapFields } from './management-gaps.ts'
 import { healthOf } from './management-health.ts'
 import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'
@@ -204,12 +205,13 @@ export const managementAnswers = {
   }),
   '/queues/{cluster}/{name}/jobs/{id}': answer({ job: jobDetail }),
   '/queues/{cluster}/{name}/jobs/{id}/output': answer(jobOutput.properties),
-  '/calls': answer({ calls: list(callRow), known_since: time, page }),
+  '/calls': answer({ calls: list(callRow), known_since: time, ...gapFields, page }),
   '/timelines/{id}': answer({
     id: text,
     trace_id: nullable(text),
     spans: list(callSpan),
     call: nullable(callRow),
+    ...gapFields,
   }),
   '/events/history': answer({ changes: list(change), known_since: time, page }),
   '/audit': answer({ records: list(auditRecord), asked: count, answered: count, page }),
@@ -229,7 +231,7 @@ export const managementAnswers = {
   '/work': answer({ ...workRange, work: list(workSummary) }),
   '/work/series': answer({ ...workSeries.properties }),
   '/work/graph': answer({ ...workRange, edges: list(workEdge) }),
-  '/work/changes': answer({ ...workCoverage, changes: list(listedChange) }),
+  '/work/changes': answer({ ...workCoverage, ...gapFields, changes: list(listedChange) }),
   '/work/open': answer({
     ...workCoverage,
     open: list(openWorkRow),
@@ -238,7 +240,7 @@ export const managementAnswers = {
     /** Whether a node or the database did not answer. */
     is_partial: flag,
   }),
-  '/work/resources': answer({ ...workCoverage, resources: list(resourceRow) }),
+  '/work/resources': answer({ ...workCoverage, ...gapFields, resources: list(resourceRow) }),
   '/investigation': answer({ ...investigation.properties }),
   '/release': answer({ ...releaseCheck.properties }),
   '/work/moment': answer({ ...workMoment.properties }),

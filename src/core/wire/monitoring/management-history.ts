@@ -2,6 +2,7 @@
 
 import { subject } from './management.ts'
 import { actionCall } from './management-actions.ts'
+import { gapFields } from './management-gaps.ts'
 import {
   amount,
   count,
@@ -147,6 +148,7 @@ export const timeline = record({
    * The series by metric name. Each has the same length as `times`, with null for a missing value.
    */
   series: mapOf(list(nullable(amount))),
+  ...gapFields,
 })
 export type Timeline = ReadOnly<typeof timeline>
 

@@ -4,6 +4,7 @@
  */
 import { problem } from './management.ts'
 import { caseComparison } from './management-cases.ts'
+import { gapFields } from './management-gaps.ts'
 import { waitChain } from './management-waits.ts'
 import { listedChange, workCoverage } from './management-work.ts'
 import {
@@ -188,5 +189,6 @@ export const investigation = record({
   /** Commands that apply a remedy or show more. */
   commands: list(text),
   ...workCoverage,
+  ...gapFields,
 })
 export type Investigation = ReadOnly<typeof investigation>

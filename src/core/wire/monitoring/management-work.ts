@@ -3,6 +3,7 @@
  * of the fabric, and turned into rates and quantiles.
  */
 import { problem } from './management.ts'
+import { gapFields } from './management-gaps.ts'
 import {
   amount,
   count,
@@ -183,7 +184,13 @@ export type WorkMove = ReadOnly<typeof workMove>
 /** Says how complete an answer is. Nodes of releases without the table never answer. */
 export const workCoverage = { asked: count, answered: count }
 /** The range that an answer covers, which is aligned to the resolution of the history. */
-export const workRange = { since: time, until: time, known_since: time, ...workCoverage }
+export const workRange = {
+  since: time,
+  until: time,
+  known_since: time,
+  ...workCoverage,
+  ...gapFields,
+}
 
 export const workSeries = record({
   ...workRange,

@@ -133,6 +133,7 @@ export class NodeHost {
   readonly drain: Drain
   readonly release: string | undefined
   readonly sharesQueues: boolean
+  readonly storesHistory: boolean
   readonly #program: string | undefined
   #ownOrigin: WorkOrigin | undefined
 
@@ -149,6 +150,7 @@ export class NodeHost {
     this.#program = deps.program
     this.release = deps.release
     this.sharesQueues = this.settings.persistenceConfig?.mode === 'postgres'
+    this.storesHistory = this.settings.persistenceConfig?.mode === 'sqlite'
     this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(

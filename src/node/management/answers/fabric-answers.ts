@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../../core/base/index.ts'
 import type {
+  Gaps,
   NodeDetail,
   NodeRow,
   RefusalRow,
@@ -12,13 +13,19 @@ import type {
   RouteAnswer,
   Timeline,
 } from '../../../core/wire/index.ts'
-import type { ManagementViews } from '../../../observe/http-api/index.ts'
-import { AnnouncedReports } from '../../host/index.ts'
+import { gapSentences } from '../../../core/wire/index.ts'
+import {
+  type CallStory,
+  type ManagementViews,
+  RequestRefusal,
+} from '../../../observe/http-api/index.ts'
+import { AnnouncedReports, ASKED_AT_ONCE_MAX } from '../../host/index.ts'
 import { mergedCalls } from '../calls/call-story.ts'
 import { withNestedWork } from '../calls/trace-tree.ts'
 import { functionRows, topicRows } from '../fabric/catalog-rows.ts'
 import { clusterEdges } from '../fabric/clusters.ts'
 import { wayAlong } from '../fabric/shortest-path.ts'
+import type { FabricGaps } from '../gaps/fabric-gaps.ts'
 import type { ChartQuestion } from '../history/charts.ts'
 import { withEarlierCalls } from '../history/earlier-calls.ts'
 import { resolveNode } from '../nodes/find-node.ts'
@@ -37,6 +44,8 @@ const WITNESSES_MAX = 8
 const CALL_NODES_MAX = 20
 /** Maximum number of nodes that are asked for a function's callers and refusals. */
 const CALLER_NODES_MAX = 20
+/** Nodes keep only their latest calls, so gaps in them are named for this long. */
+const RECENT_CALLS_SECONDS = 3_600
 
 /** Returns the views of individual nodes, and of the functions and topics of all nodes. */
 export function nodeAnswers(
@@ -183,6 +192,7 @@ export function historyAnswers(
   systems: Pick<SystemViews, 'timeline'>,
   work: Pick<FabricWork, 'calls'>,
   clock: Pick<Clock, 'wall'>,
+  gaps: Pick<FabricGaps, 'ofMemory'>,
 ): Pick<ManagementViews, 'call' | 'calls' | 'timeline'> {
   const { catalog } = details.fabric
 
@@ -216,6 +226,8 @@ export function historyAnswers(
     return isKnown ? nothingKnown(question, startedAt) : undefined
   }
 
+  const recently = () => ({ since: clock.wall() - RECENT_CALLS_SECONDS, until: clock.wall() })
+
   return {
     async calls(outcome) {
       const troubled = others().toSorted(
@@ -224,16 +236,25 @@ export function historyAnswers(
       const asked = idsOf(troubled.slice(0, CALL_NODES_MAX))
       const answers = await asking.askAll(asked, 'calls', outcome)
       const calls = [...self.calls(outcome), ...answers.flatMap(({ answer }) => answer)]
-      return { calls: mergedCalls(calls), known_since: startedAt }
+      const reach = { answered: answers, skipped: idsOf(troubled.slice(CALL_NODES_MAX)) }
+      const found = await gaps.ofMemory(recently(), reach)
+      return { calls: mergedCalls(calls), known_since: startedAt, ...found }
     },
 
     async call(id) {
+      const nodes = idsOf(others())
+      // A node has answered only if it has done so in every round.
+      let answered = nodes.map((nodeId) => ({ nodeId }))
       const spans = async (ids: readonly string[]) => {
-        const answers = await asking.askAll(idsOf(others()), 'spans', ids)
+        const answers = await asking.askAll(nodes, 'spans', ids)
+        answered = answered.filter((one) => answers.some(({ nodeId }) => nodeId === one.nodeId))
         return [...self.spans(ids), ...answers.flatMap(({ answer }) => answer)]
       }
-      const story = self.story(id) ?? (await asking.askAll(idsOf(others()), 'story', id))[0]?.answer
-      return withNestedWork({ spans, nameOf: details.nameOf }, id, story)
+      const story = self.story(id) ?? (await asking.askAll(nodes, 'story', id))[0]?.answer
+      const whole = await withNestedWork({ spans, nameOf: details.nameOf }, id, story)
+      const reach = { answered, skipped: nodes.slice(ASKED_AT_ONCE_MAX) }
+      const range = (whole && timeOfCall(whole)) ?? recently()
+      return withGaps(id, whole, await gaps.ofMemory(range, reach))
     },
 
     async timeline(question) {
@@ -244,6 +265,24 @@ export function historyAnswers(
       if (timeline === undefined || (scope !== 'fabric' && node === undefined)) return timeline
       return withEarlierCalls(timeline, clock.wall(), (range) => work.calls(range, node?.name))
     },
+  }
+}
+
+/** @throws {RequestRefusal} If the call is unknown, but may have been lost in a gap. */
+function withGaps(id: string, story: CallStory | undefined, found: Gaps): CallStory | undefined {
+  if (story !== undefined || found.gaps === undefined) return story && { ...story, ...found }
+  const missing = gapSentences(found, (at) => new Date(at * 1000).toISOString()).join(' ')
+  throw new RequestRefusal(
+    404,
+    `no node that was asked knows of a call ${id}. ${missing} Nodes keep only recent calls`,
+  )
+}
+
+function timeOfCall({ spans }: CallStory): { since: number; until: number } | undefined {
+  if (spans.length === 0) return undefined
+  return {
+    since: Math.min(...spans.map(({ started_at }) => started_at)),
+    until: Math.max(...spans.map(({ duration_ms, started_at }) => started_at + duration_ms / 1000)),
   }
 }
 

@@ -5,6 +5,7 @@
 import type { Catalog } from '../../../cluster/fabric/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import {
+  type Gaps,
   type Investigation,
   type Problem,
   type WorkSubject,
@@ -29,6 +30,7 @@ import {
 } from '../../../observe/http-api/index.ts'
 import type { ClusterWaits } from '../waits/cluster-waits.ts'
 import { openWork, withWaits } from '../waits/wait-views.ts'
+import { joinGaps } from '../work/gap-list.ts'
 import { resolutionAt } from '../work/work-history.ts'
 import { checkRelease, type ReleaseDeps } from './fabric-releases.ts'
 
@@ -49,8 +51,11 @@ const WITHHELD = 'Payloads, results, progress and whole errors are shown only to
 
 export function investigationViews(deps: InvestigationDeps): InvestigationViews {
   return {
-    investigate: async (question, rights) =>
-      withWaits(deps.waits, await investigate(deps, question, rights)),
+    async investigate(question, rights) {
+      const sources = new FabricReadings(deps, rights)
+      const found = await investigate(deps, question, sources)
+      return withWaits(deps.waits, { ...found, ...sources.gaps })
+    },
     openWork: (filter) => openWork(deps.waits, filter),
     checkRelease(question, rights) {
       deps.problems.refresh()
@@ -75,10 +80,9 @@ export function queuesOf(
 async function investigate(
   deps: InvestigationDeps,
   { id, kind, name, problem: problemId, since }: InvestigationQuestion,
-  rights: ReaderRights,
+  sources: FabricReadings,
 ): Promise<Investigation> {
   const { problems } = deps
-  const sources = new FabricReadings(deps, rights)
   const investigator = new Investigator(sources)
   const ofJob = (queued: QueuedJob) => investigator.ofRun(subjectOfQueue(queued.queue), queued)
   problems.refresh()
@@ -132,6 +136,8 @@ function subjectOfQueue(queue: string): WorkSubject {
 
 class FabricReadings implements InvestigationSources {
   readonly mayReadChanges: boolean
+  /** What the readings so far have lacked. */
+  gaps: Gaps = {}
   readonly #deps: InvestigationDeps
   readonly #rights: ReaderRights
   #coverage = { asked: 0, answered: 0 }
@@ -274,8 +280,9 @@ class FabricReadings implements InvestigationSources {
     throw new RequestRefusal(400, `several workflows have a run '${id}': name ${workflows} first`)
   }
 
-  #counted<T extends { readonly asked: number; readonly answered: number }>(answer: T): T {
+  #counted<T extends Gaps & { readonly asked: number; readonly answered: number }>(answer: T): T {
     const { answered, asked } = answer
+    this.gaps = joinGaps(this.gaps, answer)
     if (asked - answered >= this.#coverage.asked - this.#coverage.answered)
       this.#coverage = { asked, answered }
     return answer

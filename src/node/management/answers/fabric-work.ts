@@ -6,6 +6,7 @@ import type { Clock } from '../../../core/base/index.ts'
 import { groupRows, mergeCells, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type {
   CaseComparison,
+  Gaps,
   NodeRow,
   Problem,
   Subject,
@@ -22,8 +23,10 @@ import type {
   WorkFilter,
   WorkViews,
 } from '../../../observe/http-api/index.ts'
-import { type Asking, askingInBatches } from '../../host/index.ts'
+import { ASKED_AT_ONCE_MAX, type Asking, askingInBatches } from '../../host/index.ts'
+import type { FabricGaps } from '../gaps/fabric-gaps.ts'
 import { atOwnTime, compareReports, isCaseReport } from '../work/case-reports.ts'
+import { joinGaps, withoutFalseZeros } from '../work/gap-list.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
 import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
@@ -39,6 +42,8 @@ export interface FabricWorkDeps {
   readonly history: OwnWork
   readonly asking: Asking<WorkAnswers>
   readonly problems: { present(): readonly Problem[]; past(): readonly Problem[] }
+  /** Without it, the answers only count the nodes that were asked and that have answered. */
+  readonly gaps?: Pick<FabricGaps, 'ofHistory'> | undefined
   /** Returns the other nodes that can be asked. */
   others(): readonly NodeRow[]
 }
@@ -72,7 +77,8 @@ export class FabricWork implements WorkViews {
 
   /** Returns a view that asks every node of a large fabric, and takes longer to do so. */
   ofEveryNode(): FabricWork {
-    return new FabricWork({ ...this.#deps, asking: askingInBatches(this.#deps.asking) })
+    const asking = askingInBatches(this.#deps.asking)
+    return new FabricWork({ ...this.#deps, asking, gaps: undefined })
   }
 
   async summaries(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
@@ -100,16 +106,17 @@ export class FabricWork implements WorkViews {
     const before = await this.#steps(filter, { since: 2 * since - until, until: since })
     // A short history is shown in detail, instead of at the end of hours that are not known.
     const known = before.knownSince < until ? Math.max(since, before.knownSince) : since
-    const work = await this.#steps(filter, { since: known, until }, by)
+    const work = await this.#steps(filter, { since: known, until }, by, since)
     return {
       since: work.since,
       until: work.until,
       known_since: work.knownSince,
       asked: work.asked,
       answered: work.answered,
+      ...joinGaps(work),
       step_seconds: work.step,
       times: timesOf(work),
-      operations: operationsOf(work, before),
+      operations: operationsOf(work, before).map((one) => withoutFalseZeros(one, work)),
     }
   }
 
@@ -172,7 +179,7 @@ export class FabricWork implements WorkViews {
       until: floorTo(until, WORK_INTERVAL_SECONDS) + WORK_INTERVAL_SECONDS,
       ...(withStops && { withStops }),
     }
-    const { answers, ...coverage } = await this.#askAll('workChanges', range)
+    const { answers, ...coverage } = await this.#askAll('workChanges', range, { since, until })
     const changes = answers
       .flatMap(({ answer }) => answer)
       .filter((change) => change.at >= since && change.at <= until)
@@ -198,7 +205,9 @@ export class FabricWork implements WorkViews {
   }
 
   async resources() {
-    const { answers, ...coverage } = await this.#askAll('workResources', undefined)
+    const now = Math.ceil(this.#deps.clock.wall())
+    const present = { since: now, until: now }
+    const { answers, ...coverage } = await this.#askAll('workResources', undefined, present)
     const resources = answers.flatMap(({ answer, node }) =>
       answer.map((reading) => ({ node, ...reading })),
     )
@@ -215,6 +224,7 @@ export class FabricWork implements WorkViews {
     ])
     return {
       ...coverage,
+      ...joinGaps(coverage, before),
       problems: [...problems.present(), ...problems.past()].filter(
         (one) => one.since <= range.until && (one.until === null || one.until >= since),
       ),
@@ -242,7 +252,7 @@ export class FabricWork implements WorkViews {
 
   async #totals(query: WorkQuery) {
     const { since, until } = query
-    const { answers, ...coverage } = await this.#askAll('workTotals', query)
+    const { answers, ...coverage } = await this.#askAll('workTotals', query, { since, until })
     const knownSince = Math.min(
       this.#deps.clock.wall(),
       ...answers.map(({ answer }) => answer.knownSince),
@@ -258,13 +268,16 @@ export class FabricWork implements WorkViews {
     }
   }
 
-  async #steps(filter: WorkFilter, range: TimeRange, by?: WorkSplit) {
+  /** @param wantedSince Where the reader's range began, if it was cut to the known history. */
+  async #steps(filter: WorkFilter, range: TimeRange, by?: WorkSplit, wantedSince?: number) {
     const aligned = this.#aligned(range)
     const resolution = resolutionAt(this.#deps.clock.wall() - aligned.since)
     const shortest = Math.max(resolution, (aligned.until - aligned.since) / POINTS_MAX)
     const step = STEPS.find((seconds) => seconds >= shortest) ?? Math.max(...STEPS)
     const grid = { since: floorTo(aligned.since, step), until: aligned.until, step }
-    const { answers, ...coverage } = await this.#askAll('workSteps', { ...filter, ...grid, by })
+    const wanted = { since: wantedSince ?? grid.since, until: grid.until }
+    const query = { ...filter, ...grid, by }
+    const { answers, ...coverage } = await this.#askAll('workSteps', query, wanted)
     const work: SteppedWork = {
       ...grid,
       troubled: this.#troubledTimes(filter),
@@ -294,10 +307,14 @@ export class FabricWork implements WorkViews {
       .map(({ since, until }) => ({ since, until: until ?? Number.POSITIVE_INFINITY }))
   }
 
-  /** Only a limited number of nodes is asked at once, so the busiest come first. */
+  /**
+   * Only a limited number of nodes is asked at once, so the busiest come first.
+   * @param range If given, the result names the gaps in this time.
+   */
   async #askAll<K extends Exclude<keyof WorkAnswers, 'inheritWork'>>(
     name: K,
     question: Parameters<WorkAnswers[K]>[0],
+    range?: TimeRange,
   ) {
     type Answer = Awaited<ReturnType<WorkAnswers[K]>>
     const { asking, details, history, others } = this.#deps
@@ -323,7 +340,10 @@ export class FabricWork implements WorkViews {
         answer: answer as Answer,
       })),
     ]
-    return { answers, asked: rows.length + Number(asksItself), answered: answers.length }
+    const reach = { answered: given, skipped: idsOf(rows.slice(ASKED_AT_ONCE_MAX)) }
+    const finding = range && this.#deps.gaps?.ofHistory({ ...range, cluster, node }, reach)
+    const gaps: Gaps = finding === undefined ? {} : await finding
+    return { answers, asked: rows.length + Number(asksItself), answered: answers.length, ...gaps }
   }
 }
 

@@ -16,6 +16,7 @@ import type { AcknowledgementAnswers } from '../common/shared-acknowledgements.t
 import type { AuditAnswers } from '../fabric/fabric-audit.ts'
 import type { ClientAnswers } from '../fabric/fabric-clients.ts'
 import type { TokenAnswers } from '../fabric/fabric-tokens.ts'
+import type { LifetimeAnswers } from '../gaps/lifetimes.ts'
 import type { ChartQuestion } from '../history/charts.ts'
 import type { JobAnswers } from '../jobs/own-jobs.ts'
 import { nodeDetail, sightingsOf } from '../nodes/node-detail.ts'
@@ -44,6 +45,7 @@ export function selfAnswers(
     AuditAnswers &
     ClientAnswers &
     JobAnswers &
+    LifetimeAnswers &
     LogAnswers &
     SettingsAnswers &
     TokenAnswers &

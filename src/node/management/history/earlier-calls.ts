@@ -4,8 +4,9 @@
  */
 
 import { mergeCells } from '../../../core/telemetry/index.ts'
-import type { Timeline, WorkNumbers } from '../../../core/wire/index.ts'
+import { isInGap, type Timeline, type WorkNumbers } from '../../../core/wire/index.ts'
 import type { TimeRange } from '../../../observe/http-api/index.ts'
+import { joinGaps } from '../work/gap-list.ts'
 import { knownSeconds, type SteppedWork } from '../work/work-lines.ts'
 import { numbersOf } from '../work/work-numbers.ts'
 
@@ -38,10 +39,13 @@ export async function withEarlierCalls(
   const extended = (metric: string) =>
     (series[metric] ?? []).map((value, index) => {
       const numbers = points[index]
-      return value ?? (numbers && MEASURES.get(metric)?.(numbers)) ?? null
+      const end = times[index] as number
+      const earlier = (numbers && MEASURES.get(metric)?.(numbers)) ?? null
+      return value ?? (earlier === 0 && isInGap(work.gaps, end - step, end) ? null : earlier)
     })
   return {
     ...timeline,
+    ...joinGaps(work),
     known_since: Math.min(timeline.known_since, work.knownSince),
     series: Object.fromEntries(metrics.map((metric) => [metric, extended(metric)])),
   }

@@ -15,6 +15,7 @@ import type {
   LinkStateView,
   ManagementViews,
   ProblemViews,
+  ScrapedNode,
 } from '../../../observe/http-api/index.ts'
 import type { Silences } from '../../../observe/silences/index.ts'
 import { silencesSystem } from '../../../observe/silences/system.ts'
@@ -42,6 +43,9 @@ import {
 import { clusterEdges, clusterRows } from '../fabric/clusters.ts'
 import { FabricChanges } from '../fabric/fabric-changes.ts'
 import { FabricClients } from '../fabric/fabric-clients.ts'
+import { FabricGaps } from '../gaps/fabric-gaps.ts'
+import { Lifetimes } from '../gaps/lifetimes.ts'
+import { scrapedNodes } from '../gaps/scraped-nodes.ts'
 import { ownJobAnswers } from '../jobs/own-jobs.ts'
 import { FabricLogs } from '../logs/fabric-logs.ts'
 import { resolveNode } from '../nodes/find-node.ts'
@@ -75,7 +79,9 @@ export class NodeManagement {
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly profiles: NodeProfiles
   readonly waits: ClusterWaits
+  /** Serves the node's own questions, which have no reader to whom gaps could be named. */
   readonly work: FabricWork
+  readonly scrapedNodes: () => Promise<ScrapedNode[]>
   readonly #explain: Explainer
   readonly #problems: NodeProblems
   readonly #audit: Audit
@@ -130,6 +136,9 @@ export class NodeManagement {
     const { commands, orders: actions, table: actionTable } = this.#actions
     const cluster = createClusterViews({ ...parts, others })
     this.#logs = new FabricLogs(running, table, { ...parts, env, log: log.log, monitoringUrl })
+    const lifetimes = new Lifetimes({ clock, nodeId, clusterId, fabric, table, asking })
+    const gaps = new FabricGaps({ clock, nodeId, clusterId, lifetimes, history, asking })
+    this.scrapedNodes = () => scrapedNodes({ clock, nodeId, lifetimes, asking, monitoringUrl })
     const orders = {
       ...this.#logs.answers,
       ...actions.answers,
@@ -139,6 +148,7 @@ export class NodeManagement {
       ...this.profiles.answers,
       ...this.waits.answers,
       ...history.answers,
+      ...lifetimes.answers,
       ...ownJobAnswers(running),
     }
     this.answers = selfAnswers(running, meters, this.#records, orders)
@@ -149,14 +159,15 @@ export class NodeManagement {
     this.explainElsewhere = shown.explainElsewhere
     const unavailable = new GoneQueues({ clock, catalog, table })
     this.work = new FabricWork({ clock, details, history, asking, problems, others })
+    const work = new FabricWork({ clock, details, history, asking, problems, others, gaps })
     this.views = {
       logs: this.#logs,
       profiles: this.profiles,
-      work: this.work,
-      ...this.#inquiryViews(sources, clock.wall, host.work.errors),
+      work,
+      ...this.#inquiryViews(sources, work, clock.wall, host.work.errors),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),
-      ...historyAnswers(sources, shown, this.work, clock),
+      ...historyAnswers(sources, shown, work, clock, gaps),
       ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
@@ -173,7 +184,12 @@ export class NodeManagement {
       actions: actionTable.all.map(({ offered }) => offered),
     }
     const stopFollowing = followNodes(env.timers, events, table)
-    this.#stops = [...this.#publish(events), stopFollowing, () => unavailable.stop()]
+    this.#stops = [
+      ...this.#publish(events),
+      stopFollowing,
+      () => unavailable.stop(),
+      () => lifetimes.stop(),
+    ]
   }
 
   /** Returns the number of the cluster's other nodes that can be asked. */
@@ -265,11 +281,11 @@ export class NodeManagement {
   }
 
   /** An investigation reads the jobs and the problems through the same views as their routes. */
-  #inquiryViews(sources: FabricSources, now: () => number, errors: ErrorForms) {
+  #inquiryViews(sources: FabricSources, work: FabricWork, now: () => number, errors: ErrorForms) {
     const { details, table } = sources
     const [jobs, problems] = [jobViews(sources, errors), this.#problemViews()]
     const investigations = investigationViews({
-      ...{ now, work: this.work, jobs, problems, profiles: this.profiles, waits: this.waits },
+      ...{ now, work, jobs, problems, profiles: this.profiles, waits: this.waits },
       queues: () => queuesOf(details.fabric.catalog, details.clusterId),
       nodes: () => table.rows(),
       hasLeft: (node) =>

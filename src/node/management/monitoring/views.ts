@@ -61,6 +61,7 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
       version: node.version,
     }),
     readiness: () => readinessOf(deps),
+    scrapedNodes: management.scrapedNodes,
     unified() {
       problems.refresh()
       return monitor.metrics()

@@ -32,7 +32,7 @@ export type WorkAnswers = OwnWork['answers']
 /** The size of a handover, and of all that a node keeps for others. */
 const INHERITED_CHARACTERS_MAX = 1_500_000
 const INHERITED_HISTORIES_MAX = 100
-const HANDED_CHANGES_MAX = 200
+export const HANDED_CHANGES_MAX = 200
 /** Whether a case is slow is judged by this much time before it. */
 const BASELINE_SECONDS = 3_600
 /** These changes tell what operators did, which stays within the cluster like the audit log. */
@@ -140,7 +140,7 @@ export class OwnWork {
           for (const history of this.#inherited) history.forgetOld(interval.start)
       }),
       this.#table.onChange((change) => {
-        if (isStartWithRelease(change)) this.#start = change
+        if (isNodeStart(change) && change.labels.release !== undefined) this.#start = change
         this.#keep(change)
       }),
     ]
@@ -236,8 +236,8 @@ export class OwnWork {
   }
 }
 
-function isStartWithRelease({ kind, labels: { program, release } }: WorkChange): boolean {
-  return (kind === 'start' || kind === 'release') && program === undefined && release !== undefined
+export function isNodeStart({ kind, labels: { program } }: WorkChange): boolean {
+  return (kind === 'start' || kind === 'release') && program === undefined
 }
 
 /** Resources are shown as the average of a process, because a sum of heaps means nothing. */

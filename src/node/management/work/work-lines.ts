@@ -2,6 +2,7 @@
 import { threeDigits } from '../../../core/base/index.ts'
 import { mergeCells } from '../../../core/telemetry/index.ts'
 import {
+  type Gaps,
   type OperationSeries,
   type UsualWork,
   WORK_MEASURES,
@@ -15,7 +16,7 @@ import { numbersOf } from './work-numbers.ts'
 import type { Step } from './work-query.ts'
 
 /** The steps of a range. */
-export interface SteppedWork {
+export interface SteppedWork extends Gaps {
   readonly since: number
   readonly until: number
   readonly step: number

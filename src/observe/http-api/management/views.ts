@@ -20,6 +20,7 @@ import type {
   DeadLetterRow,
   FabricHealth,
   FunctionRow,
+  Gaps,
   LinkStateBody,
   LinkStateEntry,
   ManagementEvent,
@@ -143,7 +144,7 @@ export interface ManagementViews {
   /** Resolves with the recorded calls, newest first. */
   calls(
     outcome: CallOutcomeKind | undefined,
-  ): Promise<{ readonly calls: readonly CallRow[]; readonly known_since: number }>
+  ): Promise<Gaps & { readonly calls: readonly CallRow[]; readonly known_since: number }>
   /**
    * Resolves with the trace of a call, given its request id or trace id, or with undefined if the
    * id is unknown.
@@ -342,7 +343,7 @@ export interface ResolveQuestion {
   readonly resource: string | undefined
 }
 
-export interface CallStory {
+export interface CallStory extends Gaps {
   readonly trace_id: string | null
   readonly call: CallRow | null
   /** The spans, sorted by start time. */

@@ -9,7 +9,8 @@ import type { MonitorContext } from '../context.ts'
 import { metricCatalogue } from '../prometheus/catalogue.ts'
 import { EXPOSITION_TYPES, type ExpositionFormat, renderReadings } from '../prometheus/render.ts'
 import type { MetricSources } from '../prometheus/sources.ts'
-import { type MonitorRoute, TextAnswer } from '../route.ts'
+import { targetGroups } from '../prometheus/targets.ts'
+import { type MonitorRoute, namesIn, queryText, TextAnswer } from '../route.ts'
 import { answer, get } from './answer.ts'
 
 /** The maximum number of transport request results in one response. */
@@ -72,6 +73,21 @@ export function furtherMetricsRoutes(context: MonitorContext): MonitorRoute[] {
       description:
         'All metrics as Prometheus text, or as OpenMetrics if the Accept header asks for it',
       reply: ({ accept }) => exposition(context, expositionAsked(accept) ?? 'prometheus'),
+    },
+    {
+      method: 'GET',
+      path: '/metrics/targets',
+      description: "The nodes of the fabric, for Prometheus's HTTP service discovery",
+      query: { cluster: 'Only the nodes of these clusters, separated by commas' },
+      async reply(request) {
+        const { views } = context
+        const clusters = namesIn(queryText(request, 'cluster') ?? '')
+        const nodes = ((await views.scrapedNodes?.()) ?? []).filter(
+          ({ clusterId }) => clusters.length === 0 || clusters.includes(clusterId),
+        )
+        const ownNodeId = views.identity().node_id
+        return targetGroups(nodes, { ownNodeId, scraperAddress: request.by.address })
+      },
     },
   ]
 }

@@ -6,13 +6,23 @@ import type { KnownProblems } from '../doctor/known-problems.ts'
 import { type NamedText, nodeNames } from '../doctor/node-names.ts'
 import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
 import { bodyText, memberLines } from '../output/body-output.ts'
+import { gapLines } from '../output/gap-notice.ts'
 import { exactJson } from '../output/json-output.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { type Cell, coloredCell, localTime, tableText, wrappedLines } from '../output/table.ts'
 import type { Subject } from './subjects.ts'
 
 /** The response fields that are metadata rather than requested data. */
-const METADATA_FIELDS = ['request_id', 'observed_at', 'page', 'asked', 'answered', 'known_since']
+const METADATA_FIELDS = [
+  'request_id',
+  'observed_at',
+  'page',
+  'asked',
+  'answered',
+  'known_since',
+  'gaps',
+  'more_gaps',
+]
 
 /**
  * Formats a response with one line per item.
@@ -155,5 +165,5 @@ export function missingFrom({ body }: JsonAnswer, { filters = {} }: Subject): st
   const pending = numberAt(body, 'nodes_pending') ?? numberAt(body, 'health', 'nodes_pending') ?? 0
   if (pending > 0)
     sentences.push(`${pending} ${pending === 1 ? 'node has' : 'nodes have'} not reported yet.`)
-  return sentences
+  return [...sentences, ...gapLines(body)]
 }

@@ -56,7 +56,7 @@ const HEAP_TIMEOUT_MS = 300_000
 /** Extra time allowed for a profile request, on top of the profile's duration. */
 const PROFILE_GRACE_MS = 30_000
 /** These paths are skipped because they need a name, are expensive, or stream indefinitely. */
-const skippedPaths = /^\/(?:explain|debug|events|timelines)(?:\/|$)/
+const skippedPaths = /^\/(?:explain|debug|events|timelines|metrics\/targets)(?:\/|$)/
 
 export async function questionsFor(
   client: MonitorClient,

@@ -104,9 +104,10 @@ const work = readingTool({
     const { changes } = await read(client, '/work/changes', {
       last: Math.max(last ?? 0, CHANGES_SECONDS),
     })
-    const { answered, asked, since, until } = found
+    const { answered, asked, gaps, more_gaps, since, until } = found
+    const coverage = { asked, answered, ...(gaps && { gaps }), ...(more_gaps && { more_gaps }) }
     return {
-      data: { since, until, asked, answered, work: found.work.map(withoutBlanks), changes },
+      data: { since, until, ...coverage, work: found.work.map(withoutBlanks), changes },
       notes: [answered < asked && 'Some nodes did not answer, so their work is missing.'],
     }
   },

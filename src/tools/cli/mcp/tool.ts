@@ -2,6 +2,7 @@
 import type { ToolAnnotations } from '@modelcontextprotocol/server'
 import * as z from 'zod/v4'
 import type { MonitorClient } from '../monitoring/client.ts'
+import { listAt } from '../output/json-value.ts'
 import { boundedText, type Reply } from './bounded-text.ts'
 
 export interface Tool<Shape extends z.ZodRawShape = z.ZodRawShape> {
@@ -41,6 +42,9 @@ export function textInput(description: string): z.ZodString {
   return z.string().min(1).max(TEXT_CHARACTERS_MAX).describe(description)
 }
 
+const GAPS_NOTE =
+  'The answer lacks the nodes and times that "gaps" lists. Do not conclude that nothing ran or failed there.'
+
 const SELECTION = {
   part: textInput('Only this part of the answer, as a JSON Pointer such as /job/steps').optional(),
   offset: z.int().min(0).optional().describe('Items or characters to skip in that part'),
@@ -58,7 +62,8 @@ export function readingTool<Shape extends z.ZodRawShape>({
     annotations: READS_FABRIC,
     async answer(given, { findNode, signal }) {
       const client = (await findNode()).with({ signal })
-      const reply = await ask(client, given as z.output<z.ZodObject<Shape>>)
+      const { data, notes = [] } = await ask(client, given as z.output<z.ZodObject<Shape>>)
+      const reply = { data, notes: [...notes, listAt(data, 'gaps').length > 0 && GAPS_NOTE] }
       return boundedText(reply, given as z.output<z.ZodObject<typeof SELECTION>>)
     },
   }

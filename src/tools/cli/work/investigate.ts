@@ -9,6 +9,7 @@ import {
   monitoringOptions,
 } from '../options/monitoring-options.ts'
 import { type FormatFlags, formatOption, printBody } from '../output/body-output.ts'
+import { noticeGaps } from '../output/gap-notice.ts'
 import { textAt } from '../output/json-value.ts'
 import { nextCommands, type WithCommand } from '../output/next-commands.ts'
 import { CommandFailure } from '../output/outcome.ts'
@@ -54,6 +55,7 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
           `Error: The server at ${client.url} cannot investigate. It runs release 0.5.0 or older or Python, or is no node at all. Ask a newer node with --url, or use mpreg doctor and mpreg work show.`,
         )
       if (answer.status !== 200) throw answerFailure(answer)
+      noticeGaps(answer.body)
       if (format !== 'table') return printBody(answer.text, format)
       const found = answer.body as unknown as Investigation
       const completed = await nextCommands(

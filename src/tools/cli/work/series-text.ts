@@ -88,7 +88,7 @@ function operationLines(
     .filter(([measure]) => all.numbers[measure] !== null)
     .map(([measure, title]) => {
       const range = usual?.ranges[measure]
-      const latest = all.values[measure].findLast((value) => value !== null)
+      const latest = all.values[measure].findLast((value) => value !== null) ?? 'unknown'
       const usually = range ? `, usually ${range.low} to ${range.high}` : ''
       return `  ${title.padEnd(16)}${bars(all.values[measure])}  latest ${latest}${usually}`
     })

@@ -6,6 +6,7 @@ import { isOriginalWork } from '../../../core/wire/index.ts'
 import { answerFailure, queryOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { bodyText, type Format } from '../output/body-output.ts'
+import { noticeGaps } from '../output/gap-notice.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { timeOf } from './local-time.ts'
@@ -61,6 +62,7 @@ export class WorkQuestions {
     const { answered, asked } = body
     if (answered < asked)
       notice(`Only ${answered} of ${asked} nodes answered. The work of the others is missing.`)
+    noticeGaps(body)
     return this.#format === 'table' ? asTable(body) : bodyText(text, this.#format)
   }
 
@@ -100,10 +102,12 @@ export class WorkQuestions {
 
   /** Rejects with `CommandFailure` if no work of this name has been measured. */
   async #kindOf({ kind, last = SUBJECT_SECONDS, name }: SubjectQuestion) {
-    const { work } = (await this.#ask('/work', { kind, last }, true)).body
+    const { body } = await this.#ask('/work', { kind, last }, true)
+    const { work } = body
     const kinds = work.filter((one) => one.name === name).map((one) => one.kind)
     const found = kinds.find((one) => isOriginalWork(one, undefined)) ?? kinds[0]
     if (found !== undefined) return found
+    noticeGaps(body)
     const names = work.map((one) => one.name)
     // The name of a route begins with its method, which is easily left out.
     const nearest = names.find((one) => one.endsWith(` ${name}`)) ?? nearestName(name, names)

@@ -35,9 +35,9 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
       answer: managementAnswers['/calls'],
       async reply(request) {
         const [outcome] = queryWords(request, 'outcome', CALL_OUTCOMES)
-        const { calls, known_since } = await views.calls(outcome)
+        const { calls, ...coverage } = await views.calls(outcome)
         const { page, rows } = pageOf(request, calls, ({ at, id }) => latestFirst(at, id))
-        return { calls: rows, known_since, page }
+        return { calls: rows, ...coverage, page }
       },
     },
     {
