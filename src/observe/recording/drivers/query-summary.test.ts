@@ -4,8 +4,8 @@ import { QuerySummaries } from './query-summary.ts'
 import { redisSummary } from './redis-summary.ts'
 import { SQL_CHARACTERS_MAX, type SqlDialect, SqlTokens } from './sql-tokens.ts'
 
-const summaryOf = (sql: string, dialect: SqlDialect = 'postgres') =>
-  new QuerySummaries(dialect).of(sql)
+const SUMMARIES = { postgres: new QuerySummaries('postgres'), mysql: new QuerySummaries('mysql') }
+const summaryOf = (sql: string, dialect: SqlDialect = 'postgres') => SUMMARIES[dialect].of(sql)
 
 it.each([
   ['select 1', 'SELECT'],
@@ -25,6 +25,9 @@ it.each([
   ['select * from orders_1042, oauth2_keys, "ada@shop.test"', 'SELECT orders_? oauth2_keys ?'],
   ['revoke select on a from ada', 'REVOKE'],
   ['create role ada', 'CREATE'],
+  ['select 1000 from a', 'SELECT a'],
+  ['select 1000 from b "b 1000" join c on x = 1000', 'SELECT b c'],
+  ['with x as (select y from a) /* ada */ update b set y = 1', 'SELECT a UPDATE b'],
   ['savepoint ada', 'SAVEPOINT'],
   ["select 'O'Brien from Paris' from a", 'SELECT'],
   ["select 'the kids' from Paris' from a", 'SELECT'],

@@ -48,10 +48,19 @@ const DEPTH_MAX = 64
 const KNOWN_MAX = 1_000
 const KNOWN_CHARACTERS_MAX = 500_000
 
-/** Remembers the statements that have no values, because those are the ones that come again. */
+/** This is only a guess, because it also matches inside a quoted name. */
+const FIRST_VALUE = /'|\/\*|[ =(,]\d{3}/
+
+interface Reading {
+  readonly summary: string | undefined
+  /** Whether the summary stays the same if a value follows this text. */
+  readonly isFinal: boolean
+}
+
+/** Remembers a statement up to its first value, because that part comes again. */
 export class QuerySummaries {
   readonly #dialect: SqlDialect
-  readonly #known = new Map<string, string>()
+  readonly #known = new Map<string, Reading>()
   #knownCharacters = 0
 
   constructor(dialect: SqlDialect) {
@@ -62,23 +71,33 @@ export class QuerySummaries {
   of(sql: unknown): string | undefined {
     if (typeof sql !== 'string') return undefined
     const known = sql.length > SQL_CHARACTERS_MAX ? undefined : this.#known.get(sql)
-    if (known !== undefined) return known
-    const tokens = new SqlTokens(sql, this.#dialect)
-    const words = new StatementReader(tokens).read()
-    if (words.length === 0) return undefined
-    // A slice would keep the whole statement in memory.
-    const summary = copiedText(words.join(' '), SUMMARY_CHARACTERS_MAX)
-    if (tokens.isFreeOfValues) this.#remember(sql, summary)
-    return summary
+    if (known !== undefined) return known.summary
+    const valueAt = sql.slice(0, SQL_CHARACTERS_MAX).search(FIRST_VALUE)
+    if (valueAt > 0) {
+      const start = sql.slice(0, valueAt)
+      const { isFinal, summary } = this.#known.get(start) ?? this.#read(start)
+      if (isFinal) return summary
+    }
+    return this.#read(sql).summary
   }
 
-  #remember(sql: string, summary: string): void {
+  #read(sql: string): Reading {
+    const tokens = new SqlTokens(sql, this.#dialect)
+    const reader = new StatementReader(tokens)
+    // A slice would keep the whole statement in memory.
+    const summary = copiedText(reader.read().join(' '), SUMMARY_CHARACTERS_MAX) || undefined
+    const reading = { summary, isFinal: tokens.isFreeOfValues && reader.endsAtValue }
+    if (tokens.isFreeOfValues && summary !== undefined) this.#remember(sql, reading)
+    return reading
+  }
+
+  #remember(sql: string, reading: Reading): void {
     this.#knownCharacters += sql.length
     if (this.#known.size >= KNOWN_MAX || this.#knownCharacters > KNOWN_CHARACTERS_MAX) {
       this.#known.clear()
       this.#knownCharacters = sql.length
     }
-    this.#known.set(copiedText(sql), summary)
+    this.#known.set(copiedText(sql), reading)
   }
 }
 
@@ -104,7 +123,7 @@ class StatementReader {
       this.#ahead = undefined
       // If the quotes do not pair up, what has looked like a name may be a part of a value.
       if (token === 'unclosed') return this.#words.slice(0, 1)
-      if (token === 'end' || this.#isAtValues(token)) break
+      if (token === 'end' || (token === 'string' && this.endsAtValue)) break
       const word = token === 'word' ? this.#tokens.text.toUpperCase() : ''
       if (token === 'word') this.#word(word)
       else if (token === 'sign') this.#sign(this.#tokens.text)
@@ -116,9 +135,9 @@ class StatementReader {
   }
 
   /** The rest of such a statement is mostly data, which is costly to read and may be unescaped. */
-  #isAtValues(token: SqlToken): boolean {
-    if (token !== 'string' || !this.#hasTable) return false
+  get endsAtValue(): boolean {
     const place = this.#outer[0] ?? this.#place
+    if (!this.#hasTable || place === 'with' || place === 'start') return false
     return place === 'rest' || place === 'ignored' || this.#outer.length === 0
   }
 
