@@ -61,7 +61,11 @@ function Spans({ spans }: { readonly spans: readonly TraceRow[] }) {
       <ul class="lanes">
         {spans.map((span, index) => {
           const left = ((span.started_at - start) / length) * 100
-          const width = Math.max(0.3, (span.duration_ms / 1000 / length) * 100)
+          const placeOf = (widthMs: number) => ({
+            left: `${left}%`,
+            right: `${100 - left - Math.max(0.3, (widthMs / 1000 / length) * 100)}%`,
+          })
+          const ms = span.repeats?.total_ms ?? span.duration_ms
           const details = traceRowDetails(span)
           return (
             <li
@@ -77,16 +81,13 @@ function Spans({ spans }: { readonly spans: readonly TraceRow[] }) {
                 )}
               </span>
               <div class="bar" title={visible(span.error)}>
+                {span.repeats && <i class="waited" style={placeOf(span.duration_ms)} />}
                 <i
                   class={span.error === '' ? '' : 'critical'}
-                  style={{
-                    left: `${left}%`,
-                    right: `${100 - left - width}%`,
-                    opacity: span.repeats ? 0.45 : 1,
-                  }}
+                  style={placeOf(Math.min(ms, span.duration_ms))}
                 />
               </div>
-              <span class="num">{`${amount(span.repeats?.total_ms ?? span.duration_ms)} ms`}</span>
+              <span class="num">{`${amount(ms)} ms`}</span>
             </li>
           )
         })}
