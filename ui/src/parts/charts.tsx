@@ -84,11 +84,18 @@ export function Charts({
           isLarge={title !== undefined}
           times={shown.times}
           step={shown.step_seconds}
-          lines={metrics.map((one) => ({ shown: shownOf(one), values: shown.series[one] ?? [] }))}
+          lines={metrics.map((one) => ({ shown: shownOf(one), values: knownValues(shown, one) }))}
         />
       )}
     </section>
   )
+}
+
+function knownValues({ gaps, series, step_seconds: step, times }: Timeline, metric: string) {
+  return (series[metric] ?? []).map((value, at) => {
+    const end = times[at] ?? 0
+    return value === 0 && isInGap(gaps, end - step, end) ? null : value
+  })
 }
 
 interface CommonProps {

@@ -4,7 +4,7 @@
  */
 
 import { mergeCells } from '../../../core/telemetry/index.ts'
-import { isInGap, type Timeline, type WorkNumbers } from '../../../core/wire/index.ts'
+import type { Timeline, WorkNumbers } from '../../../core/wire/index.ts'
 import type { TimeRange } from '../../../observe/http-api/index.ts'
 import { joinGaps } from '../work/gap-list.ts'
 import { knownSeconds, type SteppedWork } from '../work/work-lines.ts'
@@ -39,12 +39,11 @@ export async function withEarlierCalls(
   const extended = (metric: string) =>
     (series[metric] ?? []).map((value, index) => {
       const numbers = points[index]
-      const end = times[index] as number
-      const earlier = (numbers && MEASURES.get(metric)?.(numbers)) ?? null
-      return value ?? (earlier === 0 && isInGap(work.gaps, end - step, end) ? null : earlier)
+      return value ?? (numbers && MEASURES.get(metric)?.(numbers)) ?? null
     })
   return {
     ...timeline,
+    // Programs rely on the zeros of this path, so it is the dashboard that leaves them out.
     ...joinGaps(work),
     known_since: Math.min(timeline.known_since, work.knownSince),
     series: Object.fromEntries(metrics.map((metric) => [metric, extended(metric)])),
