@@ -15,7 +15,8 @@ import { connectAgent } from '../../support/mcp-client.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
 import { endLeftovers, mpreg, type Running, startMpreg } from '../../support/run-mpreg.ts'
 
-const TOKEN = 'operators-only'
+const TOKEN = 'operators-only'.repeat(3)
+const READERS = 'readers'.repeat(5)
 const GUARDED = { monitoringToken: TOKEN, monitoringLocalAccess: false }
 /** Each registration of a function writes one DEBUG line in this scope. */
 const SCOPE = 'core.rpc_registry'
@@ -134,7 +135,7 @@ it('grants through a relay only what each node grants itself', async () => {
     writeFileSync(join(folder, name), name.repeat(20))
     return { tokenKeyFiles: join(folder, name) }
   }
-  const same = { ...GUARDED, ...key('same'), monitoringReadToken: 'readers' }
+  const same = { ...GUARDED, ...key('same'), monitoringReadToken: READERS }
   const oak = await start('oak', {
     ...same,
     monitoringLocalAccess: true,
@@ -148,8 +149,24 @@ it('grants through a relay only what each node grants itself', async () => {
   const others = { oak: 'renewed', ash: 'forbidden', fir: 'reads' }
   await leases(oak, TOKEN, { ...others, elm: 'renewed' })
   await leases(oak, signed.text, { ...others, elm: 'renewed' })
-  await leases(oak, 'readers', { ...others, elm: 'reads' })
+  await leases(oak, READERS, { ...others, elm: 'reads' })
   await leases(oak, undefined, { ...others, elm: 'forbidden' })
+})
+
+it('relays neither a name alone nor a token that could be guessed', async () => {
+  const named = (ops: string): SettingsInput => ({
+    ...GUARDED,
+    monitoringToken: 'short',
+    authTokens: { ops },
+    peerAuthTokens: { nodes: 'of-the-nodes' },
+    peerAuthToken: 'of-the-nodes',
+    tokenRights: { ops: { role: 'operator' } },
+  })
+  const oak = await start('oak', named(TOKEN))
+  await start('elm', named(TOKEN))
+  await start('ash', named(READERS))
+  await leases(oak, TOKEN, { oak: 'renewed', elm: 'renewed', ash: 'forbidden' })
+  await leases(oak, 'short', { oak: 'renewed', elm: 'forbidden', ash: 'forbidden' })
 })
 
 it('has a private local token, which permits only the log of its own node', async () => {
@@ -160,6 +177,7 @@ it('has a private local token, which permits only the log of its own node', asyn
   const { file } = (await post(oak, '/mgmt/v1/logs/local-token')).body
   expect(statSync(file).mode & 0o777).toBe(0o600)
   const { log_token: token } = JSON.parse(readFileSync(file, 'utf8'))
+  expect((await localClient(oak.url.replace('127.0.0.1', 'localhost'), 60_000)).url).toBe(oak.url)
   await leases(oak, token, { oak: 'renewed' })
   expect((await post(elm, '/mgmt/v1/logs', token)).status).toBe(401)
   for (const path of ['/log', '/mgmt/v1/profiles', '/mgmt/v1/session'])

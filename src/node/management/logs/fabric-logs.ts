@@ -20,7 +20,7 @@ import {
 } from '../../host/index.ts'
 import { hostOf } from '../nodes/node-logs.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
-import { LogRights, type RelayedCaller } from './log-rights.ts'
+import { LogRights, type RelayedCaller, type TokenProof } from './log-rights.ts'
 import { type LogPage, OwnLog, type OwnLogDeps, type PageQuestion } from './own-log.ts'
 
 type Outcome = LogPage | MissingLog['reason']
@@ -75,9 +75,15 @@ export class FabricLogs implements FabricLogViews {
       .filter((row) => nodes.length === 0 || nodes.some((name) => isCalled(row, name)))
     const siblings = rows.filter(({ cluster_id }) => cluster_id === this.#clusterId)
     const limit = Math.min(filter.limit, Math.ceil(GATHERED_LINES_MAX / siblings.length))
+    const proof = await this.#rights.proofOf(caller)
     const ask = async (row: NodeRow): Promise<Asked> => ({
       row,
-      outcome: await this.#ask(row, { ...filter, limit, after: after?.[row.node_id] }, caller),
+      outcome: await this.#ask(
+        row,
+        { ...filter, limit, after: after?.[row.node_id] },
+        caller,
+        proof,
+      ),
     })
     const asked: Asked[] = []
     for (let at = 0; at < rows.length; at += ASKED_AT_ONCE_MAX)
@@ -91,17 +97,21 @@ export class FabricLogs implements FabricLogViews {
     this.#own.stop()
   }
 
-  async #ask(row: NodeRow, question: PageQuestion, caller: LogsCaller): Promise<Outcome> {
+  async #ask(
+    row: NodeRow,
+    question: PageQuestion,
+    caller: LogsCaller,
+    proof: TokenProof,
+  ): Promise<Outcome> {
     const { cluster_id, node_id: id, status, version } = row
     if (id === this.#nodeId)
       return this.#own.page(question, caller, this.#rights.ofAdmitted(caller))
     if (cluster_id !== this.#clusterId) return 'other_cluster'
     if (status === 'unavailable') return 'down'
     if (OLDER_RELEASE.test(version ?? '')) return 'older_release'
-    const { address, name, role } = caller
+    const { address, name } = caller
     const isLocal = caller.isLocal && hostOf(id) === hostOf(this.#nodeId)
-    const checksums = role === null ? [] : this.#rights.checksumsOf(name)
-    const relayed = { name, address, role, isLocal, checksums, through: this.#nodeId }
+    const relayed = { name, address, isLocal, proof, through: this.#nodeId }
     const outcome = await this.#asking.ask(id, 'logPage', { ...question, caller: relayed })
     return outcome ?? (version === null ? 'no_reports' : 'no_answer')
   }

@@ -1,11 +1,10 @@
 /**
- * Decides what a caller may do with this node's log: the same as at this node's own monitoring
+ * Decides what a caller may do with this node's log: no more than at this node's own monitoring
  * service, whichever node has relayed the request.
  *
- * The relay never passes a token on, because a peer could keep it. It sends short checksums of the
- * secrets with which it verifies that caller, and this node accepts the caller only if it has the
- * same secrets. The checksums detect different settings. They do not authenticate the relay, which
- * its link has done.
+ * The relay never passes a token on, because a peer could keep it. It sends a digest of the token
+ * that the caller has shown, or of its own keys if the token is signed, and this node looks for the
+ * same secrets among its own. A caller for whom there is no such proof counts as anonymous.
  */
 import { createHmac } from 'node:crypto'
 import type { NodeTokens } from '../../../cluster/tokens/index.ts'
@@ -14,28 +13,29 @@ import type { ManagementRole } from '../../../core/wire/index.ts'
 import type { LogsCaller } from '../../../observe/http-api/index.ts'
 import { isOpenTo } from '../nodes/node-logs.ts'
 
-export interface RelayedCaller extends Omit<LogsCaller, 'hasLocalToken'> {
+type Signed = Extract<Awaited<ReturnType<NodeTokens['read']>>, { readonly id: string }>
+
+export type TokenProof =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'static'; readonly digest: string }
+  | { readonly kind: 'signed'; readonly claims: Signed; readonly keys: readonly string[] }
+
+export interface RelayedCaller extends Pick<LogsCaller, 'address' | 'isLocal' | 'name'> {
   /** The id of the relay. */
   readonly through: string
-  readonly checksums: readonly string[]
+  readonly proof: TokenProof
 }
 
 export type LogRight = 'none' | 'read' | 'switch'
 
-/** How this node verifies the holder of a name, and the highest role that the holder can have. */
-interface Verifier {
-  readonly secrets: readonly string[]
-  readonly role: ManagementRole
-}
-
-/** A longer checksum would let a peer confirm its guess of a weak token. */
-const CHECKSUM_DIGITS = 4
+/** The digest of a shorter token would let a peer test guesses without a rate limit. */
+const TOKEN_CHARACTERS_MIN = 32
 
 export class LogRights {
   readonly #settings: Settings
-  readonly #tokens: Pick<NodeTokens, 'keyDigests'>
+  readonly #tokens: NodeTokens
 
-  constructor(settings: Settings, tokens: Pick<NodeTokens, 'keyDigests'>) {
+  constructor(settings: Settings, tokens: NodeTokens) {
     this.#settings = settings
     this.#tokens = tokens
   }
@@ -45,34 +45,44 @@ export class LogRights {
     return isOperator(role) || !this.#settings.monitoringRequireToken ? 'switch' : 'read'
   }
 
-  ofRelayed({ checksums, isLocal, name, role }: RelayedCaller): LogRight {
+  ofRelayed({ isLocal, proof }: RelayedCaller): LogRight {
     const isOpen = isOpenTo(isLocal ? 'machine' : 'anybody', this.#settings)
-    if (isOpen && !this.#settings.monitoringRequireToken) return 'switch'
-    const own = this.checksumsOf(name)
-    const isKnown = checksums.length > 0 && checksums.every((one) => own.includes(one))
-    if (role === null || !isKnown) return isOpen ? 'read' : 'none'
-    return isOperator(role) && isOperator(this.#verifierOf(name).role) ? 'switch' : 'read'
+    const role = this.#roleOf(proof)
+    if (isOperator(role) || (isOpen && !this.#settings.monitoringRequireToken)) return 'switch'
+    return isOpen || role !== null ? 'read' : 'none'
   }
 
-  checksumsOf(name: string): readonly string[] {
-    return this.#verifierOf(name).secrets.map((secret) =>
-      createHmac('sha256', secret)
-        .update(this.#settings.clusterId)
-        .digest('hex')
-        .slice(0, CHECKSUM_DIGITS),
-    )
+  async proofOf({ role, token = '' }: LogsCaller): Promise<TokenProof> {
+    if (role === null || token.length < TOKEN_CHARACTERS_MIN) return { kind: 'none' }
+    const claims = await this.#tokens.read(token)
+    return claims === undefined || 'refusal' in claims
+      ? { kind: 'static', digest: digestOf(token) }
+      : { kind: 'signed', claims, keys: this.#keys() }
   }
 
-  #verifierOf(name: string): Verifier {
+  #roleOf(proof: TokenProof): ManagementRole | null {
+    if (proof.kind === 'static') return this.#roleOfDigest(proof.digest)
+    if (proof.kind !== 'signed') return null
+    // Any of the relay's keys may have signed the token, so this node must have them all.
+    const own = this.#keys()
+    const isTrusted = proof.keys.length > 0 && proof.keys.every((key) => own.includes(key))
+    const isValid = isTrusted && this.#tokens.refusalOf(proof.claims) === undefined
+    return isValid ? proof.claims.role : null
+  }
+
+  #roleOfDigest(digest: string): ManagementRole | null {
     const { apiKeys, authTokens, monitoringReadToken, monitoringToken } = this.#settings
-    if (name === 'monitoring_token') return { secrets: texts(monitoringToken), role: 'admin' }
-    if (name === 'monitoring_read_token')
-      return { secrets: texts(monitoringReadToken), role: 'reader' }
-    const role = this.#settings.tokenRights[name]?.role
-    // A certificate, or a token from a file, is known here only by its name.
-    if (role) return { secrets: texts(name, authTokens[name], apiKeys[name]), role }
-    const audience = this.#settings.tokenAudience ?? ''
-    return { secrets: this.#tokens.keyDigests.map((key) => key + audience), role: 'admin' }
+    const matches = (token: string | null): boolean => token !== null && digestOf(token) === digest
+    if (matches(monitoringToken)) return 'admin'
+    if (matches(monitoringReadToken)) return 'reader'
+    const named = [...Object.entries(authTokens), ...Object.entries(apiKeys)]
+    const [name] = named.find(([, token]) => matches(token)) ?? []
+    return name === undefined ? null : (this.#settings.tokenRights[name]?.role ?? null)
+  }
+
+  #keys(): readonly string[] {
+    const audience = JSON.stringify(this.#settings.tokenAudience)
+    return this.#tokens.keyDigests.map((key) => digestOf(key + audience))
   }
 }
 
@@ -80,6 +90,6 @@ function isOperator(role: ManagementRole | null): boolean {
   return role === 'operator' || role === 'admin'
 }
 
-function texts(...values: readonly unknown[]): string[] {
-  return values.filter((value) => typeof value === 'string')
+function digestOf(secret: string): string {
+  return createHmac('sha256', secret).update('mpreg logs').digest('hex')
 }

@@ -50,12 +50,22 @@ it("keeps a lease and an operator's changes apart", async () => {
   expect(on()).toEqual(['tasks'])
 })
 
-it('grants 50 leases, and another when one has ended', () => {
-  const { follow } = logging()
-  for (let n = 0; n < 50; n++) expect(follow(`${n}`, 'tasks')).toBe('started')
+it('grants 50 leases, and another when one has ended', async () => {
+  const { env, follow } = logging()
+  for (let n = 0; n < 50; n++) {
+    expect(follow(`${n}`, 'tasks')).toBe('started')
+    for (let earlier = 0; earlier < n; earlier++) follow(`${earlier}`, 'tasks')
+    await env.advance(2_000)
+  }
   expect([follow('late', 'tasks'), follow('0', 'tasks')]).toEqual(['full', 'renewed'])
   follow('0')
   expect(follow('late', 'tasks')).toBe('started')
+})
+
+it('starts at most 30 leases at once, so that they cannot flood the audit log', () => {
+  const { follow } = logging()
+  const leases = Array.from({ length: 100 }, (_, n) => follow('one', n % 2 ? 'tasks' : 'goodbye'))
+  expect(leases.filter((lease) => lease === 'started')).toHaveLength(30)
 })
 
 it.each([1, 5_000])('returns or counts each line of %i characters exactly once', (length) => {

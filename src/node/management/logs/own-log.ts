@@ -19,7 +19,7 @@ export interface LogPage extends Omit<LoggingNode, 'name' | 'node_id'> {
 }
 
 export interface OwnLogDeps {
-  readonly env: Pick<Env, 'random' | 'timers'>
+  readonly env: Pick<Env, 'clock' | 'random' | 'timers'>
   readonly log: Log
   readonly audit: Pick<Audit, 'record'>
   monitoringUrl(): string | null
@@ -39,7 +39,7 @@ export class OwnLog {
 
   constructor(deps: OwnLogDeps) {
     this.#deps = deps
-    this.#leases = new ScopeLeases(deps.log, deps.env.timers)
+    this.#leases = new ScopeLeases(deps.log, deps.env)
   }
 
   page(question: PageQuestion, reader: Reader, right: LogRight): LogPage {

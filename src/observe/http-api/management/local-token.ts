@@ -76,9 +76,10 @@ export class LocalToken {
   #write(): string {
     const { host, port } = this.#options
     this.#token ??= randomBytes(32).toString('hex')
-    // The reader checks the address, so that no other service can obtain the token by naming this
-    // file as its own.
-    const address = `${isLoopbackHost(host) ? hostForUrl(host) : '127.0.0.1'}:${port()}`
+    // The reader sends the token only to this address, so that no other service can obtain it by
+    // naming this file as its own.
+    const isLiteral = isLoopbackHost(host) && host !== 'localhost'
+    const address = `${isLiteral ? hostForUrl(host) : '127.0.0.1'}:${port()}`
     const content = JSON.stringify({ address, log_token: this.#token })
     const failures: string[] = []
     for (const directory of this.#directories()) {

@@ -26,6 +26,8 @@ export interface LogsCaller {
   readonly address: string
   /** The role of the caller's token, or null if it has shown none. */
   readonly role: ManagementRole | null
+  /** The token or API key in the request. It must not leave the node. */
+  readonly token: string | undefined
   /** Whether the caller is known to run on the node's host. */
   readonly isLocal: boolean
   /** The local token is valid for the serving node alone. */

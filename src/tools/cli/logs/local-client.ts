@@ -25,9 +25,12 @@ export async function localClient(url: string, timeoutMs: number): Promise<Monit
   if (answer.status !== 200) throw answerFailure(answer)
   const content = contentOf(textAt(answer.body, 'file') ?? '')
   const token = textAt(content, 'log_token')
-  // The service chooses the file, so it gets back only a token that was written for its address.
-  const isMeant = isSameNodeUrl(`ws://${textAt(content, 'address')}`, `ws://${new URL(url).host}`)
-  if (token !== undefined && isMeant) return new MonitorClient({ url, token, timeoutMs })
+  const address = textAt(content, 'address')
+  const { host, protocol } = new URL(url)
+  // The service chooses the file, and another user may listen on the same port of another loopback
+  // address. The token therefore goes only to the address in the file.
+  if (token !== undefined && isSameNodeUrl(`ws://${address}`, `ws://${host}`))
+    return new MonitorClient({ url: `${protocol}//${address}`, token, timeoutMs })
   throw new CommandFailure(
     "The local token cannot be read. Run the command as the node's user, and in its container if it has one.",
   )

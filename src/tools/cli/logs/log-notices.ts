@@ -8,11 +8,13 @@ const WHY_MISSING: Readonly<Record<MissingLog['reason'], string>> = {
   older_release: 'an older release; use mpreg monitor log-lines there',
   no_reports: 'a Python node, or one without monitoring',
   other_cluster: 'another cluster; ask one of its nodes',
-  forbidden: 'no right to read it; pass a token that is valid there',
+  forbidden:
+    'no right to read it; ask it directly, or pass a token of at least 32 characters that is valid there',
 }
 const WHY_OFF: Partial<Record<LoggingNode['lease'], string>> = {
   none: 'Add --follow to switch them on.',
-  forbidden: "Switching them on needs an operator's token that is valid there.",
+  forbidden:
+    "Switching them on needs an operator's token that is valid there, with at least 32 characters unless you ask that node directly.",
   full: 'Too many others are following scopes there.',
 }
 

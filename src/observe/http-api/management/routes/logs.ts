@@ -5,6 +5,7 @@ import { whyNotLocal } from '../../access.ts'
 import { RequestRefusal } from '../../errors.ts'
 import { queryCount, queryText } from '../../route.ts'
 import { knownLevel, LINES_QUERY, LINES_SHOWN } from '../../routes/log.ts'
+import { bearerOf } from '../../secret.ts'
 import { LOCAL_TOKEN_HOLDER, type LocalToken } from '../local-token.ts'
 import type { LogsCaller, LogsQuestion } from '../log-views.ts'
 import {
@@ -79,6 +80,7 @@ function callerOf({ actor, credentials }: ManagementRequest, host: string): Logs
     address: credentials.address,
     // An actor without a token has the role of an operator only in name.
     role: actor?.isValid === undefined ? null : actor.role,
+    token: bearerOf(credentials.authorization) ?? credentials.apiKey,
     isLocal: whyNotLocal(credentials, host) === undefined,
     hasLocalToken: actor === LOCAL_TOKEN_HOLDER,
   }
