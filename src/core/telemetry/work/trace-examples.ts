@@ -14,7 +14,9 @@ import {
   copiedText,
   type ErrorForms,
   RecentSet,
+  STEPS_MAX,
   TokenBucket,
+  UNLISTED_MAX,
 } from '../../base/index.ts'
 import type { CallOutcomeKind, WorkSpan } from '../../wire/index.ts'
 import { keptError, REDACTED } from '../errors/error-forms.ts'
@@ -224,6 +226,7 @@ class SpanRing {
   }
 }
 
+/** A full list of steps may also have groups of unlisted requests. */
 function weightOf({ steps }: WorkSpan): number {
-  return STEPS_PER_SPAN + steps.length
+  return STEPS_PER_SPAN + steps.length + (steps.length < STEPS_MAX ? 0 : UNLISTED_MAX)
 }

@@ -11,20 +11,24 @@ const CHAIN_MAX = 5
 const FRAMES_MAX = 3
 const STACK_CHARACTERS_MAX = 4_000
 const FRAME_START = '\n    at '
+const STACK_HEAD = /^[^:\n]{0,200}(?:: )?$/
 /** Some applications copy the members of their input onto an error, and `name` is a common one. */
 const ERROR_NAME = /^\w{1,48}(?:Error|Exception)$/
 const CLASS = /^\w{1,48}$/
-/** This allows constants, short numbers, and codes such as 23505 or P2025, but no ids. */
-const CODE = /^(?:[A-Z_]{1,48}|[a-z]{1,20}_[a-z_]{1,27}|-?\d{1,5}|[\dP][\dA-Z]{2}\d\d)$/
+/** This allows constants, short numbers and Prisma's codes, but no PIN or user name. */
+const CODE = /^(?:[A-Z]{1,20}_[A-Z_]{1,27}|E[A-Z]{2,20}|-?\d{1,3}|P\d{4})$/
+/** It looks like a postal code, so it counts only beside the `severity` of PostgreSQL's errors. */
+const SQLSTATE = /^[\dA-Z]{5}$/
 
 /** Returns the class and code of the innermost cause, or undefined if the value is no error. */
 export function refusedErrorText(thrown: unknown): string | undefined {
   try {
     const [error] = chainOf(thrown)
     if (error === undefined) return undefined
-    const { code, name } = Object(error)
+    const { code, name, severity } = Object(error)
     const kind = ERROR_NAME.test(name) ? name : Object.getPrototypeOf(error).constructor.name
-    const hasCode = (typeof code === 'string' || typeof code === 'number') && CODE.test(`${code}`)
+    const form = severity === 'ERROR' ? SQLSTATE : CODE
+    const hasCode = (typeof code === 'string' || typeof code === 'number') && form.test(`${code}`)
     return `${CLASS.test(kind) ? kind : 'Error'}${hasCode ? ` ${code}` : ''}`
   } catch {
     // A getter has thrown, and that must not reach the application.
@@ -50,7 +54,9 @@ export function refusedErrorFrames(thrown: unknown): CaseAttribute[] {
 /** A message can have lines that look like frames, so its end must be found first. */
 function framesOf({ message, stack = '' }: Error): string[] {
   const messageAt = stack.indexOf(message + FRAME_START)
-  if (messageAt === -1) return []
+  // If the message was blanked or shortened later, the stack still has lines of the original.
+  if (messageAt === -1 || !STACK_HEAD.test(stack.slice(0, messageAt))) return []
+  if (message === '' && stack.slice(0, messageAt).includes(':')) return []
   const start = messageAt + message.length + 1
   const lines = stack.slice(start, start + STACK_CHARACTERS_MAX).split('\n')
   // Libraries append the messages of causes.
