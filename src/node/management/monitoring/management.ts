@@ -20,7 +20,7 @@ import type {
 import type { Silences } from '../../../observe/silences/index.ts'
 import { silencesSystem } from '../../../observe/silences/system.ts'
 import type { Explainer, NodeProblems } from '../../diagnosis/index.ts'
-import { createAsking, type OwnAsking } from '../../host/index.ts'
+import { createAsking, type OwnAsking, type RunningFabric } from '../../host/index.ts'
 import type { ActionAnswers } from '../actions/action-orders.ts'
 import { createClusterViews } from '../answers/cluster-views.ts'
 import { historyAnswers, nodeAnswers, routeAnswers } from '../answers/fabric-answers.ts'
@@ -95,9 +95,9 @@ export class NodeManagement {
 
   constructor(deps: NodeManagementDeps) {
     const { log, meters, node, problems, running } = deps
-    const { fabric, host, nodeId, remote } = running
+    const { fabric, host, nodeId } = running
     const { env, settings, systems } = host
-    const { clock, random } = env
+    const { clock } = env
     const { catalog } = fabric
     const { clusterId } = settings
     this.#explain = node.explain
@@ -110,11 +110,7 @@ export class NodeManagement {
     const edges = () => clusterEdges(details)
     this.#changes = new FabricChanges({ env, table, catalog, problems, events, edges })
 
-    const queries = { clock, random, clusterId, catalog, callNode: remote.callNode }
-    const asking = createAsking<SelfAnswers>(queries)
-    // The query cache is cleared after each order, so that the next answer shows the change.
-    const ofOrders = { patienceMs: ORDER_TIMEOUT_MS, onAsked: asking.forget }
-    const patient = createAsking<ActionAnswers>({ ...queries, ...ofOrders })
+    const { asking, patient } = queryClients(running)
     const others = askableRows(table, asking, nodeId)
     this.#others = others
     const { monitoringUrl, name } = details
@@ -133,7 +129,6 @@ export class NodeManagement {
       problems: { problems, acknowledgements },
       records: async () => (await this.views.audit(0, clock.wall() + AHEAD_SECONDS)).rows,
     })
-    const { commands, orders: actions, table: actionTable } = this.#actions
     const cluster = createClusterViews({ ...parts, others })
     this.#logs = new FabricLogs(running, table, { ...parts, env, log: log.log, monitoringUrl })
     const lifetimes = new Lifetimes({ clock, nodeId, clusterId, fabric, table, asking })
@@ -141,7 +136,7 @@ export class NodeManagement {
     this.scrapedNodes = () => scrapedNodes({ clock, nodeId, lifetimes, asking, monitoringUrl })
     const orders = {
       ...this.#logs.answers,
-      ...actions.answers,
+      ...this.#actions.orders.answers,
       ...acknowledgements.answers,
       ...cluster.answers,
       ...clients.answers,
@@ -161,8 +156,6 @@ export class NodeManagement {
     this.work = new FabricWork({ clock, details, history, asking, problems, others })
     const work = new FabricWork({ clock, details, history, asking, problems, others, gaps })
     this.views = {
-      logs: this.#logs,
-      profiles: this.profiles,
       work,
       ...this.#inquiryViews(sources, work, clock.wall, host.work.errors),
       ...nodeAnswers(sources),
@@ -171,25 +164,14 @@ export class NodeManagement {
       ...queueAnswers(sources, unavailable, clock),
       ...shown.views,
       ...cluster.views,
-      silences: () => (systems.of(silencesSystem).api as Silences).running(),
+      ...this.#directViews(running),
       clients: (filter) => clients.view(filter),
-      nodes: () => table.rows(),
-      clusters: () => clusterRows(table.rows(), nodeId),
       edges,
-      linkState: () => linkStateOf(fabric.routingOnDemand.ifCreated?.linkState),
-      changes: (since, until) => this.#changesBetween(since, until),
       events,
-      pages: () => pagesOfNeighbours({ nodeId, peers: fabric.peers, nameOf: details.nameOf }),
-      commands,
-      actions: actionTable.all.map(({ offered }) => offered),
     }
     const stopFollowing = followNodes(env.timers, events, table)
-    this.#stops = [
-      ...this.#publish(events),
-      stopFollowing,
-      () => unavailable.stop(),
-      () => lifetimes.stop(),
-    ]
+    const stops = [unavailable, lifetimes].map((part) => () => part.stop())
+    this.#stops = [...this.#publish(events), stopFollowing, ...stops]
   }
 
   /** Returns the number of the cluster's other nodes that can be asked. */
@@ -270,6 +252,23 @@ export class NodeManagement {
     ]
   }
 
+  /** Returns the views that each read a single part of this node. */
+  #directViews({ fabric, host, nodeId }: RunningFabric) {
+    const { details, table } = this.#records
+    return {
+      logs: this.#logs,
+      profiles: this.profiles,
+      silences: () => (host.systems.of(silencesSystem).api as Silences).running(),
+      nodes: () => table.rows(),
+      clusters: () => clusterRows(table.rows(), nodeId),
+      linkState: () => linkStateOf(fabric.routingOnDemand.ifCreated?.linkState),
+      changes: (since: number, until: number) => this.#changesBetween(since, until),
+      pages: () => pagesOfNeighbours({ nodeId, peers: fabric.peers, nameOf: details.nameOf }),
+      commands: this.#actions.commands,
+      actions: this.#actions.table.all.map(({ offered }) => offered),
+    }
+  }
+
   #changesBetween(since: number, until: number): ReturnType<ManagementViews['changes']> {
     const done = withTakenBack(this.#audit.latest(since, until)).map(changeOf)
     return {
@@ -328,6 +327,17 @@ export class NodeManagement {
     })
     return problem
   }
+}
+
+/** Returns the client for questions to other nodes, and the more patient one for orders. */
+function queryClients({ fabric: { catalog }, host, remote }: RunningFabric) {
+  const { clock, random } = host.env
+  const { clusterId } = host.settings
+  const queries = { clock, random, clusterId, catalog, callNode: remote.callNode }
+  const asking = createAsking<SelfAnswers>(queries)
+  // The query cache is cleared after each order, so that the next answer shows the change.
+  const ofOrders = { patienceMs: ORDER_TIMEOUT_MS, onAsked: asking.forget }
+  return { asking, patient: createAsking<ActionAnswers>({ ...queries, ...ofOrders }) }
 }
 
 function linkStateOf(linkState: LinkState | undefined): LinkStateView | undefined {

@@ -36,13 +36,13 @@ export interface ViewsDeps {
   readonly log: LogSwitches
   readonly management: Pick<
     NodeManagement,
-    'clusterOf' | 'explainElsewhere' | 'explainPeer' | 'workTotals'
+    'clusterOf' | 'explainElsewhere' | 'explainPeer' | 'scrapedNodes' | 'workTotals'
   >
   readonly problems: Pick<NodeProblems, 'acknowledge' | 'present' | 'problemOf' | 'refresh'>
 }
 
 export function nodeViews(deps: ViewsDeps): MonitorViews {
-  const { log, management, meters, node, problems, running, telemetry } = deps
+  const { management, meters, node, problems, running, telemetry } = deps
   const { fabric, host, nodeId } = running
   const { env, settings, systems } = host
   const { events, links } = meters
@@ -117,21 +117,26 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     },
     systems: systems.views,
     diagnosis: () => node.diagnosis(),
-    log: {
-      status: () => log.status(),
-      async change({ debug_scopes: debugScopes, level, seconds }, by) {
-        const before = log.lasting
-        const wanted = { level: level as LogLevel | undefined, debugScopes }
-        if (seconds === undefined) log.change(wanted)
-        else log.changeFor(seconds * 1000, wanted)
-        const record = logRecord(before, log)
-        await systems.of(auditSystem).api?.record({ ...by, outcome: 'done', ...record })
-        return log.status()
-      },
-      lines: log.log.lines,
-    },
+    log: logViews(deps),
     evidence: createEvidence(env.log.scope('fabric.monitoring')),
     figures: () => figuresOf(deps, startedAt),
+  }
+}
+
+function logViews({ log, running }: ViewsDeps): MonitorViews['log'] {
+  const { systems } = running.host
+  return {
+    status: () => log.status(),
+    async change({ debug_scopes: debugScopes, level, seconds }, by) {
+      const before = log.lasting
+      const wanted = { level: level as LogLevel | undefined, debugScopes }
+      if (seconds === undefined) log.change(wanted)
+      else log.changeFor(seconds * 1000, wanted)
+      const record = logRecord(before, log)
+      await systems.of(auditSystem).api?.record({ ...by, outcome: 'done', ...record })
+      return log.status()
+    },
+    lines: log.log.lines,
   }
 }
 

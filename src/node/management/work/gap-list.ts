@@ -38,8 +38,8 @@ function joinAdjacent(sorted: readonly DataGap[]): DataGap[] {
 
 /**
  * Replaces each zero in a gap by null. Other values stay, because they show what the remaining
- * nodes have measured. The lines of those nodes lose their zeros too, because a chart with only such
- * lines would look free of failures.
+ * nodes have measured. The lines of those nodes lose their zeros too, because a chart with only
+ * such lines would look free of failures.
  */
 export function withoutFalseZeros(
   series: OperationSeries,
