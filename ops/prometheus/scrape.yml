@@ -15,9 +15,12 @@ scrape_configs:
     metrics_path: /metrics/prometheus
     # authorization:
     #   credentials_file: /etc/prometheus/mpreg-monitoring-token
-    http_sd_configs:
-      # Any node lists all nodes. Add ?cluster=NAME to keep the token from other clusters.
-      - url: http://127.0.0.1:50000/metrics/targets
-        refresh_interval: 15s
-        # authorization:
-        #   credentials_file: /etc/prometheus/mpreg-monitoring-token
+    static_configs:
+      - targets:
+          - 127.0.0.1:50000
+          - 127.0.0.1:50001
+    # To let one node list the nodes of its cluster, replace static_configs with this:
+    # http_sd_configs:
+    #   - url: http://127.0.0.1:50000/metrics/targets
+    #     authorization:
+    #       credentials_file: /etc/prometheus/mpreg-monitoring-token

@@ -7,6 +7,7 @@ import {
   scrapedNodes,
 } from '../../../src/node/management/gaps/scraped-nodes.ts'
 import { targetGroups } from '../../../src/observe/http-api/prometheus/targets.ts'
+import { furtherMetricsRoutes } from '../../../src/observe/http-api/routes/metrics.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
 const WAIT = { timeout: 30_000 }
@@ -34,6 +35,22 @@ it('lists the running nodes for a reader of the metrics', { timeout: 90_000 }, a
   expect((await a.get('/metrics/targets')).status).toBe(401)
   await b.stop()
   await expect.poll(() => targets(), WAIT).toEqual([groups[0]])
+})
+
+it.each([
+  ['', ['eu']],
+  ['cluster=,', ['eu']],
+  ['cluster=us', ['us']],
+  ['cluster=eu,us', ['eu', 'us']],
+])('lists another cluster only if it is named: ?%s', async (query, listed) => {
+  const views = {
+    identity: () => ({ cluster_id: 'eu', node_id: 'ws://eu.test:7000' }),
+    scrapedNodes: () => ['eu', 'us'].map((id) => ({ clusterId: id, url: `http://${id}.test` })),
+  }
+  const routes = furtherMetricsRoutes({ views } as never)
+  const request = { query: new URLSearchParams(query), by: { address: '::1' } } as never
+  const groups = await routes.find(({ path }) => path === '/metrics/targets')?.reply(request)
+  expect(groups).toMatchObject(listed.map((id) => ({ targets: [`${id}.test`] })))
 })
 
 it('asks a distant node for its address, and lists it for an hour after it has failed', async () => {

@@ -77,15 +77,16 @@ export function furtherMetricsRoutes(context: MonitorContext): MonitorRoute[] {
     {
       method: 'GET',
       path: '/metrics/targets',
-      description: "The nodes of the fabric, for Prometheus's HTTP service discovery",
-      query: { cluster: 'Only the nodes of these clusters, separated by commas' },
+      description: "The nodes of this cluster, for Prometheus's HTTP service discovery",
+      query: { cluster: 'The clusters to list instead, separated by commas' },
       async reply(request) {
         const { views } = context
-        const clusters = namesIn(queryText(request, 'cluster') ?? '')
-        const nodes = ((await views.scrapedNodes?.()) ?? []).filter(
-          ({ clusterId }) => clusters.length === 0 || clusters.includes(clusterId),
-        )
-        const ownNodeId = views.identity().node_id
+        const { cluster_id: ownCluster, node_id: ownNodeId } = views.identity()
+        const asked = namesIn(queryText(request, 'cluster') ?? '')
+        // Prometheus sends its token to every target, and each node announces its own address.
+        const clusters = asked.length > 0 ? asked : [ownCluster]
+        const all = (await views.scrapedNodes?.()) ?? []
+        const nodes = all.filter(({ clusterId }) => clusters.includes(clusterId))
         return targetGroups(nodes, { ownNodeId, scraperAddress: request.by.address })
       },
     },
