@@ -98,12 +98,27 @@ it('names a node that restarted without its history, also in its own answers', a
   expect(named(await totals(2))).toEqual(['n2 restarted'])
 })
 
-it('names a node with storage only until it is back', async () => {
-  const { fabric, totals } = await shop({ isStored: true })
+it('names a stopped node among the calls, although it has run no function', async () => {
+  const { fabric, totals, views } = await shop()
+  await fabric.stop(0)
+  await fabric.advance(15_000)
+  expect(named(await fabric.settle(views(1).calls(undefined)))).toEqual(['n0 stopped'])
+  expect(named(await totals(1))).toEqual([])
+})
+
+it('names only the unsaved seconds of a crashed node with storage once it is back', async () => {
+  const { fabric, last, totals, views } = await shop({ isStored: true })
+  const crashedAt = last(0).until
   fabric.crash(2)
+  await fabric.advance(20_000)
   await fabric.start(2)
   await fabric.advance(30_000)
-  expect(named(await totals())).toEqual([])
+  const { gaps = [] } = await totals()
+  expect(named({ gaps })).toEqual(['n2 restarted'])
+  expect(gaps[0]?.since).toBeGreaterThan(crashedAt - 25)
+  expect(gaps[0]?.since).toBeLessThanOrEqual(crashedAt - (crashedAt % 10))
+  expect(gaps[0]?.until).toBeGreaterThanOrEqual(crashedAt)
+  expect(named(await fabric.settle(views().work.summaries(RESERVE, last(10))))).toEqual([])
   expect((await totals()).work[0]?.failures).toBeGreaterThan(0)
   await fabric.stop(2)
   await fabric.advance(15_000)

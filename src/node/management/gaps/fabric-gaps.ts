@@ -1,5 +1,6 @@
 /** Finds the nodes and times that an answer lacks, by comparing who ran with who has answered. */
 import type { Clock } from '../../../core/base/index.ts'
+import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { DataGap, Gaps } from '../../../core/wire/index.ts'
 import type { TimeRange, WorkFilter } from '../../../observe/http-api/index.ts'
 import type { Asking } from '../../host/index.ts'
@@ -38,6 +39,8 @@ interface Survey {
 
 /** A node that stays out of reach is assumed to have worked on for this long. */
 const UNREACHABLE_SECONDS = 3_600
+/** An interval is assumed to be in the storage this long after its end. */
+const SAVING_SECONDS = 2
 /** Whole hours let all readers share one answer, and allow for clocks that are ahead. */
 const HOUR_SECONDS = 3_600
 
@@ -57,7 +60,8 @@ export class FabricGaps {
   /** Returns the gaps of measurements and changes, which another process may have taken over. */
   async ofHistory(scope: Scope, reach: Reach): Promise<Gaps> {
     const survey = await this.#survey(scope, reach)
-    const ended = survey.absent.map(({ lifetime }) => lifetime).filter(({ end }) => end)
+    const absent = survey.absent.filter(({ lifetime }) => !hasStoppedIdle(lifetime))
+    const ended = absent.map(({ lifetime }) => lifetime).filter(({ end }) => end)
     const ofClusters = [...Map.groupBy(ended, ({ clusterId }) => clusterId)].map(
       async ([cluster, some]) => {
         const members = survey.all.filter(({ clusterId }) => clusterId === cluster)
@@ -67,8 +71,10 @@ export class FabricGaps {
       },
     )
     const kept = new Set((await Promise.all(ofClusters)).flat())
-    const lacking = survey.absent.filter(({ lifetime }) => !kept.has(lifetime))
-    return joinGaps({ gaps: lacking.map(({ gap }) => gap) })
+    const gaps = absent.flatMap(({ gap, lifetime }) =>
+      kept.has(lifetime) ? unsavedPart(gap, lifetime) : [gap],
+    )
+    return joinGaps({ gaps })
   }
 
   async #survey(scope: Scope, reach: Reach): Promise<Survey> {
@@ -84,7 +90,7 @@ export class FabricGaps {
       return skipped.has(nodeId) ? 'not_asked' : 'no_answer'
     }
     const absent = all
-      .filter((one) => (one.end ? !hasStoppedIdle(one) : !answered.has(one.nodeId)))
+      .filter((one) => one.end !== undefined || !answered.has(one.nodeId))
       .map((one) => ({ one, until: lastWorkOf(one, running.get(one.nodeId)) }))
       .filter(({ one, until }) => isIn(scope, one) && until > scope.since)
       .map(({ one, until }) => ({
@@ -122,6 +128,14 @@ export class FabricGaps {
 
 function isIn({ cluster, node, until }: Scope, { clusterId, name, since }: Lifetime): boolean {
   return since < until && (cluster ?? clusterId) === clusterId && (node ?? name) === name
+}
+
+/** A crash loses the running interval, and the one before it if that was still being written. */
+function unsavedPart(gap: DataGap, { end, seenAt }: Lifetime): DataGap[] {
+  if (end === undefined || end.how === 'stopped') return []
+  const since = Math.max(gap.since, floorTo(seenAt - SAVING_SECONDS, WORK_INTERVAL_SECONDS))
+  const until = Math.min(gap.until, Math.ceil(end.at))
+  return since < until ? [{ ...gap, since, until }] : []
 }
 
 /** An idle node without storage hands nothing over, because it has nothing to lose. */

@@ -16,6 +16,8 @@ export interface Lifetime {
   readonly clusterId: string
   readonly since: number
   readonly historyIn: 'memory' | 'disk' | 'database'
+  /** A crash is noticed late, so it lies between this time and the `end`. */
+  seenAt: number
   hasRunCalls: boolean
   monitoringUrl: string | undefined
   /** An `unreachable` node was never declared dead, so it may still be working. */
@@ -115,6 +117,7 @@ export class Lifetimes {
     const known = this.#running.get(row.node_id)
     const lifetime = known?.instanceId === instanceId ? known : this.#begin(row, instanceId)
     if (lifetime === undefined) return
+    lifetime.seenAt = row.observed_at ?? row.last_seen
     lifetime.hasRunCalls ||= (row.calls_per_second ?? 0) > 0
     const status = peers.statusOf(row.node_id)
     if (status?.instance_id === instanceId && status.monitoring_url)
@@ -131,6 +134,7 @@ export class Lifetimes {
     const lifetime: Lifetime = {
       ...{ instanceId, nodeId, name, clusterId, since },
       historyIn: report.sharesQueues ? 'database' : ownPlace,
+      seenAt: since,
       hasRunCalls: false,
       monitoringUrl: undefined,
       // A node that was only frozen or cut off continues its lifetime.
