@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, connectWith } from '../../../src/client.ts'
-import type { Gaps } from '../../../src/core/wire/index.ts'
+import { type Gaps, knownOperations } from '../../../src/core/wire/index.ts'
 import { NodeMonitoring } from '../../../src/node/management/monitoring/node-monitoring.ts'
+import { seriesText } from '../../../src/tools/cli/work/series-text.ts'
 import { createFabric } from '../../../src/tools/sim/index.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
@@ -62,11 +63,17 @@ it('names a killed node for the time in which it ran, and draws no zero there', 
   await fabric.advance(120_000)
 
   const series = await fabric.settle(work.series(RESERVE, last(900), 'node'))
-  const [operation] = series.operations
+  expect(series.operations[0]?.all.values.failed_percent).toContain(0)
+  const [operation] = knownOperations(series, 'node')
   expect(named(series)).toEqual(['n2 down'])
   expect(new Set(operation?.all.values.failed_percent)).toEqual(new Set([null]))
   expect(operation?.all.values.per_second.at(-1)).toBe(0)
-  expect(operation?.parts[0]?.values.failed_percent).toEqual(operation?.all.values.failed_percent)
+  expect(operation?.parts).toEqual(series.operations[0]?.parts)
+  expect(knownOperations(series, 'version')[0]?.parts[0]?.values.failed_percent).not.toContain(0)
+  const text = (answer: object) => seriesText(answer as never, { ...RESERVE, by: 'node' }, [])
+  const ongoing = series.gaps?.map((gap) => ({ ...gap, until: series.until }))
+  expect(text(series)).toMatch(/per second.*latest 0/)
+  expect(text({ ...series, gaps: ongoing })).toMatch(/per second.*latest unknown/)
 
   const rights = { changes: true, payloads: false, profiles: false }
   const question = { ...RESERVE, id: undefined, problem: undefined, since: undefined }

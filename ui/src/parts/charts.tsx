@@ -3,7 +3,7 @@
  * can also be viewed as a table.
  */
 import { useSignal } from '@preact/signals'
-import { isInGap } from '../../../src/core/wire/monitoring/gap-display.ts'
+import { knownValues } from '../../../src/core/wire/monitoring/gap-display.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type { Timeline } from '../../../src/core/wire/monitoring/management-history.ts'
 import type { ListedChange } from '../../../src/core/wire/monitoring/management-work.ts'
@@ -84,18 +84,14 @@ export function Charts({
           isLarge={title !== undefined}
           times={shown.times}
           step={shown.step_seconds}
-          lines={metrics.map((one) => ({ shown: shownOf(one), values: knownValues(shown, one) }))}
+          lines={metrics.map((one) => ({
+            shown: shownOf(one),
+            values: knownValues(shown, shown.series[one]),
+          }))}
         />
       )}
     </section>
   )
-}
-
-function knownValues({ gaps, series, step_seconds: step, times }: Timeline, metric: string) {
-  return (series[metric] ?? []).map((value, at) => {
-    const end = times[at] ?? 0
-    return value === 0 && isInGap(gaps, end - step, end) ? null : value
-  })
 }
 
 interface CommonProps {
@@ -110,16 +106,14 @@ function WorkRow({ kind, ...common }: CommonProps & { readonly kind: keyof typeo
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   if (answer === undefined) return <p class="charts-wait faint">{whyUnknown(problem)}</p>
   const { operations, step_seconds: step, times } = answer
-  const isKnown = (end: number) =>
-    end > answer.known_since && !isInGap(answer.gaps, end - step, end)
   const lines = (['per_second', 'failed_percent', 'p95_ms', 'level'] as const).map((measure) => {
     const series = operations.find((one) => one.operation === (measure === 'level' ? 'open' : ''))
     // A step without work has no row. Its counts are zero, but it has no share and no duration.
     const idle = measure === 'level' || measure === 'per_second' ? 0 : null
     const values = times.map(
-      (time, at) => series?.all.values[measure]?.[at] ?? (isKnown(time) ? idle : null),
+      (time, at) => series?.all.values[measure]?.[at] ?? (time > answer.known_since ? idle : null),
     )
-    return { shown: WORK_METRICS[kind][measure], values }
+    return { shown: WORK_METRICS[kind][measure], values: knownValues(answer, values) }
   })
   return (
     <>

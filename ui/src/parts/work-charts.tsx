@@ -3,6 +3,7 @@
  * usual range is drawn in, and changes and problems are marked.
  */
 import type { ComponentChildren } from 'preact'
+import { knownOperations } from '../../../src/core/wire/monitoring/gap-display.ts'
 import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type {
   ListedChange,
@@ -128,7 +129,7 @@ export function WorkCharts(props: WorkChartsProps) {
   const query = { ...scope, by, ...range, all: 'true', routes: 'true' }
   const { answer, problem } = useAnswer('/work/series', { query }, everyMsOf(range)).value
   const changes = useChanges(range, scope)
-  const operations = (answer?.operations ?? [])
+  const operations = (answer === undefined ? [] : knownOperations(answer, by))
     // A level that stayed at zero needs no chart.
     .filter(({ all }) => all.values.level?.some(Boolean) ?? true)
     .sort((a, b) => Number(b.operation === first) - Number(a.operation === first))

@@ -26,7 +26,7 @@ import type {
 import { ASKED_AT_ONCE_MAX, type Asking, askingInBatches } from '../../host/index.ts'
 import type { FabricGaps } from '../gaps/fabric-gaps.ts'
 import { atOwnTime, compareReports, isCaseReport } from '../work/case-reports.ts'
-import { joinGaps, withoutFalseZeros } from '../work/gap-list.ts'
+import { joinGaps } from '../work/gap-list.ts'
 import { isPrivateChange, type OwnWork, type WorkAnswers } from '../work/own-work.ts'
 import { alignedRange, floorTo, resolutionAt } from '../work/work-history.ts'
 import { knownSeconds, operationsOf, type SteppedWork, timesOf } from '../work/work-lines.ts'
@@ -116,7 +116,7 @@ export class FabricWork implements WorkViews {
       ...joinGaps(work),
       step_seconds: work.step,
       times: timesOf(work),
-      operations: operationsOf(work, before).map((one) => withoutFalseZeros(one, work)),
+      operations: operationsOf(work, before),
     }
   }
 

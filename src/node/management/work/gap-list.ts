@@ -1,11 +1,5 @@
-/** Builds the list of an answer's gaps, and takes the zeros in those gaps out of its charts. */
-import {
-  type DataGap,
-  type Gaps,
-  isInGap,
-  type OperationSeries,
-  type WorkLine,
-} from '../../../core/wire/index.ts'
+/** Builds the list of an answer's gaps. */
+import type { DataGap, Gaps } from '../../../core/wire/index.ts'
 
 const GAPS_MAX = 100
 /** Gaps that are this close become one, so that a node in a crash loop is named once. */
@@ -34,28 +28,4 @@ function joinAdjacent(sorted: readonly DataGap[]): DataGap[] {
     else joined[joined.length - 1] = { ...last, until: Math.max(last.until, gap.until) }
   }
   return joined
-}
-
-/**
- * Replaces each zero in a gap by null. Other values stay, because they show what the remaining
- * nodes have measured. The lines of those nodes lose their zeros too, because a chart with only
- * such lines would look free of failures.
- */
-export function withoutFalseZeros(
-  series: OperationSeries,
-  { gaps, since, step }: Gaps & { readonly since: number; readonly step: number },
-): OperationSeries {
-  if (gaps === undefined) return series
-  const isUnknown = series.all.values.per_second.map((_, at) =>
-    isInGap(gaps, since + at * step, since + (at + 1) * step),
-  )
-  const blanked = (line: WorkLine): WorkLine => {
-    const values = { ...line.values }
-    for (const measure of Object.keys(values) as (keyof typeof values)[])
-      values[measure] = (values[measure] ?? []).map((value, at) =>
-        value === 0 && isUnknown[at] ? null : value,
-      )
-    return { ...line, values }
-  }
-  return { ...series, all: blanked(series.all), parts: series.parts.map(blanked) }
 }

@@ -3,6 +3,8 @@ import { callerLabel } from '../../../core/base/index.ts'
 import { shellCommand } from '../../../core/telemetry/index.ts'
 import {
   answersText,
+  isInGap,
+  knownOperations,
   type LevelUnit,
   levelUnit,
   type ManagementAnswer,
@@ -31,14 +33,16 @@ const DELAY_TITLES: typeof TITLES = [['p95_ms', 'delay, p95 ms']]
 const EXAMPLES_MAX = 2
 
 export function seriesText(
-  { operations, since, until }: ManagementAnswer<'/work/series'>,
+  answer: ManagementAnswer<'/work/series'>,
   { by, kind, name }: { readonly by: string; readonly kind: string; readonly name: string },
   edges: ManagementAnswer<'/work/graph'>['edges'],
 ): string {
-  const sections = operations.map((one) => [
+  const { since, until } = answer
+  const endsInGap = answer.gaps !== undefined && isInGap(answer, answer.times.length - 1)
+  const sections = knownOperations(answer, by).map((one) => [
     colors.bold(`${`${name} ${one.operation}`.trim()}, ${rangeText(since, until)}`),
     ...(one.all.numbers.level === undefined
-      ? operationLines(one, by, kind === 'resource' ? DELAY_TITLES : TITLES)
+      ? operationLines(one, { by, endsInGap }, kind === 'resource' ? DELAY_TITLES : TITLES)
       : levelLines(one, levelUnit(kind, name))),
     ...exampleLines(one),
   ])
@@ -81,14 +85,15 @@ function exampleLines({ examples = [] }: OperationSeries): string[] {
 
 function operationLines(
   { all, parts, usual }: OperationSeries,
-  by: string,
+  { by, endsInGap }: { readonly by: string; readonly endsInGap: boolean },
   titles: typeof TITLES,
 ): string[] {
   const curves = titles
     .filter(([measure]) => all.numbers[measure] !== null)
     .map(([measure, title]) => {
       const range = usual?.ranges[measure]
-      const latest = all.values[measure].findLast((value) => value !== null) ?? 'unknown'
+      const recent = endsInGap ? all.values[measure].slice(-1) : all.values[measure]
+      const latest = recent.findLast((value) => value !== null) ?? 'unknown'
       const usually = range ? `, usually ${range.low} to ${range.high}` : ''
       return `  ${title.padEnd(16)}${bars(all.values[measure])}  latest ${latest}${usually}`
     })
