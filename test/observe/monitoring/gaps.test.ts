@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { type Client, connectWith } from '../../../src/client.ts'
 import { type Gaps, knownOperations } from '../../../src/core/wire/index.ts'
+import { Lifetimes } from '../../../src/node/management/gaps/lifetimes.ts'
 import { NodeMonitoring } from '../../../src/node/management/monitoring/node-monitoring.ts'
 import { seriesText } from '../../../src/tools/cli/work/series-text.ts'
 import { createFabric } from '../../../src/tools/sim/index.ts'
@@ -103,6 +104,22 @@ it('names a node that restarted without its history, also in its own answers', a
   await fabric.advance(30_000)
   expect(named(await totals(0))).toEqual(['n2 restarted'])
   expect(named(await totals(2))).toEqual(['n2 restarted'])
+})
+
+it('learns of earlier gaps from the upgraded nodes during an upgrade', async () => {
+  const versions = ['0.6.0', '0.7.0', '0.8.0', '0.10.0', '0.10.0']
+  const nodes = versions.map((version, at) => ({ version, nodeId: `n${at}`, since: at - 60 }))
+  const ask = vi.fn(async (_nodeId: string) => [])
+  const lifetimes = new Lifetimes({
+    nodeId: 'new',
+    clock: { wall: () => 0 },
+    asking: { ask },
+    fabric: { catalog: {}, membership: { observe() {} } },
+    table: { observe() {}, byId: () => new Map(nodes.map((one) => [one.nodeId, one])) },
+  } as never)
+  vi.spyOn(lifetimes, 'all').mockReturnValue(nodes as never)
+  await lifetimes.learnEarlier()
+  expect(ask.mock.calls.map(([nodeId]) => nodeId)).toEqual(['n2', 'n3'])
 })
 
 it('names a stopped node among the calls, although it has run no function', async () => {
