@@ -46,11 +46,12 @@ async function shop({ isStored = false } = {}) {
     const found = monitors.findLast((one) => one.views().identity().name === `n${index}`)
     return (found as NodeMonitoring).managementViews
   }
-  function last(seconds: number) {
-    const until = fabric.env(0).clock.wall()
+  function last(seconds: number, index = 0) {
+    const until = fabric.env(index).clock.wall()
     return { since: until - seconds, until }
   }
-  const totals = (index = 0) => fabric.settle(views(index).work.summaries(RESERVE, last(900)))
+  const totals = (index = 0) =>
+    fabric.settle(views(index).work.summaries(RESERVE, last(900, index)))
   return { fabric, last, totals, views }
 }
 

@@ -48,7 +48,10 @@ it.each([
     scrapedNodes: () => ['eu', 'us'].map((id) => ({ clusterId: id, url: `http://${id}.test` })),
   }
   const routes = furtherMetricsRoutes({ views } as never)
-  const request = { query: new URLSearchParams(query), by: { address: '::1' } } as never
+  const request = {
+    query: Object.fromEntries(new URLSearchParams(query)),
+    by: { address: '::1' },
+  } as never
   const groups = await routes.find(({ path }) => path === '/metrics/targets')?.reply(request)
   expect(groups).toMatchObject(listed.map((id) => ({ targets: [`${id}.test`] })))
 })
