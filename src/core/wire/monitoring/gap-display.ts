@@ -1,5 +1,5 @@
 /** How the command line and the dashboard show the gaps of an answer. */
-import type { DataGap, Gaps } from './management-gaps.ts'
+import type { Gaps } from './management-gaps.ts'
 import type { OperationSeries, WorkLine, WorkOverTime } from './management-work.ts'
 
 type ChartSteps = Gaps & Pick<WorkOverTime, 'step_seconds' | 'times'>
