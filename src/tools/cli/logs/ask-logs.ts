@@ -20,7 +20,8 @@ export async function askLogs(client: MonitorClient, asked: LogsQuery): Promise<
   const query = queryOf(others)
   for (const scope of scopes) query.append('scope', scope)
   for (const node of nodes) query.append('node', node)
-  const answer = await client.postJson(`/mgmt/v1/logs?${query}`, { after })
+  const search = query.size > 0 ? `?${query}` : ''
+  const answer = await client.postJson(`/mgmt/v1/logs${search}`, { after })
   if (answer.status === 404)
     throw new AnswerFailure(
       `Error: ${client.url} cannot gather logs, because it runs an older release or is a Python node. Ask another node, or read an older node's own log with mpreg monitor log-lines.`,

@@ -53,6 +53,8 @@ export function declareLogsCommand(command: Command): void {
       const { for: seconds, level, limit, node: nodes, scope: scopes, text } = flags
       if ((seconds ?? 0) > DAY_SECONDS)
         throw new UsageError('--for takes at most 24h. Use --follow to follow without an end.')
+      if (level === 'DEBUG' && scopes === undefined)
+        notice('--level only filters. To switch DEBUG lines on, add --follow and --scope.')
       const source = new LogSource(flags)
       const query = { scopes, nodes, level, text, limit }
       if (flags.follow || seconds !== undefined) await follow(source, query, seconds)

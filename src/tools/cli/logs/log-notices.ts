@@ -22,7 +22,7 @@ const WHY_OFF: Partial<Record<LoggingNode['lease'], string>> = {
 export function stateNotices({ missing, nodes, unknown }: FabricLog): string[] {
   const off = nodes.filter(({ scopes_on }) => !scopes_on)
   return [
-    ...unknown.map((name) => `No node is called ${name}.`),
+    ...unknown.map((name) => `No node is called ${name}. Leave out --node to see all nodes.`),
     ...[...Map.groupBy(missing, ({ reason }) => reason)].map(
       ([reason, some]) =>
         `The log of ${namesOf(some)} is missing (${WHY_MISSING[reason] ?? reason}).`,

@@ -29,7 +29,7 @@ export class LogPosition {
     const left = without(before ?? [], [...nodes, ...missing])
     const joined = without(nodes, before ?? [])
     if (left.length > 0) notices.push(`No longer in the fabric: ${namesOf(left)}.`)
-    if (joined.length > 0) notices.push(`Following ${namesOf(joined)}.`)
+    if (joined.length > 0) notices.push(`Following ${namesOf(reading.nodes)}.`)
     for (const node of nodes) {
       if (before) notices.push(...changeNotices(node, this.#nodes.get(node.node_id)))
       this.#nodes.delete(node.node_id)

@@ -115,8 +115,9 @@ export class WorkQuestions {
       nearest === undefined
         ? 'mpreg work list shows what was measured.'
         : `Did you mean '${nearest}'?`
+    const unless = body.gaps?.length ? ', unless it is in the missing data' : ''
     throw new CommandFailure(
-      `Error: No work named '${name}' was measured in the last ${last} s. ${advice}`,
+      `Error: No work named '${name}' was measured in the last ${last} s${unless}. ${advice}`,
     )
   }
 
