@@ -255,6 +255,7 @@ const node: Feature = {
         nodes: 'The list of nodes, with their details, logs and settings',
         logs: 'Reads the logs of all nodes from cursors, and leases scopes to their followers',
         gaps: 'Which nodes have run and when, for the gaps of answers and the targets of Prometheus',
+        traces: 'Searches, watches and assembles the kept traces of all nodes',
         fabric:
           'The lists of the whole fabric: clusters, catalog, clients, tokens, changes and audit records',
         queues: 'The messages and statistics of queues',

@@ -35,6 +35,7 @@ import { type Erasing, erase } from './jobs/client/erase.ts'
 
 export * from './client.ts'
 export { setAttribute } from './core/base/index.ts'
+export { type LogFields, logFields, pinoMixin, winstonFormat } from './core/telemetry/index.ts'
 export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
 export { isEncryptionError } from './jobs/client/is-encryption-error.ts'

@@ -223,6 +223,18 @@ export const DEFAULT_FLAGS = {
     on: 'It has its verb and tables, its Redis command or its HTTP method, and the kind of its answer.',
     off: 'It has only its host and port.',
   },
+  keepsTraceIds: {
+    since: '0.8',
+    subject: 'The [trace id](tracing.md#one-id) of nested work',
+    on: 'A message, job, run or event gets that of its sender, in the headers `traceparent` and `tracestate`. A function or handler always keeps its id after an `await`.',
+    off: 'Without OpenTelemetry, each of them has its own id, and its trace is linked to that of its sender. A function that rarely starts other work may lose its id after an `await`.',
+  },
+  printsTraceIds: {
+    since: '0.8',
+    subject: 'The member `traceId` of an error',
+    on: 'It is enumerable, so `console.error` and loggers print it.',
+    off: 'It can be read, but is not enumerable.',
+  },
   describesRunsToUsers: {
     since: '0.8',
     subject: 'The tags and the event key of a run that a [user follows](users.md#lists-of-runs)',

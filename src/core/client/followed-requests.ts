@@ -39,6 +39,8 @@ export interface FollowedDeps {
     kind: ResponseKind,
     timeoutMs: number,
     signal?: AbortSignal,
+    fun?: string,
+    traceKey?: string,
   ): Promise<T>
   readonly callbacks: OwnerCallbacks
   /** Sends a frame that gets no answer. */
@@ -52,6 +54,7 @@ export interface FollowedRequest {
   readonly timeoutMs: number
   readonly signal?: AbortSignal | undefined
   readonly receiver?: PartReceiver | undefined
+  readonly traceKey?: string | undefined
   /**
    * The same request as a plain frame, for nodes that do not support followed calls. It is
    * undefined if the call must wait for an event, because then there is no fallback.
@@ -81,6 +84,7 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
       signal,
       text,
       timeoutMs,
+      traceKey,
       u,
     }: FollowedRequest): Promise<T> {
       const cancel = (): void => send(followCancel(u))
@@ -88,7 +92,7 @@ export function createFollowed({ ask, callbacks, log, send, url }: FollowedDeps)
       if (plainText === undefined) waiting.add(u)
       signal?.addEventListener('abort', cancel, { once: true })
       try {
-        return await ask<T>(u, text, kind, timeoutMs + ANSWER_MS, signal)
+        return await ask<T>(u, text, kind, timeoutMs + ANSWER_MS, signal, undefined, traceKey)
       } catch (error) {
         if (!(error instanceof RpcError) || !describeThrown(error).message.startsWith(REFUSED))
           throw error

@@ -8,6 +8,7 @@ import {
   type Env,
   inCurrentScope,
   type TraceContext,
+  traceIdIn,
 } from '../base/index.ts'
 import {
   type CommandInit,
@@ -18,6 +19,7 @@ import {
   type WaitFor,
   type WaitTarget,
   withCaller,
+  withTraceKey,
 } from '../wire/browser.ts'
 import {
   callerOf,
@@ -46,6 +48,7 @@ export interface CallLink {
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,
+    traceKey?: string,
   ): Promise<T>
   isDisconnected(): boolean
 }
@@ -116,8 +119,10 @@ export class NodeCalls {
     }
     const { signal, timeoutMs = this.#timeoutMs } = options
     const caller = callerOf(options, fun)
-    if (caller === undefined) return this.#link.ask(u, text, kind, timeoutMs, signal, fun)
-    const ask = () => this.#link.ask<T>(u, withCaller(text, caller), kind, timeoutMs, signal, fun)
+    if (caller === undefined)
+      return this.#link.ask(u, text, kind, timeoutMs, signal, fun, traceIdIn(trace?.traceparent))
+    const { frame, traceKey } = nested(text, caller, trace)
+    const ask = () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey)
     // A send or a job is a step of its own, with the id of its message.
     return fun.startsWith('queue_') ? ask() : inCurrentScope(fun, u, ask)
   }
@@ -147,16 +152,12 @@ export class NodeCalls {
     const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}
     const isOwnLimit = hasOwnLimit(options)
-    const request = { u, kind, signal, receiver }
+    const request = { u, kind, signal, receiver, traceKey: traceIdIn(trace?.traceparent) }
     if (waitFor === undefined) {
       const text = followedFrame(plain, { id, timeoutMs, isOwnLimit, partsAhead, waits: [] })
+      const { frame, traceKey } = nested(text, caller, trace)
       return inCurrentScope(fun, u, () =>
-        this.#followed.run<T>({
-          ...request,
-          text: withCaller(text, caller),
-          timeoutMs,
-          plainText: plain,
-        }),
+        this.#followed.run<T>({ ...request, text: frame, traceKey, timeoutMs, plainText: plain }),
       )
     }
     return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
@@ -238,8 +239,10 @@ export class NodeCalls {
     )
     if (waits.length === 0 && id === undefined) {
       const [{ fun = '' } = {}] = cmds
-      const frame = withCaller(text, currentScope()?.site?.label)
-      return inCurrentScope(fun, u, () => this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun))
+      const { frame, traceKey } = nested(text, currentScope()?.site?.label, trace)
+      return inCurrentScope(fun, u, () =>
+        this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey),
+      )
     }
     const followed = {
       u,
@@ -247,8 +250,18 @@ export class NodeCalls {
       kind,
       timeoutMs,
       signal,
+      traceKey: traceIdIn(trace?.traceparent),
     }
     return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
+  }
+}
+
+/** Names the work inside which a request is made, and returns the trace that the node will use. */
+function nested(text: string, caller: string | undefined, trace: TraceContext | undefined) {
+  const outer = caller === undefined ? undefined : currentScope()?.traceKey
+  return {
+    frame: withCaller(withTraceKey(text, outer), caller),
+    traceKey: outer ?? traceIdIn(trace?.traceparent),
   }
 }
 

@@ -1,5 +1,5 @@
 /** The state of a request that is waiting for its answer. */
-import type { DeadlineHandle, MapHandle } from '../base/index.ts'
+import { type DeadlineHandle, type MapHandle, withTraceId } from '../base/index.ts'
 import type { CloseInfo } from '../transport/browser.ts'
 import { isOrderlyStop } from './not-begun.ts'
 
@@ -31,6 +31,8 @@ export interface Pending {
   readonly kind: ResponseKind
   /** The function, if the request is a call. */
   readonly fun?: string | undefined
+  /** The trace of a call that is part of other work. Any other call is known by its id. */
+  readonly traceKey?: string | undefined
   /** The frame to send. Once it has been sent, it is kept only if it may be sent again. */
   text: string
   /** The length of the frame. */
@@ -78,6 +80,12 @@ const CALLS: ReadonlySet<ResponseKind> = new Set<ResponseKind>([
   'results',
   'full',
 ])
+
+/** Rejects a request with an error of its own. That of a call gets the id of its trace. */
+export function failRequest(pending: Pending, error: unknown, printsTraceId: boolean): void {
+  const { kind, traceKey, u } = pending
+  pending.reject(CALLS.has(kind) ? withTraceId(error, traceKey ?? u, printsTraceId) : error)
+}
 
 /** Returns whether an unanswered request may have been executed. */
 export function mayHaveRun(pending: Pending, closed: CloseInfo | undefined): boolean {

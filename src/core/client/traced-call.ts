@@ -6,10 +6,13 @@ import {
   type Clock,
   describeThrown,
   isThenable,
+  NOT_EXPORTED,
   type Random,
   type TraceContext,
   type Tracer,
   type TraceSpan,
+  traceIdOf,
+  withTraceId,
 } from '../base/index.ts'
 import { type RawJson, type RpcError, type TraceHop, traceContextOf } from '../wire/browser.ts'
 import type { MessageHeaders } from './headers.ts'
@@ -61,7 +64,7 @@ export async function tracedCall(
     attributes: { 'mpreg.target_node': url },
     hops,
   }
-  return { result, error, traceId, trace }
+  return { result, error: withTraceId(error, traceId), traceId, trace }
 }
 
 /**
@@ -104,7 +107,10 @@ export function processTraced(
   messages: readonly { readonly headers: Readonly<Record<string, unknown>> }[],
   handle: () => unknown,
 ): unknown {
-  const senders = messages.map(({ headers }) => traceContextOf(headers)).filter((one) => !!one)
+  const senders = messages
+    .filter(({ headers }) => headers.tracestate !== NOT_EXPORTED)
+    .map(({ headers }) => traceContextOf(headers))
+    .filter((one) => !!one)
   if (senders.length === 0 && !tracer.begins()) return handle()
   const isBatch = messages.length > 1
   const span = tracer.start(isBatch ? undefined : senders[0], {
@@ -173,6 +179,12 @@ export function traceHeaders({ baggage, traceparent, tracestate }: TraceContext)
     ...(tracestate !== undefined && { tracestate }),
     ...(baggage !== undefined && { baggage }),
   }
+}
+
+/** Like {@link traceHeaders}, for a sender without a tracer. */
+export function keptTraceHeaders(traceKey: string): MessageHeaders {
+  const traceId = traceIdOf(traceKey)
+  return { traceparent: `00-${traceId}-${traceId.slice(16)}-00`, tracestate: NOT_EXPORTED }
 }
 
 /** Ends the span when the promise settles, and returns a promise with the same outcome. */

@@ -4,7 +4,7 @@
  */
 import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
 import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
-import type { RpcErrorObject, WorkSpan } from '../wire/index.ts'
+import type { KeptSpan, PassedNode, RpcErrorObject } from '../wire/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
 /** The caller on whose behalf a request runs. */
@@ -166,7 +166,7 @@ export class RunningCall implements Call, WorkScope {
   /** The row in which the call is recorded. It is set while a measured function runs here. */
   meter: WorkMeter | undefined
   /** The span that was kept when the call ended. Most fast calls have none. */
-  example: WorkSpan | undefined
+  example: KeptSpan | undefined
   /** When the function began, in monotonic milliseconds. */
   startedMs = 0
   /** When the call sent its first partial result, in monotonic milliseconds. */
@@ -174,6 +174,11 @@ export class RunningCall implements Call, WorkScope {
   /** The node to which the call was last sent, and the id that it has there. */
   forwardedTo: string | undefined
   forwardedAs = ''
+  /** The nodes through which that call went, from this one to the one that has answered. */
+  path: readonly string[] | undefined
+  /** The nodes that have the function, and why the call did not run on them. */
+  passedOver: readonly PassedNode[] | undefined
+  traceKey: string
   site: WorkSite | undefined
   nested: NestedWork | undefined
   attributes: WorkScope['attributes']
@@ -192,6 +197,7 @@ export class RunningCall implements Call, WorkScope {
     now: () => number,
   ) {
     this.requestId = requestId
+    this.traceKey = requestId
     this.command = command
     this.caller = caller
     this.deadlineMs = deadlineMs

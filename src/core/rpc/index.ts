@@ -28,7 +28,12 @@ export * from './execution/local-response.ts'
 export type { CallMiddleware } from './execution/middleware.ts'
 export { PartialResultSender, type Progress } from './execution/partial-results.ts'
 export type { OpenCall } from './execution/run.ts'
-export { FailedElsewhere, type RequestObserver, type RequestSource } from './execution/run-deps.ts'
+export {
+  FailedElsewhere,
+  type RequestObserver,
+  type RequestSource,
+  traceKeyOfRequest,
+} from './execution/run-deps.ts'
 export type { CallerTrust } from './forwarding/caller-names.ts'
 export type {
   Placement,

@@ -9,6 +9,8 @@ import {
   type TraceContext,
   type Tracer,
   type TraceSpan,
+  traceIdOf,
+  UNIQUE_ID_CHARACTERS_MIN,
 } from '../base/index.ts'
 import {
   answerWithHops,
@@ -25,8 +27,16 @@ import {
 const SYSTEM = { 'rpc.system.name': 'mpreg', 'rpc.system': 'mpreg' } as const
 
 /** Starts the span for a client's request. Returns undefined if the request is not traced. */
-export function requestSpan(tracer: Tracer, request: RpcRequest): TraceSpan | undefined {
-  return tracer.start(request.trace, requestInit(request))
+export function requestSpan(
+  tracer: Tracer,
+  request: RpcRequest,
+  outerTraceKey: string | undefined,
+): TraceSpan | undefined {
+  const { trace, u } = request
+  const isOutermost = (trace ?? outerTraceKey) === undefined && u.length >= UNIQUE_ID_CHARACTERS_MIN
+  // The collector then knows the trace by the id that the caller's error has.
+  const traceId = isOutermost ? traceIdOf(u) : undefined
+  return tracer.start(trace, { ...requestInit(request), traceId })
 }
 
 /** Starts the span for a request that a function of the same node makes. */

@@ -35,6 +35,7 @@ export {
   isAlertMetric,
   stepBand,
 } from './alerts/thresholds.ts'
+export { type ApplicationLogger, isApplicationLogger } from './application-logger.ts'
 export {
   componentOfChannel,
   createDiagnostics,
@@ -219,6 +220,7 @@ export {
   type LogSink,
   type LogSnapshot,
 } from './log.ts'
+export { type LogFields, logFields, pinoMixin, winstonFormat } from './log-fields.ts'
 export { logLevels, parseLogLevel } from './log-levels.ts'
 export { LOG_LINES_MAX, type LogLinesQuery } from './log-ring.ts'
 export { clusterHealthMap, connectionMetrics, type KnownNode } from './metrics/cluster-health.ts'
@@ -339,9 +341,20 @@ export { type LevelSource, PolledLevels } from './work/polled-levels.ts'
 export type { RecentInterval, RecentRows } from './work/recent-rows.ts'
 export {
   EXAMPLE_MS_MIN,
-  idsBelow,
-  type ListedCall,
+  hasName,
+  isSlow,
+  matchesFilter,
+  outcomeOfSpan,
   SLOW_CALL_MS,
+  shownSubject,
+} from './work/span-filter.ts'
+export { hasDetails, withoutDetails } from './work/span-forms.ts'
+export {
+  attributeValues,
+  idsBelow,
+  keptAttributes,
+  keptTraceKey,
+  type ListedCall,
   type TraceExamples,
 } from './work/trace-examples.ts'
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'

@@ -6,7 +6,13 @@
  * trace determines its memory use. It holds only lines that were written, not those that the level
  * and scopes suppress.
  */
-import { BoundedQueue, copiedText, type LogLevel } from '../base/index.ts'
+import {
+  BoundedQueue,
+  copiedText,
+  type LogLevel,
+  TRACE_ID_PREFIX,
+  traceIdOf,
+} from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
 import { severity } from './log-levels.ts'
 import type { LogScopes } from './scopes.ts'
@@ -27,6 +33,10 @@ export interface LogFilter {
   readonly level?: LogLevel | undefined
   /** Text that the scope, the message or the error must contain, in any case. */
   readonly text?: string | undefined
+  /**
+   * A line must be about a trace, request, job or run with one of these ids, unless it is empty.
+   */
+  readonly ids?: readonly string[] | undefined
 }
 
 export interface LogExcerpt {
@@ -35,6 +45,8 @@ export interface LogExcerpt {
   readonly end: number
   /** The number of lines after the given position that have been evicted. */
   readonly lost: number
+  /** The time of the latest line that has been evicted, in Unix seconds. */
+  readonly droppedUntil: number | undefined
 }
 
 export const LOG_LINES_MAX = 1_000
@@ -44,23 +56,21 @@ export const LOG_LINES_CHARACTERS_MAX = 256 * 1024
 const LINE_CHARACTERS_MAX = 8 * 1024
 
 export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
-  const kept = new BoundedQueue<LogLine>(LOG_LINES_MAX, (line) => (characters -= size(line)))
+  const kept = new BoundedQueue<LogLine>(LOG_LINES_MAX, evict)
+  let droppedUntil: number | undefined
   let characters = 0
   let written = 0
 
+  function evict(line: LogLine): void {
+    characters -= size(line)
+    droppedUntil = line.timestamp
+  }
+
   function linesAfter(position: number, filter: LogFilter): LogExcerpt {
-    const { level = 'TRACE', scopes: wanted } = filter
-    const text = filter.text?.toLowerCase()
     const all = [...kept]
     const evicted = written - all.length
-    const lines = all
-      .slice(Math.max(0, position - evicted))
-      .filter((line) => severity[line.level] >= severity[level])
-      .filter(
-        (line) => wanted.length === 0 || wanted.some((one) => scopes.selects(one, line.scope)),
-      )
-      .filter((line) => text === undefined || mentions(line, text))
-    return { lines, end: written, lost: Math.max(0, evicted - position) }
+    const lines = all.slice(Math.max(0, position - evicted)).filter(lineMatcher(filter, scopes))
+    return { lines, end: written, lost: Math.max(0, evicted - position), droppedUntil }
   }
 
   return {
@@ -71,7 +81,7 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
       const short = cut(line)
       characters += size(short)
       kept.push(short)
-      while (characters > LOG_LINES_CHARACTERS_MAX) characters -= size(kept.shift() as LogLine)
+      while (characters > LOG_LINES_CHARACTERS_MAX) evict(kept.shift() as LogLine)
     },
 
     /** Returns the matching lines, oldest first. */
@@ -80,6 +90,22 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
       return linesAfter(0, filter).lines.slice(-limit)
     },
   }
+}
+
+function lineMatcher(
+  { ids = [], level = 'TRACE', scopes: wanted, text }: LogFilter,
+  scopes: Pick<LogScopes, 'selects'>,
+): (line: LogLine) => boolean {
+  const lowerCase = text?.toLowerCase()
+  const traceIds = ids.map((id) => (TRACE_ID_PREFIX.test(id) ? id : traceIdOf(id)))
+  const hasId = ({ job_id, run_id = job_id, trace_id }: LogLine): boolean =>
+    (run_id !== undefined && ids.includes(run_id)) ||
+    traceIds.some((id) => trace_id?.startsWith(id))
+  return (line) =>
+    severity[line.level] >= severity[level] &&
+    (wanted.length === 0 || wanted.some((one) => scopes.selects(one, line.scope))) &&
+    (lowerCase === undefined || mentions(line, lowerCase)) &&
+    (ids.length === 0 || hasId(line))
 }
 
 function mentions({ error = '', message, scope }: LogLine, lowerCase: string): boolean {

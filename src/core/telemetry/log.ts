@@ -19,6 +19,7 @@
  * const gossip = log.root.scope('fabric.gossip')
  * if (gossip.debugOn) gossip.debug('cycle: 3 targets')
  */
+
 import {
   type Clock,
   describeThrown,
@@ -29,6 +30,8 @@ import {
   maskCredentials,
 } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
+import { type ApplicationLogger, writeTo } from './application-logger.ts'
+import { workFields } from './log-fields.ts'
 import { severity } from './log-levels.ts'
 import { createLogRing, type LogExcerpt, type LogFilter, type LogLinesQuery } from './log-ring.ts'
 import { createLogScopes, type DiagnosticChannel, type LogScopes, moduleName } from './scopes.ts'
@@ -49,6 +52,10 @@ export interface LogOptions {
   /** The scope names under which components log. Defaults to the components that every node has. */
   readonly scopes?: LogScopes
   readonly sink: LogSink
+  /** Gets the records instead of the sink. */
+  readonly logger?: ApplicationLogger | undefined
+  /** Returns the name of the node, which JSON records and those of a logger have. */
+  readonly node?: () => string | undefined
   /** The output format. Defaults to `text`. */
   readonly format?: LogFormat
   /** Whether to colour the level in text lines with ANSI codes. */
@@ -93,8 +100,8 @@ export interface Log {
 }
 
 export function createLog(options: LogOptions): Log {
-  const { clock, errors, scopes: names = createLogScopes(), sink } = options
-  const render = options.format === 'json' ? renderJson : textRenderer(options.colour ?? false)
+  const { clock, errors, scopes: names = createLogScopes() } = options
+  const output = outputOf(options)
   const lines: Record<LogLevel, number> = {
     TRACE: 0,
     DEBUG: 0,
@@ -120,6 +127,7 @@ export function createLog(options: LogOptions): Log {
       scopesOn.some((configured) => names.selects(configured, scope)),
     write(recordLevel, scope, message, cause) {
       lines[recordLevel]++
+      const { node: _, ...ids } = workFields()
       const line: LogLine = {
         timestamp: clock.wall(),
         level: recordLevel,
@@ -128,9 +136,10 @@ export function createLog(options: LogOptions): Log {
         ...(cause !== undefined && {
           error: maskCredentials(describeCause(errors?.copy(cause) ?? cause)),
         }),
+        ...ids,
       }
       ring.keep(line)
-      if (deliver(sink, render(line))) return
+      if (deliver(output, line)) return
       dropped++
       lost()
     },
@@ -241,9 +250,22 @@ class ComponentLog implements LogScope {
   }
 }
 
-function deliver(sink: LogSink, record: string): boolean {
+type Output = (line: LogLine) => unknown
+
+function outputOf({ colour = false, format, logger, node, sink }: LogOptions): Output {
+  const named = (line: LogLine) => {
+    const name = node?.()
+    return name === undefined ? line : { ...line, node: name }
+  }
+  if (logger !== undefined) return (line) => writeTo(logger, named(line))
+  if (format === 'json') return (line) => sink(renderJson(named(line)))
+  const render = textRenderer(colour)
+  return (line) => sink(render(line))
+}
+
+function deliver(output: Output, line: LogLine): boolean {
   try {
-    const answer = sink(record)
+    const answer = output(line)
     // The promise is not awaited, so swallow a rejection that would otherwise crash the process.
     if (isThenable(answer)) answer.then(undefined, () => {})
     return answer !== false

@@ -96,6 +96,7 @@ export {
   thrownClassOf,
 } from './rpc/remote-failure.ts'
 export { type CommandInit, encodeRpcRequest, type RequestInit } from './rpc/rpc-client.ts'
+export { withTraceKey } from './rpc/trace-key-member.ts'
 export { type Conforming, conformReceived, SchemaError, type SchemaIssue } from './schema-error.ts'
 export {
   CONSUMER_STOPPED,

@@ -9,6 +9,11 @@ import { describeThrown } from '../base/index.ts'
 /** The base class of every error that this package throws deliberately. */
 export abstract class MpregError extends Error {
   abstract readonly code: string
+  /**
+   * The W3C trace id of the call, job or run that has failed. `mpreg trace show` takes it, and the
+   * log records of that work have it as `trace_id`.
+   */
+  declare readonly traceId?: string
 }
 
 /** An argument or option is invalid. The operation was not performed. */

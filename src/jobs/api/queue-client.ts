@@ -59,6 +59,7 @@ export abstract class QueueClient extends SendingClient {
       env,
       tracer,
       callGraph,
+      flags: this.flags,
       call: (options, fun) => this.callWith(options, fun),
     }
   }

@@ -15,7 +15,12 @@ import {
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
-import { endedWith, sendSpan, traceHeaders } from '../../core/client/traced-call.ts'
+import {
+  endedWith,
+  keptTraceHeaders,
+  sendSpan,
+  traceHeaders,
+} from '../../core/client/traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
 import { copyValue, KEEP_INSTANCES } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
@@ -144,13 +149,19 @@ export abstract class SendingClient {
     send: (options: O) => Promise<T>,
   ): Promise<T> {
     return inCurrentScope(`send to queue ${queue}`, undefined, () => {
-      if (span === undefined) return send(options)
+      if (span === undefined) return send(this.#withTraceId(options))
       const headers = { ...traceHeaders(span.context), ...options?.headers }
       return endedWith(
         span,
         span.within(() => send({ ...options, headers })),
       )
     })
+  }
+
+  #withTraceId<O extends Pick<SendOptions, 'headers'> | undefined>(options: O): O {
+    const traceKey = this.flags.keepsTraceIds ? currentScope()?.traceKey : undefined
+    if (traceKey === undefined || options?.headers?.traceparent !== undefined) return options
+    return { ...options, headers: { ...keptTraceHeaders(traceKey), ...options?.headers } }
   }
 
   traced<T>(queue: string, send: (headers: SendOptions['headers']) => Promise<T>): Promise<T> {

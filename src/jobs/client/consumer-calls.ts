@@ -5,6 +5,8 @@ import {
   type Env,
   type LogScope,
   loggedMessage,
+  loggingFor,
+  messageWork,
 } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import { isPassing, ResultUnknownError } from '../../core/client/errors.ts'
@@ -93,9 +95,10 @@ export class ConsumerCalls {
   /** Passes an error to `onError`, or else logs it. Never rejects. */
   async report(error: unknown, message?: QueuedMessage): Promise<void> {
     const onError = this.#onError
+    const work = message && messageWork(this.queue, message.messageId, message.headers, this.env)
     try {
-      if (onError !== undefined) await onError(error, message)
-      else if (message !== undefined) this.#logFailure(error, message)
+      if (onError !== undefined) await loggingFor(work, () => onError(error, message))
+      else if (message !== undefined) loggingFor(work, () => this.#logFailure(error, message))
       // Log only the error's message, because the stack of a remote error shows only this client,
       // and the next attempt may fail in the same way.
       else this.log.error(`consumer of queue ${this.queue}: ${loggedMessage(this.log, error)}`)

@@ -1,16 +1,20 @@
 /** Runs each handler of a queue in a scope, and reports to the node what it has done. */
-import type { Tracer } from '../../core/base/index.ts'
 import {
+  type AwaitedJob,
   type Cancel,
   type ClaimRecorder,
   callerLabel,
   claimsOf,
   closeScope,
+  type DefaultFlags,
   describeThrown,
   type Env,
   isThenable,
+  type NestedWork,
   runInScope,
   TokenBucket,
+  type Tracer,
+  traceKeyOfMessage,
   type WorkScope,
   WorkSite,
 } from '../../core/base/index.ts'
@@ -21,10 +25,37 @@ import type { BatchHandler } from './batch-consumer.ts'
 import type { CallFunction } from './queue-sender.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
 
-export interface HandlerScope extends WorkScope {
+export class HandlerScope implements WorkScope {
+  readonly requestId: string | undefined
+  readonly startedMs: number
+  readonly now: () => number
+  site: WorkSite | undefined
+  nested: NestedWork | undefined
+  attributes: WorkScope['attributes']
+  isFollowed = false
   /** A worker sets it for the delivery that ends a run. */
-  describeRun?: () => CaseAttribute[]
-  endClaim?: Cancel | undefined
+  describeRun: (() => CaseAttribute[]) | undefined
+  endClaim: Cancel | undefined
+  readonly #queue: string
+  /** It is undefined for a batch, whose messages belong to several traces. */
+  readonly #headers: QueuedMessage['headers'] | undefined
+
+  constructor(queue: string, messages: readonly QueuedMessage[], now: () => number) {
+    this.requestId = messages[0]?.messageId
+    this.startedMs = now()
+    this.now = now
+    this.#queue = queue
+    this.#headers = messages.length === 1 ? messages[0]?.headers : undefined
+  }
+
+  get traceKey(): string | undefined {
+    const job = this.job
+    return job && traceKeyOfMessage(job.queue, job.id, this.#headers?.traceparent)
+  }
+
+  get job(): AwaitedJob | undefined {
+    return this.#headers && { queue: this.#queue, id: this.requestId as string }
+  }
 }
 
 /** The report costs a call, so it is made only for handlers that take much longer than that. */
@@ -47,29 +78,19 @@ class HandlerReports {
   /** What the node has turned out to accept. Earlier releases refuse attributes, or any report. */
   #accepted: 'attributes' | 'steps' | 'nothing' = 'attributes'
 
-  constructor({ call, env }: { call: CallFunction; env: Pick<Env, 'clock'> }, queue: string) {
+  constructor({ call, env, flags }: HandlerScopesDeps, queue: string) {
     this.#call = call
     this.#now = env.clock.monotonic
     this.#queue = queue
     this.#isOfRuns = workflowOfQueue(queue) !== undefined
-    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env)
+    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env, flags)
     this.#claims = claimsOf(env)
     this.#successes = new TokenBucket(env.clock, DESCRIBING_RATE)
     this.#failures = new TokenBucket(env.clock, DESCRIBING_RATE)
   }
 
   run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
-    const now = this.#now
-    const scope: HandlerScope = {
-      requestId: messages[0]?.messageId,
-      site: undefined,
-      nested: undefined,
-      attributes: undefined,
-      isFollowed: false,
-      endClaim: undefined,
-      startedMs: now(),
-      now,
-    }
+    const scope = new HandlerScope(this.#queue, messages, this.#now)
     let result: unknown
     try {
       result = runInScope(scope, this.#site, handle)
@@ -144,6 +165,7 @@ export interface HandlerScopesDeps {
   readonly env: Pick<Env, 'clock'>
   readonly tracer: Tracer | undefined
   readonly callGraph: boolean
+  readonly flags?: DefaultFlags
   readonly call: CallFunction
 }
 

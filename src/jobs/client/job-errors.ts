@@ -1,5 +1,6 @@
 /** The base class of the errors for a job that ended without a result. */
 
+import { type DefaultFlags, traceKeyOfMessage, withTraceId } from '../../core/base/index.ts'
 import { type CodeFlags, MpregError, restoredError } from '../../core/wire/browser.ts'
 import { type JobReport, type JobState, RUN_TIMED_OUT } from '../wire/browser.ts'
 
@@ -74,12 +75,14 @@ const ENDINGS: Partial<Record<JobState, Ending>> = {
 /** Creates the error for a job that ended without a result. Its cause is what the handler threw. */
 export function jobErrorOf(
   queue: string,
-  report: Pick<JobReport, 'error' | 'error_details' | 'job_id' | 'state'>,
-  flags?: CodeFlags,
+  report: Pick<JobReport, 'error' | 'error_details' | 'job_id' | 'state' | 'trace_id'>,
+  flags?: CodeFlags & Partial<Pick<DefaultFlags, 'printsTraceIds'>>,
 ): JobError {
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
   const options = report.error_details && { cause: restoredError(report.error_details, flags) }
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
+  const traceKey = report.trace_id ?? traceKeyOfMessage(queue, report.job_id)
+  if (report.state === 'failed') withTraceId(error, traceKey, flags?.printsTraceIds)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }
 

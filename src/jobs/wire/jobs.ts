@@ -134,6 +134,8 @@ export interface JobReport<Result = RawJson | null> {
    * application's users do not get it, and older nodes leave it out.
    */
   readonly error_details?: StoredError
+  /** The trace of a failed job, if its sender has given it one. */
+  readonly trace_id?: string
   /** Set if the node cannot decrypt the report, and says why. The job then seems to be waiting. */
   readonly unreadable?: string
   /** For a blocked job, the dependencies that have not completed yet. */

@@ -386,6 +386,14 @@ class StepScope implements WorkScope {
     this.startedMs = outer.now()
   }
 
+  get traceKey(): string | undefined {
+    return this.outer.traceKey
+  }
+
+  get job(): WorkScope['job'] {
+    return this.outer.job
+  }
+
   now(): number {
     return this.outer.now()
   }

@@ -184,7 +184,7 @@ export class RunDriver {
 }
 
 function describeRun({ client, scopes }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
-  const scope: HandlerScope | undefined = scopes.get(store.message)
+  const scope = scopes.get(store.message) as HandlerScope | undefined
   if (scope === undefined || end === 'suspended') return
   const hasEnded = 'error' in end || ('result' in end && !(end.result instanceof NextGeneration))
   const describe = () => attributesOfRun(store, client.release, scope)

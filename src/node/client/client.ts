@@ -56,6 +56,7 @@ import type {
 import { OwnerCallbacks } from '../../core/client/owner-callbacks.ts'
 import {
   type CacheKind,
+  failRequest,
   isFirstAttemptOfCall,
   mayHaveRun,
   type Pending,
@@ -179,7 +180,8 @@ export class NodeClient extends ClientBase {
       onExpire: (pending) => {
         this.#abandon(pending)
         const seconds = Math.round(pending.timeoutMs) / 1000
-        pending.reject(
+        this.#fail(
+          pending,
           pending.sent
             ? new RequestTimeoutError(`no answer from ${this.#options.url} within ${seconds} s`)
             : (pending.refusal ?? this.#notConnected(`within ${seconds} s`)),
@@ -207,8 +209,8 @@ export class NodeClient extends ClientBase {
       ask: (...request) => this.#askInOrder(...request),
     })
     const calls: CallLink = {
-      ask: (u, text, kind, timeoutMs, signal, fun) =>
-        this.#askInOrder(u, text, kind, timeoutMs, signal, fun),
+      ask: (u, text, kind, timeoutMs, signal, fun, traceKey) =>
+        this.#askInOrder(u, text, kind, timeoutMs, signal, fun, traceKey),
       isDisconnected: () => this.#state === 'disconnected',
     }
     this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
@@ -387,7 +389,7 @@ export class NodeClient extends ClientBase {
         pending.reject(tooLarge.error)
         continue
       }
-      pending.reject(this.#lostError(cause, mayHaveRun(pending, info)))
+      this.#fail(pending, this.#lostError(cause, mayHaveRun(pending, info)))
     }
     if (machine !== undefined) this.#reconnector.retryAfter(MACHINE_REDIAL_MS)
   }
@@ -406,7 +408,7 @@ export class NodeClient extends ClientBase {
       isPending: (pending) => this.#pending.get(pending.u) === pending,
       fail: (pending, cause) => {
         this.#unregister(pending)
-        pending.reject(this.#lostError(cause, true))
+        this.#fail(pending, this.#lostError(cause, true))
       },
     })
     this.#machine.greet()
@@ -472,9 +474,10 @@ export class NodeClient extends ClientBase {
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,
+    traceKey?: string,
   ) {
     this.flushSends()
-    return this.#ask<T>(u, text, kind, timeoutMs, signal, fun)
+    return this.#ask<T>(u, text, kind, timeoutMs, signal, fun, traceKey)
   }
 
   /**
@@ -490,6 +493,7 @@ export class NodeClient extends ClientBase {
     timeoutMs: number,
     signal?: AbortSignal,
     fun?: string,
+    traceKey?: string,
   ): Promise<T> {
     this.#publisher.flush()
     return new Promise<T>((resolve, reject) => {
@@ -507,6 +511,7 @@ export class NodeClient extends ClientBase {
         u,
         kind,
         fun,
+        traceKey,
         text: text ?? '',
         characters: text?.length ?? 0,
         resolve: resolve as Pending['resolve'],
@@ -642,8 +647,12 @@ export class NodeClient extends ClientBase {
         )
       pending.resolve((late ? { ...frame, late } : outcome) as never)
     } catch (error) {
-      pending.reject(error)
+      this.#fail(pending, error)
     }
+  }
+
+  #fail(pending: Pending, error: unknown): void {
+    failRequest(pending, error, this.flags.printsTraceIds)
   }
 
   /** Handles a frame that answers no pending request. */

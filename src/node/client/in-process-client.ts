@@ -7,10 +7,13 @@
 
 import { createClientCoordination } from '../../coordination/client/coordination.ts'
 import {
+  activeTraceId,
   type Coordination,
+  currentScope,
   type DeadlineHandle,
   DeadlineQueue,
   type Env,
+  withTraceId,
 } from '../../core/base/index.ts'
 import { outcomeOf, type ResponseFrame } from '../../core/client/answer.ts'
 import { callerOf, encodeCall } from '../../core/client/call-frame.ts'
@@ -33,7 +36,11 @@ import { WorkerLease } from '../../jobs/workflows/worker-lease.ts'
 export type OwnAnswer = string | { readonly value: unknown } | { readonly failure: RpcErrorObject }
 
 /** Starts a request, and returns a function that abandons it. */
-type Start = (respond: (answer: OwnAnswer) => void, caller: string | undefined) => () => void
+type Start = (
+  respond: (answer: OwnAnswer) => void,
+  caller: string | undefined,
+  traceKey?: string,
+) => () => void
 
 /** Arguments that the client has built itself need fewer checks. */
 type Copy = 'copy' | 'copyBuilt'
@@ -55,6 +62,8 @@ interface OpenCall {
   readonly start: Start
   /** The function or handler that makes the call. */
   readonly caller: string | undefined
+  /** The trace of the work that makes the call, if the call passes the executor. */
+  readonly traceKey: string | undefined
   readonly resolve: (answer: OwnAnswer) => void
   readonly reject: (error: unknown) => void
   /** Abandons the request. It is undefined until the request has started. */
@@ -203,14 +212,17 @@ export class InProcessClient extends QueueClient {
         `${OPEN_CALLS_MAX} requests are already pending; await some of them first`,
       )
     const { clock, random } = this.#env
-    const start =
-      (copy && this.#node.direct(fun, args, options.kwargs, copy)) ??
-      this.#node.request(encodeCall(random.ulid(), fun, args, options), fun)
+    const direct = copy && this.#node.direct(fun, args, options.kwargs, copy)
+    const u = direct ? '' : random.ulid()
+    const start = direct ?? this.#node.request(encodeCall(u, fun, args, options), fun)
+    const caller = callerOf(options, fun)
+    const traceKey = direct ? undefined : (caller && currentScope()?.traceKey) || activeTraceId()
     const { promise, reject, resolve } = Promise.withResolvers<OwnAnswer>()
     const call: OpenCall = {
       fun,
       start,
-      caller: callerOf(options, fun),
+      caller,
+      traceKey,
       resolve,
       reject,
       abandon: undefined,
@@ -224,12 +236,20 @@ export class InProcessClient extends QueueClient {
     this.#submit(call)
     try {
       const answer = await promise
-      if (typeof answer === 'string')
-        return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+      if (typeof answer === 'string') return this.#valueIn(answer, traceKey ?? u)
       if ('value' in answer) return answer.value
       throw rpcErrorOf(parseJson(encodeJson(answer.failure)) as RpcErrorObject)
     } finally {
       signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** @param traceKey It is empty if the call was meant to bypass the executor. */
+  #valueIn(answer: string, traceKey: string): unknown {
+    try {
+      return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
+    } catch (error) {
+      throw traceKey === '' ? error : withTraceId(error, traceKey, this.flags.printsTraceIds)
     }
   }
 
@@ -261,10 +281,14 @@ export class InProcessClient extends QueueClient {
 
   #execute(call: OpenCall): void {
     try {
-      call.abandon = call.start((answer) => {
-        this.#unregister(call)
-        call.resolve(answer)
-      }, call.caller)
+      call.abandon = call.start(
+        (answer) => {
+          this.#unregister(call)
+          call.resolve(answer)
+        },
+        call.caller,
+        call.traceKey,
+      )
     } catch (error) {
       this.#fail(call, error)
     }

@@ -9,6 +9,7 @@ import {
   type Env,
   maskCredentials,
   unlessAborted,
+  withTraceId,
 } from '../../core/base/index.ts'
 import { isAccepted, type ResponseFrame, valueIn } from '../../core/client/answer.ts'
 import { ClientLogin, isRefusedLogin, refusalIn } from '../../core/client/auth-token.ts'
@@ -133,7 +134,12 @@ export class LiteNodeClient {
 
   async call(fun: string, ...args: unknown[]): Promise<unknown> {
     const u = this.env.random.ulid()
-    return valueIn(await this.ask(u, encodeLabelledCall(u, fun, encodeJson(args)), 'call'))
+    const frame = await this.ask(u, encodeLabelledCall(u, fun, encodeJson(args)), 'call')
+    try {
+      return valueIn(frame)
+    } catch (error) {
+      throw withTraceId(error, u)
+    }
   }
 
   async subscribe(

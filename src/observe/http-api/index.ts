@@ -24,6 +24,7 @@ export type { MountedDashboard, MountPlace } from './management/mounted.ts'
 export type { ProfileViews } from './management/profile-views.ts'
 export { systemRowKey } from './management/routes/catalog.ts'
 export type { SharedSession, SharedSessions } from './management/sessions.ts'
+export type { TraceViews, UnknownTrace, WholeTrace } from './management/trace-views.ts'
 export type {
   Acknowledging,
   CallStory,

@@ -73,6 +73,7 @@ export const mainCommands: readonly string[] = [
   'dashboard',
   'work',
   'trace',
+  'tap',
   'logs',
   'profile',
   'what',
@@ -469,12 +470,19 @@ export const topCommands: readonly TopCommand[] = [
   },
   {
     name: 'trace',
-    summary: 'Follow a call through the fabric.',
+    summary: 'Search the kept traces, open one, or follow a new call through the fabric.',
     declare: async (command) => (await import('./trace.ts')).declareTraceCommands(command),
     examples: {
       call: 'mpreg trace call echo 1',
+      list: 'mpreg trace list checkout --failed --since 10m',
       show: 'mpreg trace show 01JB8Z5T4M9W6Q2R7X3K0V1N8C',
     },
+  },
+  {
+    name: 'tap',
+    summary: 'Watch the requests, calls and jobs of all nodes as they end.',
+    declare: async (command) => (await import('./traces/tap.ts')).declareTapCommand(command),
+    examples: { '': 'mpreg tap checkout --slower-than 500ms --for 2s' },
   },
   {
     name: 'mcp',

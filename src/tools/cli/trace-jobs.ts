@@ -4,7 +4,13 @@
  * instead.
  */
 import type { TraceHop } from '../../client.ts'
-import { type CallSpan, traceRowDetails, traceRows, traceRowTitle } from '../../core/wire/index.ts'
+import {
+  type CallSpan,
+  type TraceRow,
+  traceRowDetails,
+  traceRows,
+  traceRowTitle,
+} from '../../core/wire/index.ts'
 import { bodyOf } from './monitoring/answers.ts'
 import { defaultNodes } from './options/default-nodes.ts'
 import { firstNode } from './options/first-node.ts'
@@ -53,14 +59,18 @@ function executionIn({ hops }: TraceHop): TraceHop | undefined {
   return own.find(({ event }) => event === 'execute') ?? own.map(executionIn).find(Boolean)
 }
 
-export function waterfallText(spans: readonly CallSpan[]): string {
+/** @param errorOf Returns what the table says about the error of a row. */
+export function waterfallText(
+  spans: readonly CallSpan[],
+  errorOf = ({ error }: TraceRow): string => error,
+): string {
   const startedAt = spans[0]?.started_at ?? 0
   const rows = traceRows(spans).map((row): Cell[] => {
     const { depth, duration_ms, error, node_name, repeats, started_at } = row
     const details = traceRowDetails(row)
     const text = `${'· '.repeat(depth)}${traceRowTitle(row)}${details && ` (${details})`}`
     return [
-      error === '' ? text : { text: `${text} ${error}`, paint: colors.red },
+      error === '' ? text : { text: `${text} ${errorOf(row)}`, paint: colors.red },
       node_name,
       ((started_at - startedAt) * 1000).toFixed(2),
       (repeats?.total_ms ?? duration_ms).toFixed(2),

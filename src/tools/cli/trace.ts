@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../../client.ts'
-import { type CallSpan, traceRows } from '../../core/wire/index.ts'
+import { type CallSpan, type ManagementAnswer, traceRows } from '../../core/wire/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
 import { bodyOf } from './monitoring/answers.ts'
 import {
@@ -12,17 +12,23 @@ import {
 } from './options/monitoring-options.ts'
 import { positiveSeconds } from './options/option-values.ts'
 import { compactWord, type FormatFlags, formatOption, printJson } from './output/body-output.ts'
-import { noticeGaps } from './output/gap-notice.ts'
 import { indentJson } from './output/json-output.ts'
 import { printable } from './output/lines.ts'
 import { CommandFailure } from './output/outcome.ts'
+import { notice } from './output/remark.ts'
 import { rpcFailureLines } from './output/rpc-failure.ts'
 import { type Cell, colors, tableText } from './output/table.ts'
 import { waterfallOf, waterfallText } from './trace-jobs.ts'
 import { type TimelineRow, timelineOf } from './trace-timeline.ts'
+import { declareTraceList } from './traces/list.ts'
+import { lackLines, traceText } from './traces/trace-text.ts'
 
 interface TraceFlags extends CallFlags, FormatFlags {
   readonly jobs?: number
+}
+
+interface ShowFlags extends MonitoringFlags, FormatFlags {
+  readonly whole?: boolean
 }
 
 export function declareTraceCommands(trace: Command): void {
@@ -44,20 +50,30 @@ export function declareTraceCommands(trace: Command): void {
           throw new CommandFailure(rpcFailureLines(call.error), { cause: call.error })
       }),
     )
+  declareTraceList(trace.command('list'))
   monitoringOptions(trace.command('show'))
-    .description('Show the kept trace of a slow or failed call or job.')
-    .argument('<id>', 'the id of the request or message, as mpreg work show lists it')
+    .description('Show a kept trace, with its errors, routing decisions and log lines.')
+    .argument(
+      '<id>',
+      'the id of the trace, its first eight digits, or the id of any request, job or run in it',
+    )
+    .option('--whole', 'with json or compact, show the whole trace even for the id of a part')
     .addOption(formatOption('table'))
-    .action(async (id: string, flags: MonitoringFlags & FormatFlags) => {
-      const body = await bodyOf(
-        monitorClient(flags),
-        `/mgmt/v1/timelines/${encodeURIComponent(id)}`,
-      )
-      noticeGaps(body)
-      if (flags.format === 'json') return printJson(body)
-      const text = flags.format === 'compact' ? compactWaterfall : waterfallText
-      process.stdout.write(`${text(body.spans as CallSpan[])}\n`)
-    })
+    .action(showTrace)
+}
+
+async function showTrace(id: string, flags: ShowFlags): Promise<void> {
+  const { format = 'table', whole = format === 'table' } = flags
+  const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}${whole ? '?whole=true' : ''}`
+  const body = await bodyOf(monitorClient(flags), path)
+  const trace = body as ManagementAnswer<'/timelines/{id}'>
+  if (format === 'json') printJson(body)
+  else
+    process.stdout.write(
+      `${format === 'table' ? traceText(trace) : compactWaterfall(trace.spans)}\n`,
+    )
+  const lacks = lackLines(trace)
+  if (lacks.length > 0) notice(...lacks)
 }
 
 async function printTrace(call: TracedCall, flags: TraceFlags): Promise<void> {

@@ -14,6 +14,10 @@ export interface NestedStep {
   summary?: string
   /** The kind of that request's answer, such as `no row` or `HTTP 200`. */
   answer?: string
+  /** The line of the application that made a slow or failed request. Only operators get it. */
+  line?: string
+  /** The text of a query without its literals, if a setting asks for it. Only operators get it. */
+  statement?: string
   /** The last step of a full list counts the requests that came after it. */
   unlisted?: UnlistedRequests[]
 }

@@ -10,6 +10,7 @@
  * The state belongs to the process, because a function may use any client or node in it. Browsers
  * have no such storage, and measure no work.
  */
+import type { DefaultFlags } from '../default-flags.ts'
 import type { TraceSpan } from '../env/tracer.ts'
 import type { Cancel } from '../env.ts'
 import { isThenable } from '../thenable.ts'
@@ -20,21 +21,24 @@ import type { NestedWork } from './nested-work.ts'
 const FIRST_PROBES = 32
 const PROBE_INTERVAL_MS = 1_000
 
+type SiteFlags = Partial<Pick<DefaultFlags, 'keepsTraceIds'>>
+
 /** A function or a handler, and what its earlier runs have shown. */
 export class WorkSite {
   /** The `caller` label of nested work, such as `call:checkout`. */
   readonly label: string
   /** The environment of the node or client that runs it. It tells the nodes of a process apart. */
   readonly env: object | undefined
-  /** Whether a run has started work after an await. */
-  nestsLate = false
+  /** Whether a run has started work after an await, or all runs are followed anyway. */
+  nestsLate: boolean
   /** Whether a run has returned a promise. It is undefined before the first run. */
   isAsync: boolean | undefined
   #probes = 0
   #probedMs = 0
 
-  constructor(label: string, env?: object) {
+  constructor(label: string, env?: object, { keepsTraceIds = false }: SiteFlags = {}) {
     this.env = env
+    this.nestsLate = keepsTraceIds
     this.label = label
   }
 
@@ -64,6 +68,10 @@ export interface AwaitedJob {
 export interface WorkScope {
   /** The id of the request or message, under which its trace is found. */
   readonly requestId?: string | undefined
+  /** The trace to which the run belongs. trace-ids.ts explains the key. */
+  readonly traceKey?: string | undefined
+  /** The message, job or run of a workflow that is being handled. */
+  readonly job?: AwaitedJob | undefined
   /** It is set while the run is open. Timers that outlive the run are not linked to it. */
   site: WorkSite | undefined
   /** Created when the run first starts other work. */

@@ -23,3 +23,17 @@ export function registeredTracerProvider(): unknown {
   const proxy = registered()?.trace as { getDelegate?(): unknown } | undefined
   return proxy?.getDelegate?.() ?? proxy
 }
+
+interface ContextManager {
+  active(): { getValue(key: symbol): { spanContext(): { traceId: string } } | undefined }
+}
+
+/** All copies of the API keep the active span under this key. */
+const SPAN_KEY = /* @__PURE__ */ Symbol.for('OpenTelemetry Context Key SPAN')
+
+/** Returns the trace id of the application's active span, if it has one. */
+export function activeTraceId(): string | undefined {
+  const manager = registered()?.context as ContextManager | undefined
+  const traceId = manager?.active().getValue(SPAN_KEY)?.spanContext().traceId
+  return traceId === undefined || /^0+$/.test(traceId) ? undefined : traceId
+}

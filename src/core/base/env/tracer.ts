@@ -35,6 +35,8 @@ export interface SpanInit {
   readonly attributes?: SpanAttributes
   /** The trace contexts of other work whose results this work uses. */
   readonly links?: readonly TraceContext[]
+  /** The id that a new trace should have, if the recorder lets the caller choose it. */
+  readonly traceId?: string | undefined
   /** Without a parent, the span starts a new trace instead of joining the one that is active. */
   readonly isDetached?: boolean
 }

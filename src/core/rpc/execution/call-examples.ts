@@ -3,14 +3,23 @@
  * refused, failed and slow calls.
  */
 import { type Clock, copiedText, type NestedStep } from '../../base/index.ts'
-import { SLOW_CALL_MS, type TraceExamples } from '../../telemetry/index.ts'
+import {
+  keptAttributes,
+  keptTraceKey,
+  SLOW_CALL_MS,
+  type TraceExamples,
+} from '../../telemetry/index.ts'
 import {
   type CallOutcomeKind,
+  type CallRoute,
   errorLine,
+  type KeptSpan,
   messageWithCause,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
+  stackOf,
+  storedError,
   type WorkSpan,
 } from '../../wire/index.ts'
 import type { Caller, RunningCall } from '../call.ts'
@@ -26,7 +35,7 @@ export interface RequestOutline {
 export interface NotableCall {
   readonly fun: string
   /** Its span, if it has one. */
-  readonly example?: WorkSpan | undefined
+  readonly example?: KeptSpan | undefined
   /** Set if another node ran the call, and may list it too. */
   readonly forwarded?: WorkSpan['forwarded']
 }
@@ -34,6 +43,7 @@ export interface NotableCall {
 /** A request that failed, or that took at least `SLOW_CALL_MS`. */
 export interface NotableRequest {
   readonly request: RequestOutline
+  readonly traceKey: string
   readonly call: NotableCall
   readonly caller: Caller
   readonly ms: number
@@ -43,7 +53,22 @@ export interface NotableRequest {
   readonly isEntry: boolean
 }
 
+/** How a call has ended. */
+export interface CallEnding {
+  readonly ms: number
+  readonly nowMs: number
+  /** The text of the error, which is empty if the call succeeded. */
+  readonly failure: string
+  readonly error: unknown
+  readonly isRefused: boolean
+  /** Whether the call was drawn for the sample of cases. */
+  readonly isCase: boolean
+  /** Whether another node has run and recorded the call. */
+  readonly isAnswered: boolean
+}
+
 const TEXT_CHARACTERS_MAX = 300
+const RELAYS_MAX = 8
 const NO_STEPS: readonly NestedStep[] = []
 
 /** The codes of calls that did not run at all. */
@@ -58,9 +83,16 @@ export class CallExamples {
   readonly #examples: TraceExamples
   readonly #clock: Clock
   readonly #waitingFunctions: ReadonlySet<string>
+  readonly #release: string | undefined
 
   /** @param waitingFunctions Functions such as long polls, which are never listed as slow. */
-  constructor(examples: TraceExamples, clock: Clock, waitingFunctions: ReadonlySet<string>) {
+  constructor(
+    examples: TraceExamples,
+    clock: Clock,
+    waitingFunctions: ReadonlySet<string>,
+    release?: string,
+  ) {
+    this.#release = release
     this.#examples = examples
     this.#clock = clock
     this.#waitingFunctions = waitingFunctions
@@ -70,20 +102,29 @@ export class CallExamples {
     return cmds.some(({ fun }) => this.#waitingFunctions.has(fun))
   }
 
-  /** Adds the span of a call that has ended. `error` is empty if the call succeeded. */
-  add(call: RunningCall, ms: number, nowMs: number, error: string): void {
+  add(call: RunningCall, ending: CallEnding): void {
+    const { error, failure, isAnswered, isCase, isRefused, ms, nowMs } = ending
     const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
-    const span = {
+    const name = meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX)
+    const isHere = forwardedTo === undefined
+    const span: KeptSpan = {
       id: copiedText(requestId, TEXT_CHARACTERS_MAX),
-      name: meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX),
+      name,
       at: this.#clock.wall() - (nowMs - startedMs) / 1000,
       ms,
-      error: error && copiedText(error, TEXT_CHARACTERS_MAX),
+      error: failure && copiedText(failure, TEXT_CHARACTERS_MAX),
       steps: nested?.steps ?? NO_STEPS,
-      forwarded: forwardedTo === undefined ? undefined : { node_id: forwardedTo, id: forwardedAs },
+      forwarded: isHere ? undefined : { node_id: forwardedTo, id: forwardedAs },
+      trace: keptTraceKey(call.traceKey),
+      subject: { kind: 'call', name },
+      release: isHere ? this.#release : undefined,
+      is_refused: isRefused,
+      route: isHere ? undefined : routeOf(call, isAnswered),
+      stack: isHere && error !== undefined ? stackOf(storedError(error)) : undefined,
+      attributes: keptAttributes(call),
     }
     call.example = span
-    if (this.#examples.add(span)) meter?.example(span)
+    if (this.#examples.add(span, isCase)) meter?.example(span)
   }
 
   /** Puts a request on the list of calls that the dashboard shows. */
@@ -100,20 +141,36 @@ export class CallExamples {
    * A request needs a span of its own if it is a slow graph, if its call has no span because it was
    * refused or is built in, or if the request failed although the call had returned or still ran.
    */
-  #spanOf({ call, error, ms, request: { u } }: NotableRequest): WorkSpan {
+  #spanOf({ call, error, ms, request: { u }, traceKey }: NotableRequest): KeptSpan {
     const { example: span, forwarded, fun } = call
     const hasSameOutcome = (span?.error === '') === (error === undefined)
     if (span !== undefined && hasSameOutcome) return span
-    return {
+    const name = copiedText(fun, TEXT_CHARACTERS_MAX)
+    const own: KeptSpan = {
       id: copiedText(u, TEXT_CHARACTERS_MAX),
-      name: copiedText(fun, TEXT_CHARACTERS_MAX),
+      name,
       at: this.#clock.wall() - ms / 1000,
       ms,
       error: error === undefined ? '' : failureReason(error),
       steps: NO_STEPS,
       forwarded,
+      trace: keptTraceKey(traceKey),
+      subject: { kind: 'call', name },
+      release: this.#release,
+      is_refused: outcomeOf(error) === 'refused',
     }
+    this.#examples.addRequest(own)
+    return own
   }
+}
+
+function routeOf({ passedOver = [], path = [] }: RunningCall, isAnswered: boolean): CallRoute {
+  // The path comes from the frame of the answer.
+  const through = path
+    .slice(1, -1)
+    .slice(0, RELAYS_MAX)
+    .map((id) => copiedText(id, TEXT_CHARACTERS_MAX))
+  return { through, passed_over: passedOver, is_answered: isAnswered }
 }
 
 /** Whether a request that ended in this way is worth listing. */

@@ -2,7 +2,15 @@
  * Records calls in the table of measurements: where they run, or where they are refused. If the
  * node that runs a call has no table, the node that forwarded the call records it.
  */
-import { callerLabel, closeScope, type Env, runInScope, WorkSite } from '../../base/index.ts'
+
+import {
+  callerLabel,
+  closeScope,
+  type DefaultFlags,
+  type Env,
+  runInScope,
+  WorkSite,
+} from '../../base/index.ts'
 import {
   AdmissionMeters,
   EXAMPLE_MS_MIN,
@@ -26,6 +34,7 @@ import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
+import { FailedElsewhere } from './run-deps.ts'
 
 export interface CallMetersOptions {
   readonly env: Pick<Env, 'clock'>
@@ -33,6 +42,7 @@ export interface CallMetersOptions {
   readonly release: string | undefined
   /** Whether the work that functions start is linked to them. */
   readonly callGraph: boolean
+  readonly flags?: DefaultFlags
   /** Functions that wait for an event, such as long polls. */
   readonly waitingFunctions: ReadonlySet<string>
   /** Returns the origin of the calls that the node's own application makes. */
@@ -65,7 +75,12 @@ export class CallMeters {
   constructor(table: WorkTable, options: CallMetersOptions) {
     this.#table = table
     this.#options = options
-    this.examples = new CallExamples(table.examples, options.env.clock, options.waitingFunctions)
+    this.examples = new CallExamples(
+      table.examples,
+      options.env.clock,
+      options.waitingFunctions,
+      options.release,
+    )
     this.admissions = new AdmissionMeters(table, options.release)
     this.#requests = table.series('call', { operation: 'request', release: undefined })
     this.#forwards = table.series('call', { operation: 'forward', release: undefined })
@@ -120,28 +135,37 @@ export class CallMeters {
     if (error === undefined) meter?.done(totalMs, nestedMs, bytes)
     else if (error instanceof NotAuthorized) this.lost(fun, origin, 'refused', error)
     else meter?.failed(failure, totalMs, nestedMs)
-    const { cases } = this.#table
-    const hasRun =
-      meter !== undefined && forwardedTo === undefined && !(error instanceof NotAuthorized)
-    if (hasRun && cases.draws('call', meter.name, totalMs, error !== undefined, nowMs)) {
-      const size = attributesFrom('size', bytes > 0 ? [['', bytes]] : [])
-      const attributes = [...attributesOfScope(call, error), ...size]
-      cases.keep({
-        id: call.requestId,
-        ms: totalMs,
-        error: failure,
-        labels: meter.labels,
-        attributes,
-      })
-    }
-    const isInTrace =
-      (nested !== undefined || origin.caller !== undefined) &&
-      this.#table.examples.takesOrdinary(nowMs)
-    const hasSpan = isInTrace || error !== undefined || totalMs >= EXAMPLE_MS_MIN
-    if (hasSpan && (meter !== undefined || this.#options.isMeasured(fun)))
-      this.examples.add(call, totalMs, nowMs, failure)
+    this.#keep(call, totalMs, nowMs, error, failure, bytes)
     call.meter = undefined
     call.forwardedTo = undefined
+  }
+
+  /** Decides whether a call that has ended becomes a case, a span or both. */
+  #keep(
+    call: RunningCall,
+    ms: number,
+    nowMs: number,
+    error: unknown,
+    failure: string,
+    bytes: number,
+  ): void {
+    const { cases, examples } = this.#table
+    const { forwardedTo, fun, meter, nested, origin, requestId: id } = call
+    const isRefused = error instanceof NotAuthorized
+    const hasRun = meter !== undefined && forwardedTo === undefined && !isRefused
+    const isCase = hasRun && cases.draws('call', meter.name, ms, error !== undefined, nowMs)
+    if (isCase) {
+      const size = attributesFrom('size', bytes > 0 ? [['', bytes]] : [])
+      const attributes = [...attributesOfScope(call, error), ...size]
+      cases.keep({ id, ms, error: failure, labels: meter.labels, attributes })
+    }
+    const isPart = nested !== undefined || origin?.caller !== undefined
+    const isNotable = isCase || error !== undefined || ms >= EXAMPLE_MS_MIN
+    // A call without a meter has run on another node, which shows it to those who watch.
+    if (!isNotable && !examples.takesOrdinary('call', meter?.name, isPart, nowMs)) return
+    if (meter === undefined && !this.#options.isMeasured(fun)) return
+    const isAnswered = meter === undefined && (!error || error instanceof FailedElsewhere)
+    this.examples.add(call, { ms, nowMs, failure, error, isRefused, isCase, isAnswered })
   }
 
   /**
@@ -182,9 +206,9 @@ export class CallMeters {
   }
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {
-    const { callGraph, env, isMeasured } = this.#options
+    const { callGraph, env, flags, isMeasured } = this.#options
     const site = callGraph
-      ? new WorkSite(callerLabel({ kind: 'call', name: fn.name }), env)
+      ? new WorkSite(callerLabel({ kind: 'call', name: fn.name }), env, flags)
       : undefined
     const measured = isMeasured(fn.name) ? { series: this.#seriesOf(fn.versionText), site } : null
     this.#functions.set(fn, measured)

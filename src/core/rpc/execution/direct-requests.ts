@@ -2,7 +2,7 @@
  * The calls that a node's application makes to its own job service pass no executor. They still
  * count among the node's requests, are listed if they fail, and are waited for when the node stops.
  */
-import { errorFrom, LinkedList, loggedError } from '../../base/index.ts'
+import { errorFrom, LinkedList, loggedError, loggingFor } from '../../base/index.ts'
 import { errorLine } from '../../wire/index.ts'
 import type { CallEnd, CallLedger, RunningCall } from '../call.ts'
 import { isNotable } from './call-examples.ts'
@@ -39,7 +39,8 @@ export class DirectRequests implements CallLedger {
   }
 
   /** Counts a failure, and returns the error that the records show. */
-  #errorOf({ fun, requestId }: RunningCall, end: CallEnd): unknown {
+  #errorOf(call: RunningCall, end: CallEnd): unknown {
+    const { fun, requestId } = call
     if (end.is === 'answered') return undefined
     if (end.is === 'failedElsewhere') return new FailedElsewhere(end.failure)
     if (end.is === 'abandoned') return end.error
@@ -50,19 +51,21 @@ export class DirectRequests implements CallLedger {
     }
     deps.errors.failed()
     if (log.debugOn)
-      log.debug(`request failed u=${requestId} ${errorLine(loggedError(log, end.error))}`)
+      loggingFor(call, () =>
+        log.debug(`request failed u=${requestId} ${errorLine(loggedError(log, end.error))}`),
+      )
     return errorFrom(end.error)
   }
 
   #record(call: RunningCall, error: unknown): void {
     const { meters, observer } = this.#host.deps
     if (observer === undefined) return
-    const { caller, fun, requestId: u, startedMs } = call
+    const { caller, fun, requestId: u, startedMs, traceKey } = call
     const nowMs = call.now()
     const ms = nowMs - startedMs
     const request = { u, cmds: [{ fun }] }
     if (isNotable(ms, error) && !(error instanceof FailedElsewhere))
-      meters?.examples.list({ request, call, caller, ms, error, isEntry: true })
+      meters?.examples.list({ request, traceKey, call, caller, ms, error, isEntry: true })
     observer.ended(request, ms, nowMs, error)
   }
 }

@@ -33,7 +33,7 @@ import { GraphRun } from './graph-run.ts'
 import type { Reporter } from './partial-results.ts'
 import { createRequestTimes } from './request-times.ts'
 import { isTracked, type OpenCall, type RequestRun, type RunHost } from './run.ts'
-import type { RequestSource, RunDeps, RunOptions } from './run-deps.ts'
+import { type RequestSource, type RunDeps, type RunOptions, traceKeyOfRequest } from './run-deps.ts'
 import { type CommandOutcome, CommandRun, SingleRun } from './single-run.ts'
 
 /** The longest time that a caller can allow a stream or a wait: 24 days, which one timer spans. */
@@ -106,7 +106,7 @@ export class Executor {
     const { observer } = this.#deps
     const { deadlineMs } = this.#options
     const isSingle = request.cmds.length === 1 && !isTracked(request)
-    const span = parent === undefined ? this.#spanOf(request) : nestedSpan(parent, request)
+    const span = parent === undefined ? this.#spanOf(request, source) : nestedSpan(parent, request)
     const answer = span === undefined ? respond : respondTraced(span, respond)
     const run = isSingle
       ? new SingleRun(this.#host, request, source, answer, deadlineMs, observer)
@@ -129,7 +129,7 @@ export class Executor {
       following.onEnd()
       return () => {}
     }
-    const span = this.#spanOf(request)
+    const span = this.#spanOf(request, source)
     const answer = span === undefined ? respond : respondTraced(span, respond)
     const allowedMs = following.isOwnLimit === true ? OWN_LIMIT_MS_MAX : this.#options.deadlineMs
     const limitMs = Math.min(allowedMs, following.timeoutMs)
@@ -253,12 +253,12 @@ export class Executor {
     this.#host.deadlines.close()
   }
 
-  #spanOf(request: RpcRequest): TraceSpan | undefined {
+  #spanOf(request: RpcRequest, { traceKey }: RequestSource): TraceSpan | undefined {
     const { tracer } = this.#deps
     if (tracer === undefined || (request.trace === undefined && !tracer.begins())) return undefined
     if (request.trace === undefined && isConsumerTraffic(request.cmds[0]?.fun ?? ''))
       return undefined
-    return requestSpan(tracer, request)
+    return requestSpan(tracer, request, traceKey)
   }
 
   /** Admits a request. If it is refused, this answers it with the reason and returns false. */
@@ -274,6 +274,7 @@ export class Executor {
     const { caller } = source
     meters?.examples.list({
       request,
+      traceKey: traceKeyOfRequest(request, source),
       call: { fun: fun ?? '' },
       caller,
       ms: 0,

@@ -1,6 +1,6 @@
 /** What a run is given by its node, and what it reports back. */
 
-import type { Env, LinkedList } from '../../base/index.ts'
+import { type Env, type LinkedList, traceIdIn, UNIQUE_ID_CHARACTERS_MIN } from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   type Command,
@@ -26,6 +26,17 @@ export interface RequestSource {
   readonly inFlight: LinkedList<object>
   /** Labels the requests in the table of measurements. */
   readonly origin?: WorkOrigin | undefined
+  /** The trace of the work inside which the present request is made. */
+  readonly traceKey?: string | undefined
+}
+
+/** Returns the trace of a request. Call it when the request arrives, because a source changes. */
+export function traceKeyOfRequest(
+  { trace, u }: Pick<RpcRequest, 'trace' | 'u'>,
+  { caller, traceKey }: RequestSource,
+): string {
+  const given = traceKey ?? (trace && traceIdIn(trace.traceparent))
+  return given ?? (u.length < UNIQUE_ID_CHARACTERS_MIN ? `${caller.connectionId} ${u}` : u)
 }
 
 /**

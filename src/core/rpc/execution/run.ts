@@ -11,6 +11,7 @@ import {
   type ListHandle,
   type LogScope,
   loggedError,
+  loggingFor,
   NODE_STOPPED_TEXT,
   readableThrown,
   type TraceSpan,
@@ -47,6 +48,7 @@ import {
   type RequestSource,
   type RunDeps,
   type RunOptions,
+  traceKeyOfRequest,
 } from './run-deps.ts'
 
 /** The state that all requests of one executor share. */
@@ -86,6 +88,7 @@ export abstract class RequestRun {
   readonly request: RpcRequest
   readonly source: RequestSource
   readonly startedMs: number
+  readonly traceKey: string
   readonly cancellation = new Cancellation()
   /**
    * The span of the request, if it is traced. It must be set before `start`, and ends with the
@@ -144,6 +147,7 @@ export abstract class RequestRun {
     this.source = source
     this.startedMs = host.times.begin(source.caller.connectionId !== '')
     this.limitMs = limitMs
+    this.traceKey = traceKeyOfRequest(request, source)
     this.#respond = respond
     this.#observer = observer
     this.#origin = host.deps.meters?.originOf(source)
@@ -167,7 +171,8 @@ export abstract class RequestRun {
     const looked =
       missing === undefined || this.#hasRetriedLookup ? undefined : deps.remote?.lookAgain?.()
     if (looked === undefined) {
-      if (missing !== undefined) deps.remote?.notFound?.(missing.explanation, missing.selector)
+      if (missing !== undefined)
+        loggingFor(this, () => deps.remote?.notFound?.(missing.explanation, missing.selector))
       return this.fail(error)
     }
     this.#hasRetriedLookup = true
@@ -288,6 +293,7 @@ export abstract class RequestRun {
       host.deps.env.clock.monotonic,
     )
     call.origin = this.#origin
+    call.traceKey = this.traceKey
     call.startedMs = this.startedMs
     this.#call = call
     if (this.reporters !== undefined) call.reportTo(this.reporters.reporterOf(cmd))
@@ -386,8 +392,10 @@ export abstract class RequestRun {
     deps.errors.failed()
     this.#error = error ?? errorFrom(error)
     if (log.debugOn)
-      log.debug(
-        `request failed u=${this.request.u} code=${object.code} ${errorLine(loggedError(log, error))}`,
+      loggingFor(this, () =>
+        log.debug(
+          `request failed u=${this.request.u} code=${object.code} ${errorLine(loggedError(log, error))}`,
+        ),
       )
     this.span?.fail(errorLine(error))
     this.answerFailure(error, object)
@@ -462,8 +470,14 @@ export abstract class RequestRun {
     const respond = this.#respond
     this.#respond = undefined
     this.#release()
-    respond?.(text)
+    if (this.host.log.debugOn) this.#respondLogged(respond, text)
+    else respond?.(text)
     this.#reportEnd(this.#error)
+  }
+
+  /** It is a method of its own, so that an ordinary answer allocates no closure. */
+  #respondLogged(respond: ((text: string) => void) | undefined, text: string): void {
+    loggingFor(this, () => respond?.(text))
   }
 
   #reportEnd(error: unknown): void {
@@ -501,10 +515,10 @@ export abstract class RequestRun {
 
   /** A failure is listed where it happened, and a caller that left at the node that it left. */
   #list(call: NotableCall, ms: number, error: unknown): void {
-    const { isEntry, request } = this
+    const { isEntry, request, traceKey } = this
     if (error instanceof FailedElsewhere || (this.#cutShort === 'dropped' && !isEntry)) return
     const { caller } = this.source
-    this.host.deps.meters?.examples.list({ request, call, caller, ms, error, isEntry })
+    this.host.deps.meters?.examples.list({ request, traceKey, call, caller, ms, error, isEntry })
   }
 
   /** How long the functions took until the answer, or until the first part of a stream. */

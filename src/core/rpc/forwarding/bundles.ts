@@ -3,6 +3,7 @@
  * whole. A bundle is unpacked at its destination, or where the next link does not support bundles.
  * The answers to requests that arrived together are collected and returned together.
  */
+
 import type { Env, Tracer } from '../../base/index.ts'
 import {
   BUNDLE_CALLS_MAX,
@@ -50,6 +51,7 @@ import type { IncomingRequests } from './incoming-requests.ts'
 import { originMemberIn, originTextIn, withOrigin } from './origin-metadata.ts'
 import type { OutgoingCalls } from './outgoing-calls.ts'
 import type { Replies } from './replies.ts'
+import { traceKeysIn, traceKeysMember } from './trace-key-metadata.ts'
 import { TurnGroups } from './turn-groups.ts'
 
 /** Handles individual calls. The calls of a bundle are passed to it when the bundle is unpacked. */
@@ -124,6 +126,7 @@ export class Bundles {
     const traces = bundledTracesIn(headers.metadata, bundle.count)
     const callerMember = callerMemberIn(headers.metadata)
     const members = callerMember + originMemberIn(headers.metadata)
+    const traceKeys = traceKeysIn(headers.metadata, bundle.count)
     const untraced = { ...headers, metadata: metadataOfTraces(NO_TRACES, members) }
     for (let call = 0; call < requests.length; call++) {
       const one = requests[call] as BundledRequest
@@ -143,9 +146,11 @@ export class Bundles {
         if (incoming.isDuplicate(one.request_id)) continue
         const answer = (outcome: ForwardedOutcome, after: FabricHeaders): void =>
           this.#answer(answersTogether ? common : undefined, { request, outcome, headers: after })
-        if (incoming.run(from, own, request, one.deadline_ms, answer)) continue
+        if (incoming.run(from, own, request, one.deadline_ms, answer, undefined, traceKeys[call]))
+          continue
       }
-      const message = messageOf(request, own, one.deadline_ms, env.clock.wall(), members)
+      const more = members + traceKeysMember(traceKeys.slice(call, call + 1))
+      const message = messageOf(request, own, one.deadline_ms, env.clock.wall(), more)
       if (isForThisNode) forwarder.route(message, request)
       else forwarder.receiveRequest(from, message, request, undefined)
     }
@@ -268,10 +273,9 @@ export class Bundles {
       observer.tracer === undefined ? NO_TRACES : bundledTracesIn(metadata, bundle.count)
     if (traces.length > 0) {
       const passed = traces.map((trace) => ({ ...trace, metadata: contextAfter(trace) }))
-      headers = {
-        ...headers,
-        metadata: metadataOfTraces(passed, callerMemberIn(metadata) + originMemberIn(metadata)),
-      }
+      const keys = traceKeysMember(traceKeysIn(metadata, bundle.count))
+      const members = callerMemberIn(metadata) + originMemberIn(metadata) + keys
+      headers = { ...headers, metadata: metadataOfTraces(passed, members) }
     }
     if (!links.send(hop, bundleFrame({ ...bundle, headers }, scan))) return false
     this.#deps.counts.relayed += bundle.count

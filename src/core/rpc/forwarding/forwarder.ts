@@ -11,7 +11,8 @@
  * outgoing-calls.ts handles the calls that start here, incoming-requests.ts the calls that run
  * here, replies.ts the answers, and bundles.ts the calls that are sent together.
  */
-import type { Env, LogScope, Tracer } from '../../base/index.ts'
+
+import { type Env, type LogScope, loggingFor, type Tracer } from '../../base/index.ts'
 import {
   type BundleScan,
   type CallBundle,
@@ -25,6 +26,7 @@ import {
   type FunctionEntry,
   metadataOfHops,
   type OutboundFrame,
+  type PassedNode,
   type RawJson,
   traceContextIn,
   traceHopsIn,
@@ -62,6 +64,7 @@ import { OutgoingCalls, type OutgoingCallsSnapshot } from './outgoing-calls.ts'
 import type { Plan } from './plan.ts'
 import { reportIn } from './remote-partial-results.ts'
 import { Replies } from './replies.ts'
+import { traceKeyOfForwarded } from './trace-key-metadata.ts'
 
 export interface ForwarderSnapshot extends OutgoingCallsSnapshot, Readonly<ForwarderCounts> {}
 
@@ -98,9 +101,14 @@ export class Forwarder {
   /**
    * Returns a handle for a function on another node.
    * @param isOnly Whether the call must run on this endpoint, without failover to another node.
+   * @param passedOver The nodes that placement has ruled out, for the trace of the call.
    */
-  functionAt(target: FunctionEntry, isOnly = false): RemoteFunction {
-    return new RemoteEndpoint(this.#outgoing, target, isOnly)
+  functionAt(
+    target: FunctionEntry,
+    isOnly = false,
+    passedOver?: readonly PassedNode[],
+  ): RemoteFunction {
+    return new RemoteEndpoint(this.#outgoing, target, isOnly, passedOver)
   }
 
   /** Sends the calls of this turn that wait for their bundle. */
@@ -379,8 +387,10 @@ export class Forwarder {
     }
     const isSent = links.send(hop, passedOn(message, headers, scan))
     if (this.#log.debugOn && isWorthLogging(command))
-      this.#log.debug(
-        `request ${requestId} ${command} ${isSent ? 'passed on' : 'not passed on'} next=${hop} ${pathText(inbound)}`,
+      loggingFor({ traceKey: traceKeyOfForwarded(inbound.metadata, requestId) }, () =>
+        this.#log.debug(
+          `request ${requestId} ${command} ${isSent ? 'passed on' : 'not passed on'} next=${hop} ${pathText(inbound)}`,
+        ),
       )
     if (isSent) this.#counts.relayed++
     else this.#replies.reply(inbound, request, failure(errorValue(notFound(command))))
@@ -445,8 +455,15 @@ class RemoteEndpoint implements RemoteFunction {
   readonly #entry: FunctionEntry
   /** Whether calls must run on this endpoint, without failover to another node. */
   readonly #isOnly: boolean
+  readonly #passedOver: readonly PassedNode[] | undefined
 
-  constructor(calls: OutgoingCalls, entry: FunctionEntry, isOnly: boolean) {
+  constructor(
+    calls: OutgoingCalls,
+    entry: FunctionEntry,
+    isOnly: boolean,
+    passedOver: readonly PassedNode[] | undefined,
+  ) {
+    this.#passedOver = passedOver
     this.#calls = calls
     this.#entry = entry
     this.#isOnly = isOnly
@@ -476,6 +493,7 @@ class RemoteEndpoint implements RemoteFunction {
   }
 
   start(cmd: Command, call: RunningCall, outcome: RemoteOutcome): void {
+    call.passedOver = this.#passedOver
     this.#calls.start(this.#entry, this.#isOnly, cmd, call, outcome)
   }
 }

@@ -1,5 +1,13 @@
 /** Runs the requests of other nodes, each at most once. */
-import { type Env, LinkedList, type LogScope, type Tracer, TransientMap } from '../../base/index.ts'
+
+import {
+  type Env,
+  LinkedList,
+  type LogScope,
+  loggingFor,
+  type Tracer,
+  TransientMap,
+} from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
 import {
   type Command,
@@ -34,6 +42,7 @@ import { RecentIds } from './recent-ids.ts'
 import { partsId, partsText } from './remote-partial-results.ts'
 import type { Replies } from './replies.ts'
 import { provenTenant } from './tenant-metadata.ts'
+import { traceKeyOfForwarded } from './trace-key-metadata.ts'
 
 interface RunningRequest {
   /** The node where the request originated. */
@@ -89,6 +98,7 @@ export class IncomingRequests {
    * @param answer Receives the outcome, and the headers as they are after the execution.
    * @param flow The sender of partial results, or undefined if the caller waits only for the final
    *   result.
+   * @param traceKey The calls of a bundle share their headers, but not their trace.
    */
   run(
     from: string,
@@ -97,6 +107,7 @@ export class IncomingRequests {
     remainingMs: number,
     answer: (outcome: ForwardedOutcome, headers: FabricHeaders) => void,
     flow?: PartialResultSender,
+    traceKey = traceKeyOfForwarded(headers.metadata, request.request_id),
   ): boolean {
     const { command, request_id: requestId } = request
     const { executor, observer, registry } = this.#parts
@@ -113,7 +124,10 @@ export class IncomingRequests {
     this.#executedIds.add(requestId)
     this.#counts.requests_executed++
     if (this.#log.debugOn && isWorthLogging(command))
-      this.#log.debug(`request ${requestId} ${command} runs here from=${from} ${pathText(headers)}`)
+      this.#debug(
+        traceKey,
+        `request ${requestId} ${command} runs here from=${from} ${pathText(headers)}`,
+      )
     const context = observer.tracer && traceContextIn(headers.metadata)
     const span = context && executeSpan(observer.tracer as Tracer, context, request)
     let isFinished = false
@@ -129,7 +143,7 @@ export class IncomingRequests {
       cmd,
       requestId,
       remainingMs,
-      this.#sourceOf(from, headers, request, isForNodes(fn)),
+      this.#sourceOf(from, headers, request, isForNodes(fn), traceKey),
       {
         succeeded: (resultText) =>
           finish({ success: true, result: new RawJson(resultText), error: null }),
@@ -212,6 +226,7 @@ export class IncomingRequests {
     headers: FabricHeaders,
     { command, request_id }: Answerable,
     isBetweenNodes: boolean,
+    traceKey: string,
   ): RequestSource {
     let inFlight = this.#inFlightOf.get(from)
     if (inFlight === undefined) {
@@ -222,7 +237,11 @@ export class IncomingRequests {
     const tenant = provenTenant(tenants, headers.metadata, request_id, command)
     const origin = this.#originOf(from, headers)
     const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes, origin?.program)
-    return { caller, inFlight, origin }
+    return { caller, inFlight, origin, traceKey }
+  }
+
+  #debug(traceKey: string, message: string): void {
+    loggingFor({ traceKey }, () => this.#log.debug(message))
   }
 
   /** For a call from an older node, only the address of the entry node is known. */

@@ -47,7 +47,10 @@ export function createNodeCalls(
       cancellation,
       clock.monotonic,
     )
-    if (parent instanceof RunningCall) call.origin = parent.origin
+    if (parent instanceof RunningCall) {
+      call.origin = parent.origin
+      call.traceKey = parent.traceKey
+    }
     const cancelTimer = timers.after(Math.max(0, deadlineMs - clock.monotonic()), () =>
       cancellation.abort(
         new RpcError({

@@ -6,12 +6,15 @@
  * its deadline, the loss of its link or node, or the end of its caller's request. Calls to the same
  * node within one turn of the event loop are sent together, if the route supports bundles.
  */
+
 import {
   type CallEnding,
   type DeadlineHandle,
   DeadlineQueue,
   type Env,
   type LogScope,
+  loggingFor,
+  outsideScopes,
   type TraceSpan,
   TransientMap,
 } from '../../base/index.ts'
@@ -56,6 +59,7 @@ import { canForward } from './plan.ts'
 import { forbidden, knownUser } from './remote-caller.ts'
 import { PARTS_AHEAD, PartialResultReceiver } from './remote-partial-results.ts'
 import { tenantMember } from './tenant-metadata.ts'
+import { traceKeysMember } from './trace-key-metadata.ts'
 import { TurnGroups } from './turn-groups.ts'
 
 class OutgoingCounts {
@@ -103,6 +107,7 @@ const UNSENT = new Error('it could not be sent')
 const FAILURE_CHARACTERS_MAX = 500
 const NO_PEER = 'no_peer_for_next_hop'
 const NOT_FORWARDED = new Set<unknown>(['fabric_forward_failed', 'fabric_routing_disabled'])
+const NOT_RUN = { unsent: 'could not be reached', not_found: 'did not take the call' } as const
 const TOPIC_CANCEL = 'mpreg.rpc.cancel'
 
 export class OutgoingCalls {
@@ -171,6 +176,7 @@ export class OutgoingCalls {
     path: readonly string[],
     hops?: string,
   ): void {
+    call.running.path = path
     call.hopCount = path.length > 1 ? path.length - 1 : undefined
     if (call.span !== undefined) reportTo(call.span, response, path, hops)
     if (response === undefined) {
@@ -241,7 +247,8 @@ export class OutgoingCalls {
     const { place, routes } = this.#parts
     const { plan, target } = call
     const dial = call.span && dialSpan(call.span, target)
-    routes.connect(target, 'rpc_remote_execute').then(
+    // The link will serve other calls too, so its log lines must not get the ids of this one.
+    outsideScopes(() => routes.connect(target, 'rpc_remote_execute')).then(
       (isConnected) => {
         dial?.set({ 'mpreg.linked': isConnected })
         dial?.end()
@@ -281,7 +288,8 @@ export class OutgoingCalls {
     call.isIndirect = call.plan === undefined && hop !== call.target
     call.callerMember = this.#callers.memberFor(running.caller) + originMember(running.origin)
     if (this.#log.debugOn && isWorthLogging(command.fun))
-      this.#log.debug(
+      this.#debug(
+        call,
         `call ${command.fun} id=${call.requestId} of=${running.requestId} target=${call.target} cluster=${call.cluster} next=${hop}`,
       )
     call.sentMs = nowMs
@@ -320,7 +328,10 @@ export class OutgoingCalls {
     const headers = originHeaders(place, this.#env.random.ulid(), {
       target_cluster: place.clusterId,
       federation_path: NO_CLUSTERS,
-      metadata: metadataOfTraces(tracesOf(waiting), callerMember),
+      metadata: metadataOfTraces(
+        tracesOf(waiting),
+        callerMember + traceKeysMember(waiting.filter(isMeasured).map(traceKeyOf)),
+      ),
     })
     const bundle = {
       kind: 'rpc-requests',
@@ -364,7 +375,11 @@ export class OutgoingCalls {
       this.#env.clock.wall(),
       call.callerMember +
         tenantMember(admission.tenants, caller.viewerTenant, requestId, command.fun) +
-        partsMember,
+        partsMember +
+        // The frames for Python nodes stay as they are.
+        (isMeasured(call) && links.has(call.hop, 'roles/1')
+          ? traceKeysMember([traceKeyOf(call)])
+          : ''),
     )
     // Intermediate nodes select their routing rules by the topic of a message.
     const { routing_topic: topic } = command
@@ -481,7 +496,8 @@ export class OutgoingCalls {
       ? undefined
       : this.#parts.placements.next(selectorOf(call.command), call.tried)
     if (this.#log.debugOn && isWorthLogging(call.command.fun))
-      this.#log.debug(
+      this.#debug(
+        call,
         `call ${call.command.fun} on ${call.target} ${why}; ${next ? `next ${next.node_id}` : 'no other node'}`,
       )
     if (next === undefined) {
@@ -490,6 +506,8 @@ export class OutgoingCalls {
       return call.outcome.resolve(value)
     }
     this.#counts.calls_moved++
+    const passed = { node_id: call.target, why: NOT_RUN[why] }
+    call.running.passedOver = [...(call.running.passedOver ?? []), passed]
     this.#send(call, next)
   }
 
@@ -545,6 +563,10 @@ export class OutgoingCalls {
     }
   }
 
+  #debug({ running }: OutgoingCall, message: string): void {
+    loggingFor(running, () => this.#log.debug(message))
+  }
+
   #reportUnrouted({ cluster, command }: OutgoingCall): void {
     const { observer, place } = this.#parts
     if (cluster !== place.clusterId) observer.onUnrouted?.(command.fun, cluster)
@@ -581,6 +603,14 @@ function tooLarge(
   return new RangeError(
     `the arguments have about ${bytes} bytes, more than the link to ${hop} carries; send less`,
   )
+}
+
+function isMeasured({ running }: OutgoingCall): boolean {
+  return running.origin !== undefined
+}
+
+function traceKeyOf({ running }: OutgoingCall): string {
+  return running.traceKey
 }
 
 function cannotCarryUser(fun: string): Error {

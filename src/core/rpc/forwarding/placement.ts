@@ -16,7 +16,7 @@ import {
   type ReplicaRating,
 } from '../../base/index.ts'
 import type { ExplainedReason } from '../../telemetry/index.ts'
-import type { FunctionEntry } from '../../wire/index.ts'
+import type { FunctionEntry, PassedNode } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import { mismatches } from '../functions/mismatches.ts'
 import {
@@ -81,7 +81,7 @@ export interface FunctionRules {
 
 /** Creates the handles for calling functions on other nodes. */
 export interface RemoteCallers {
-  functionAt(target: FunctionEntry): RemoteFunction
+  functionAt(target: FunctionEntry, passedOver?: readonly PassedNode[]): RemoteFunction
   /**
    * Returns a handle that asks the hubs for a function that no known node has. This method is
    * absent if there are no hubs to ask.
@@ -114,6 +114,8 @@ const LOAD_UNKNOWN = 1000
 /** This node runs its own functions until it has this many connections more than another node. */
 const LOAD_MARGIN = 100
 
+const PASSED_OVER_MAX = 3
+
 const LOCAL = { kind: 'local' } as const
 const NO_CHOICE = { next: 0, ratings: [] } as const
 const NONE: ReadonlySet<string> = new Set()
@@ -141,7 +143,8 @@ export class Placements implements RemoteFunctions {
     if (local !== undefined && !isLeft && (nodes.ownLoad() <= LOAD_MARGIN || knownUser(caller)))
       return LOCAL
     if (this.#staysHere(selector)) return LOCAL
-    const entry = this.next(selector, NONE)
+    const passedOver: PassedNode[] = []
+    const entry = this.next(selector, NONE, passedOver)
     if (local !== undefined && (entry === undefined || (!isLeft && this.#prefersLocal(entry))))
       return LOCAL
     const calls = this.#calls as RemoteCallers
@@ -151,23 +154,27 @@ export class Placements implements RemoteFunctions {
         ? { kind: 'none', explanation: this.#notFound(selector, caller) }
         : { kind: 'remote', fn: beyond }
     }
-    return { kind: 'remote', fn: calls.functionAt(entry) }
+    return { kind: 'remote', fn: calls.functionAt(entry, passedOver) }
   }
 
   /**
    * Returns the best endpoint on another node that has not been tried, or undefined if there is
    * none.
+   * @param passedOver Receives the first few nodes that do not qualify, with their reason.
    */
-  next(selector: Selector, tried: ReadonlySet<string>): FunctionEntry | undefined {
+  next(
+    selector: Selector,
+    tried: ReadonlySet<string>,
+    passedOver?: PassedNode[],
+  ): FunctionEntry | undefined {
     const { catalog, place } = this.#parts
-    const endpoints = catalog
-      .functionsNamed(selector.fun)
-      .filter(
-        (entry) =>
-          entry.node_id !== place.nodeId &&
-          !tried.has(entry.node_id) &&
-          this.#faultsOf(entry, selector).length === 0,
-      )
+    const endpoints = catalog.functionsNamed(selector.fun).filter((entry) => {
+      if (entry.node_id === place.nodeId || tried.has(entry.node_id)) return false
+      const [fault] = this.#faultsOf(entry, selector)
+      if (fault !== undefined && passedOver !== undefined && passedOver.length < PASSED_OVER_MAX)
+        passedOver.push({ node_id: entry.node_id, why: fault.text })
+      return fault === undefined
+    })
     if (endpoints.length <= 1) return endpoints[0]
     const equals = nodeIdsOf(endpoints, this.#rank(endpoints))
     return endpoints[this.#balancer.choose(selector.fun, equals, this.#parts.clock.monotonic())]

@@ -1,5 +1,6 @@
 /** Builds the answers to the requests of other nodes, and routes them back. */
-import type { Env, LogScope } from '../../base/index.ts'
+
+import { type Env, type LogScope, loggingFor } from '../../base/index.ts'
 import {
   encodeCall,
   type FabricHeaders,
@@ -24,6 +25,7 @@ import {
 import { type ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
 import { originHeaders } from './headers.ts'
 import { roomId } from './remote-partial-results.ts'
+import { traceKeyOfForwarded } from './trace-key-metadata.ts'
 
 /** A link whose send buffer is full may refuse a longer answer, and still carry its failure. */
 const LARGE_ANSWER_CHARACTERS = 40_000
@@ -49,8 +51,10 @@ export class Replies {
   ): void {
     this.#counts.requests_refused++
     if (this.#log.debugOn)
-      this.#log.debug(
-        `request ${request.request_id} refused ${pathText(headers)} ${JSON.stringify(error)}`,
+      loggingFor({ traceKey: traceKeyOfForwarded(headers.metadata, request.request_id) }, () =>
+        this.#log.debug(
+          `request ${request.request_id} refused ${pathText(headers)} ${JSON.stringify(error)}`,
+        ),
       )
     this.reply(headers, request, failure(errorValue(error)))
   }

@@ -158,7 +158,7 @@ class OtlpSpan implements RecordedSpan {
   }
 
   get traceId(): string {
-    this.#place.traceId ??= this.#recorder.newId(16)
+    this.#place.traceId ??= this.#init.traceId ?? this.#recorder.newId(16)
     return this.#place.traceId
   }
 

@@ -1,102 +1,149 @@
 /**
  * Keeps the spans from which the whole trace of a request can be put together, without any tracing
- * being configured.
+ * being configured. The examples of measurements, the sampled cases, the list of calls and the tap
+ * all refer to these spans.
  *
- * A span lists its nested steps by id, so a trace is found from the top down and calls carry no
- * trace id. All nodes keep their latest spans for a short while. When a request turns out to be the
- * slowest of its name, or fails, its spans are kept for longer, here and on the nodes it went to.
- *
- * The list of refused, failed and slow calls refers to the same spans.
+ * Whether a span is kept is decided when its work ends. Each node holds its latest spans for a
+ * short while, and keeps those of failures, of slow work and of sampled cases for longer. For a
+ * limited number of them it also keeps the spans below, here and on the nodes that the work went
+ * to.
  */
 import {
   BoundedQueue,
   type Clock,
   copiedText,
   type ErrorForms,
+  portableTraceKey,
   RecentSet,
-  STEPS_MAX,
   TokenBucket,
-  UNLISTED_MAX,
+  type WorkScope,
 } from '../../base/index.ts'
-import type { CallOutcomeKind, WorkSpan } from '../../wire/index.ts'
-import { keptError, REDACTED } from '../errors/error-forms.ts'
-import { NAME_CHARACTERS_MAX } from './names.ts'
+import {
+  attributesFrom,
+  type CallOutcomeKind,
+  type CaseAttribute,
+  type KeptSpan,
+  type WorkKind,
+  type WorkSpan,
+} from '../../wire/index.ts'
+import { REDACTED } from '../errors/error-forms.ts'
+import { errorFingerprint, NAME_CHARACTERS_MAX } from './names.ts'
+import { EXAMPLE_MS_MIN, isSlow } from './span-filter.ts'
+import { plainSpan, withErrorsInForm } from './span-forms.ts'
+import { FairSpans, SpanRing } from './span-stores.ts'
+import { SpanTap } from './span-tap.ts'
+import { UsualTimes } from './usual-times.ts'
 import type { WorkMeter } from './work-meter.ts'
 
-export interface ListedCall {
-  readonly span: WorkSpan
+export interface ListedCall<Span = WorkSpan> {
+  readonly span: Span
   readonly caller: string
   readonly outcome: CallOutcomeKind
+  readonly traceKey?: string
 }
 
-/** A call that takes this long is listed as slow, unless its function waits by design. */
-export const SLOW_CALL_MS = 1_000
 const LISTED_MAX = 1_000
 const SLOW_COMMANDS_MAX = 100
 const RECENT_MAX = 2_000
+const FAILED_MAX = 2_000
 const KEPT_MAX = 2_000
 const REFUSED_MAX = 500
-/** A span takes as much memory as this many steps. A ring holds fewer spans if they have many. */
-const STEPS_PER_SPAN = 4
-/** Faster work is never an example of slowness. */
-export const EXAMPLE_MS_MIN = 10
 /** The next example of a name must be this much slower, or come later. */
 const SLOWER_FACTOR = 1.25
 const HALF_LIFE_MS = 60_000
 const NAMES_MAX = 2_000
+/** Further errors of one name in a minute share a group, so that they cannot displace others. */
+const ERRORS_PER_NAME_MAX = 20
 const KEEPING_RATE = { ratePerSecond: 2, burst: 20 }
 const AWAITED_MS = 3_600_000
 const ORDINARY_PER_SECOND_MAX = 500
 const TRACE_SPANS_MAX = 200
-const ERROR_CHARACTERS_MAX = 300
 
 export class TraceExamples {
   /** Asks another node to keep a trace. It is set once the node has joined the fabric. */
   keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
+  readonly tap: SpanTap
+  readonly usual = new UsualTimes()
   readonly #clock: Clock
   readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
-  readonly #kept = new SpanRing(KEPT_MAX)
-  readonly #refused = new SpanRing(REFUSED_MAX)
-  readonly #listed = new BoundedQueue<ListedCall>(LISTED_MAX)
-  readonly #slowCommands = new BoundedQueue<WorkSpan>(SLOW_COMMANDS_MAX)
-  readonly #everKept = new WeakSet<WorkSpan>()
+  readonly #failed = new FairSpans(FAILED_MAX)
+  /** Any stranger can cause refusals, so they cannot displace the traces of failures. */
+  readonly #refused = new FairSpans(REFUSED_MAX)
+  /** Has the work that succeeded: slow work, sampled cases, and the parts of other traces. */
+  readonly #kept = new FairSpans(KEPT_MAX)
+  readonly #listed = new BoundedQueue<ListedCall<KeptSpan>>(LISTED_MAX)
+  readonly #slowCommands = new BoundedQueue<KeptSpan>(SLOW_COMMANDS_MAX)
+  readonly #stored = new WeakSet<KeptSpan>()
+  /** The spans that are kept with all that is below them. */
+  readonly #whole = new WeakSet<KeptSpan>()
   /** The steps of kept traces that have no span yet, such as jobs that still wait. */
   readonly #awaited: RecentSet
   readonly #slowest = new Map<string, { readonly ms: number; readonly atMs: number }>()
+  /** The errors of each name in this minute. An empty text stands for its success. */
+  readonly #seen = new Map<string, Set<string>>()
   readonly #failures: TokenBucket
+  readonly #rare: TokenBucket
   readonly #slow: TokenBucket
+  readonly #good: TokenBucket
+  #minuteEndsMs = Number.NEGATIVE_INFINITY
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
 
   constructor(clock: Clock, errors = REDACTED) {
     this.#clock = clock
     this.#errors = errors
+    this.tap = new SpanTap(clock)
     this.#awaited = new RecentSet(clock, { keysMax: KEPT_MAX, windowMs: AWAITED_MS })
     this.#failures = new TokenBucket(clock, KEEPING_RATE)
+    this.#rare = new TokenBucket(clock, KEEPING_RATE)
     this.#slow = new TokenBucket(clock, KEEPING_RATE)
+    this.#good = new TokenBucket(clock, KEEPING_RATE)
   }
 
   /**
    * Returns whether to add the span of work that was fast and succeeded. A busy node leaves most of
    * them out. A trace then still lists such a call, but not the calls that it made in turn.
+   * @param name It is undefined for work that a tap does not show.
+   * @param isPart Whether the work may belong to a trace with other work.
    */
-  takesOrdinary(nowMs: number): boolean {
+  takesOrdinary(kind: WorkKind, name: string | undefined, isPart: boolean, nowMs: number): boolean {
+    const isWatched =
+      nowMs < this.tap.untilMs && name !== undefined && this.tap.isWatched({ kind, name }, true)
+    if (!isPart && !isWatched) return false
     if (nowMs >= this.#secondEndsMs) {
       this.#secondEndsMs = nowMs + 1_000
       this.#ordinaryCount = 0
     }
-    return ++this.#ordinaryCount <= ORDINARY_PER_SECOND_MAX
+    const isTaken = ++this.#ordinaryCount <= ORDINARY_PER_SECOND_MAX
+    if (isWatched && !isTaken) this.tap.skip()
+    return isTaken
   }
 
-  /** Returns whether the span's trace is kept as an example. */
-  add(span: WorkSpan): boolean {
+  /**
+   * Returns whether the span is an example for its row of measurements.
+   * @param isCase Whether the work was drawn for the sample of cases.
+   */
+  add(span: KeptSpan, isCase = false): boolean {
+    if (span.is_refused) {
+      this.addRequest(span)
+      return false
+    }
+    this.tap.add(span)
     this.#recent.push(span)
-    const isAwaited = this.#awaited.has(span.id)
+    const { error, id, ms, steps, subject } = span
+    const isAwaited = this.#awaited.has(id)
     // A failed part of this span has already used the budget for it.
-    const isExample = (isAwaited && span.error !== '') || this.#isExample(span)
-    if (isExample || isAwaited) this.keep([span.id])
-    return isExample
+    const isExample = (isAwaited && error !== '') || this.#isExample(span)
+    const isNotable =
+      isCase ||
+      error !== '' ||
+      steps.some((step) => step.error !== '') ||
+      (ms >= EXAMPLE_MS_MIN && isSlow(ms, this.usual.of(subject)))
+    const isFirst = isNotable && this.#store(span)
+    const isRare = isFirst && !isExample && (error === '' ? this.#good : this.#rare).tryTake()
+    if (isExample || isAwaited || isRare) this.keep([id])
+    return isExample || (isRare && error !== '')
   }
 
   /**
@@ -111,31 +158,58 @@ export class TraceExamples {
     meter.example({ id: kept, ms, error })
   }
 
-  /** Any stranger can cause refusals, so they cannot displace the traces of failures. */
-  keepRefused(span: WorkSpan): void {
-    this.#refused.push(span)
+  /** Keeps the span of a request that has no row of its own, such as a refused one. */
+  addRequest(span: KeptSpan): void {
+    this.tap.add(span)
+    this.#store(span)
   }
 
-  /** Returns the spans with these ids and all the spans below them that this node has. */
+  /** Adds the attempt of a step, which has the id of its run and so is no example of its own. */
+  addStep(span: KeptSpan, isCase: boolean): void {
+    this.tap.add(span)
+    this.#recent.push(span)
+    const isNotable = isCase || span.error !== '' || isSlow(span.ms, this.usual.of(span.subject))
+    if (isNotable || this.#awaited.has(span.id)) this.#store(span)
+  }
+
+  /** Returns the spans with these ids and all below them, in the form that all releases read. */
   find(ids: readonly string[]): WorkSpan[] {
-    return this.#below(ids, [this.#kept, this.#recent, this.#refused]).map((span) =>
-      shown(span, this.#errors),
-    )
+    const spans = this.all().filter(({ subject }) => subject.kind !== 'step')
+    return spansBelow(ids, spans).map((span) => plainSpan(this.shown(span)))
   }
 
-  list(call: ListedCall): void {
+  /** Returns every span that this node has. Pass each through {@link shown} before it leaves. */
+  all(): KeptSpan[] {
+    const stores = [this.#failed, this.#kept, this.#recent, this.#refused]
+    const listed = Array.from(this.#listed, ({ span }) => span)
+    return [...new Set([...stores.flatMap((store) => store.all()), ...listed])]
+  }
+
+  /** Removes the application's values from the errors of a span, and adds its usual duration. */
+  shown(span: KeptSpan): KeptSpan {
+    return { ...withErrorsInForm(span, this.#errors), usual_ms: this.usual.of(span.subject) }
+  }
+
+  /** The node has every failure and refusal that has ended after this time, in Unix seconds. */
+  get droppedUntil(): number | undefined {
+    return Math.max(this.#failed.droppedUntil ?? 0, this.#refused.droppedUntil ?? 0) || undefined
+  }
+
+  list(call: ListedCall<KeptSpan>): void {
     this.#listed.push(call)
   }
 
   /** Returns the latest calls that were refused, failed or were slow, newest first. */
   listed(): ListedCall[] {
-    return [...this.#listed]
-      .reverse()
-      .map((call) => ({ ...call, span: shown(call.span, this.#errors) }))
+    return [...this.#listed].reverse().map((call) => ({
+      ...call,
+      span: plainSpan(this.shown(call.span)),
+      traceKey: call.span.trace,
+    }))
   }
 
   /** Keeps the span of a slow command that ran here for another node, which lists the call. */
-  keepSlowCommand(span: WorkSpan): void {
+  keepSlowCommand(span: KeptSpan): void {
     this.#slowCommands.push(span)
   }
 
@@ -144,15 +218,15 @@ export class TraceExamples {
     const listed = [...this.#listed].map(({ span }) => span)
     return [...listed, ...this.#slowCommands]
       .sort((a, b) => b.at - a.at)
-      .map((span) => shown(span, this.#errors))
+      .map((span) => plainSpan(this.shown(span)))
   }
 
   /** Keeps the spans with these ids and all the spans below them. */
   keep(ids: readonly string[]): void {
-    const spans = this.#below(ids, [this.#recent]).filter((span) => !this.#everKept.has(span))
+    const spans = spansBelow(ids, this.#recent.all()).filter((span) => !this.#whole.has(span))
     for (const span of spans) {
-      this.#everKept.add(span)
-      this.#kept.push(span)
+      this.#whole.add(span)
+      this.#store(span)
       for (const { id } of span.steps) if (id !== '') this.#awaited.add(id)
     }
     const hops = spans.flatMap(({ forwarded }) => forwarded ?? [])
@@ -163,14 +237,29 @@ export class TraceExamples {
       )
   }
 
-  #below(ids: readonly string[], rings: readonly SpanRing[]): WorkSpan[] {
-    const found = new Set<WorkSpan>()
-    for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX; ) {
-      const spans = rings.flatMap((ring) => ring.withIds(wanted)).filter((span) => !found.has(span))
-      for (const span of spans) found.add(span)
-      wanted = new Set(spans.flatMap(idsBelow))
+  /** Returns whether the span is the first in this minute with its name and its error. */
+  #store(span: KeptSpan): boolean {
+    if (this.#stored.has(span)) return false
+    this.#stored.add(span)
+    const { error, is_refused, ms, name, subject } = span
+    const seen = this.#seenOf(name)
+    const own = error && errorFingerprint(error)
+    const kind = seen.has(own) || seen.size < ERRORS_PER_NAME_MAX ? own : 'other errors'
+    const isFirst = seen.size < seen.add(kind).size
+    if (error !== '') (is_refused ? this.#refused : this.#failed).push(`${name}\n${kind}`, span)
+    else this.#kept.push(isSlow(ms, this.usual.of(subject)) ? `${name}\nslow` : name, span)
+    return isFirst
+  }
+
+  #seenOf(name: string): Set<string> {
+    const nowMs = this.#clock.monotonic()
+    if (nowMs >= this.#minuteEndsMs || this.#seen.size >= NAMES_MAX) {
+      this.#minuteEndsMs = nowMs + 60_000
+      this.#seen.clear()
     }
-    return [...found].slice(0, TRACE_SPANS_MAX)
+    const seen = this.#seen.get(name) ?? new Set<string>()
+    this.#seen.set(name, seen)
+    return seen
   }
 
   #isExample({ error, ms, name }: Pick<WorkSpan, 'error' | 'ms' | 'name'>): boolean {
@@ -189,14 +278,21 @@ export class TraceExamples {
   }
 }
 
-/** A step may fail after its span was added, so errors lose their values when the span is read. */
-function shown(span: WorkSpan, errors: ErrorForms): WorkSpan {
-  const measured = <Part extends { readonly error: string }>(part: Part): Part =>
-    part.error ? { ...part, error: keptError(errors, part.error, ERROR_CHARACTERS_MAX) } : part
-  const steps = span.steps.map((step) =>
-    measured(step.unlisted ? { ...step, unlisted: step.unlisted.map(measured) } : step),
-  )
-  return { ...measured(span), steps }
+/** Returns the key of a trace in the form that a span keeps, which holds on to no frame. */
+export function keptTraceKey(key: string): string {
+  return copiedText(portableTraceKey(key))
+}
+
+/** Returns the attributes of a scope in the form that a span keeps. */
+export function keptAttributes({
+  attributes,
+}: Pick<WorkScope, 'attributes'>): KeptSpan['attributes'] {
+  return attributes && attributeValues(attributesFrom('application', attributes))
+}
+
+export function attributeValues(all: readonly CaseAttribute[] = []): KeptSpan['attributes'] {
+  const own = all.filter(({ source }) => source === 'application')
+  return own.length === 0 ? undefined : Object.fromEntries(own.map((one) => [one.name, one.value]))
 }
 
 /** Returns the ids under which the spans directly below a span are found. */
@@ -204,29 +300,13 @@ export function idsBelow({ forwarded, steps }: WorkSpan): string[] {
   return [...steps, ...(forwarded ? [forwarded] : [])].map(({ id }) => id).filter((id) => id !== '')
 }
 
-/** The latest spans. It has no index, because it is written far more often than it is searched. */
-class SpanRing {
-  readonly #spans: BoundedQueue<WorkSpan>
-  readonly #weightMax: number
-  #weight = 0
-
-  constructor(spansMax: number) {
-    this.#spans = new BoundedQueue(spansMax + 1)
-    this.#weightMax = spansMax * STEPS_PER_SPAN
+/** Returns those of the spans that have one of the ids, or that are below one that has. */
+function spansBelow<Span extends WorkSpan>(ids: readonly string[], all: readonly Span[]): Span[] {
+  const found = new Set<Span>()
+  for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX; ) {
+    const spans = all.filter((span) => wanted.has(span.id) && !found.has(span))
+    for (const span of spans) found.add(span)
+    wanted = new Set(spans.flatMap(idsBelow))
   }
-
-  push(span: WorkSpan): void {
-    this.#spans.push(span)
-    this.#weight += weightOf(span)
-    while (this.#weight > this.#weightMax) this.#weight -= weightOf(this.#spans.shift() as WorkSpan)
-  }
-
-  withIds(ids: ReadonlySet<string>): WorkSpan[] {
-    return [...this.#spans].filter(({ id }) => ids.has(id))
-  }
-}
-
-/** A full list of steps may also have groups of unlisted requests. */
-function weightOf({ steps }: WorkSpan): number {
-  return STEPS_PER_SPAN + steps.length + (steps.length < STEPS_MAX ? 0 : UNLISTED_MAX)
+  return [...found].slice(0, TRACE_SPANS_MAX)
 }

@@ -167,6 +167,7 @@ export class WorkTable implements WorkFeed {
     this.#beginInterval(now + 0.5)
     const levels = [...this.#levelReaders].flatMap((read) => this.#guarded(read) ?? [])
     const rows = [...this.#takeRows(), ...levelRows(levels, this.#nodeName())]
+    this.examples.usual.add(rows)
     const interval = { start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() }
     for (const observer of this.#intervalObservers) this.#guarded(() => observer(interval))
   }

@@ -24,7 +24,7 @@ import { healthOf } from './management-health.ts'
 import { auditRecord, callRow, callSpan, change, timeline } from './management-history.ts'
 import { investigation } from './management-investigation.ts'
 import { jobCounts, jobDetail, jobOutput, jobRow } from './management-jobs.ts'
-import { fabricLog } from './management-logs.ts'
+import { fabricLog, fabricLogLine } from './management-logs.ts'
 import { deadLetterGroup, deadLetterRow, messageRow } from './management-messages.ts'
 import { profile } from './management-profiles.ts'
 import { queueDetail, queueRow } from './management-queues.ts'
@@ -33,6 +33,7 @@ import { nodeSettings, settingDifference } from './management-settings.ts'
 import { silence } from './management-silences.ts'
 import { systemPage } from './management-systems.ts'
 import { tokenRow } from './management-tokens.ts'
+import { missingFields, tappedWork, tracedWork, traceList } from './management-traces.ts'
 import { eventsReport } from './management-triggers.ts'
 import { openWorkRow } from './management-waits.ts'
 import {
@@ -211,8 +212,18 @@ export const managementAnswers = {
     trace_id: nullable(text),
     spans: list(callSpan),
     call: nullable(callRow),
-    ...gapFields,
+    // Only a whole trace has the next four members.
+    /** The outermost work. */
+    work: optional(tracedWork),
+    /** The same work at about that time, when it went well. */
+    good: optional(tracedWork),
+    /** Other traces that have this id, such as jobs of other queues. */
+    others: optional(list(tracedWork)),
+    lines: optional(list(fabricLogLine)),
+    ...missingFields,
   }),
+  '/traces': answer({ ...traceList.properties }),
+  '/traces/tap': answer({ ...tappedWork.properties }),
   '/events/history': answer({ changes: list(change), known_since: time, page }),
   '/audit': answer({ records: list(auditRecord), asked: count, answered: count, page }),
   '/audit/{id}/revert': answer({ ...actionResult }),

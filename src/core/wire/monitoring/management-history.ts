@@ -65,6 +65,27 @@ export const callSpan = record({
   answer: optional(text),
   /** The requests that this span has made after its first 50 steps. */
   unlisted: optional(list(countedRequests)),
+  // Only a whole trace has the members from here on.
+  /** The id of the request, message or run. */
+  id: optional(text),
+  release: optional(text),
+  /** The usual duration of this work, if the span has taken several times as long. */
+  usual_ms: optional(amount),
+  /** The cluster in which a call ran, if its caller is in another one. */
+  other_cluster: optional(text),
+  /** The names of the nodes that have relayed the call. */
+  through: optional(list(text)),
+  /** The nodes that have the function but did not get the call. */
+  passed_over: optional(list(record({ node: text, why: text }))),
+  /** Why nothing is shown below: `older_release`, `no_reports`, `no_answer` or `not_kept`. */
+  end_of_view: optional(text),
+  /** The frames of the error. This and the next three members are only for operators. */
+  stack: optional(list(text)),
+  /** The line of the application that made a slow or failed request. */
+  line: optional(text),
+  /** The text of a query without its literals, if a setting asks for it. */
+  statement: optional(text),
+  attributes: optional(mapOf(text)),
 })
 export type CallSpan = ReadOnly<typeof callSpan>
 

@@ -10,6 +10,7 @@ import {
   type ReadOnly,
   record,
   text,
+  time,
 } from './monitoring-fields.ts'
 import { logLine } from './monitoring-tools.ts'
 
@@ -27,6 +28,8 @@ const loggingNode = record({
   cursor: logCursor,
   /** The lines after the given cursor that the node no longer has, whether they matched or not. */
   lost: count,
+  /** The time of the latest line that the node no longer has. */
+  dropped_until: optional(time),
   /** Whether the node now writes the DEBUG lines of all requested scopes. */
   scopes_on: flag,
   /** What became of the follower's lease on the scopes. `full` means too many followers. */
@@ -41,7 +44,7 @@ const missingLog = record({
 })
 export type MissingLog = ReadOnly<typeof missingLog>
 
-const fabricLogLine = record({ node: text, node_id: text, ...logLine.properties })
+export const fabricLogLine = record({ node: text, node_id: text, ...logLine.properties })
 export type FabricLogLine = ReadOnly<typeof fabricLogLine>
 
 export const fabricLog = record({

@@ -87,6 +87,12 @@ export const logLine = record({
   message: text,
   /** The stack trace of the error behind this line, followed by those of its causes. */
   error: optional(text),
+  /** The trace of the work that has caused the line, and its job or run. */
+  trace_id: optional(text),
+  queue: optional(text),
+  job_id: optional(text),
+  workflow: optional(text),
+  run_id: optional(text),
 })
 export type LogLine = ReadOnly<typeof logLine>
 

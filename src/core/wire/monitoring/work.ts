@@ -2,7 +2,7 @@
  * The table of measurements, as nodes exchange, store and serve it. Each unit of work is recorded
  * once, on the node where it runs. Charts, Prometheus and the doctor all read these records.
  */
-import type { NestedStep } from '../../base/index.ts'
+import type { AttributeValue, NestedStep } from '../../base/index.ts'
 import type { WorkKind } from './work-kinds.ts'
 
 /** Stands for all the names, or values of a label, that did not fit into the table. */
@@ -178,6 +178,42 @@ export interface WorkSpan {
   readonly steps: readonly NestedStep[]
   /** Set if another node ran the call, which knows it by another id. */
   readonly forwarded?: { readonly node_id: string; readonly id: string } | undefined
+}
+
+/** A span with all that its node knows about it. Releases before 0.8 read only a `WorkSpan`. */
+export interface KeptSpan extends WorkSpan {
+  /** The key of its trace, which `traceIdOf` converts into the id. */
+  readonly trace: string
+  /** Set if the sender of a message has named that trace, so that no other trace contains it. */
+  readonly has_sender_trace?: boolean | undefined
+  /** The name under which the work is measured. For a message, that is its queue. */
+  readonly subject: WorkSubject
+  readonly release?: string | undefined
+  /** Set if the work was turned down, as a call without a function or a request with a 4xx. */
+  readonly is_refused?: boolean | undefined
+  /** The usual duration of such work, as far as the node knew it when the span was read. */
+  readonly usual_ms?: number | undefined
+  /** How a forwarded call has reached the node that ran it. */
+  readonly route?: CallRoute | undefined
+  /** The frames of the error, innermost first. Only operators get them. */
+  readonly stack?: readonly string[] | undefined
+  /** What the application has said with `setAttribute`. Only operators get it. */
+  readonly attributes?: Readonly<Record<string, AttributeValue>> | undefined
+}
+
+export interface CallRoute {
+  /** The ids of the nodes that have relayed the call. */
+  readonly through: readonly string[]
+  readonly passed_over: readonly PassedNode[]
+  /** Whether the other node has answered, and records its calls, so that it has a span too. */
+  readonly is_answered: boolean
+}
+
+/** A node that has a function, but did not get a call of it. */
+export interface PassedNode {
+  readonly node_id: string
+  /** The rest of a sentence that begins with the node's name. */
+  readonly why: string
 }
 
 /** A client reports how many messages of a topic it dropped, or calls of a function it gave up. */

@@ -249,7 +249,11 @@ async function withErrorDetails(
     for (const [at, report] of failed) {
       const job = await store.stored(report.job_id)
       const { error_details: thrown } = job === undefined ? {} : await errorDetailsOf(store, job)
-      if (thrown !== undefined) reports[at] = { ...report, error_details: withoutStacks(thrown) }
+      reports[at] = {
+        ...report,
+        ...(thrown && { error_details: withoutStacks(thrown) }),
+        ...(job?.traceId && { trace_id: job.traceId }),
+      }
     }
   }
   await Promise.all(Array.from({ length: ERROR_READS_MAX }, read))

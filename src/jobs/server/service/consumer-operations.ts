@@ -195,7 +195,7 @@ function reject(
   if (error !== undefined && detail) meters?.causes.note(queue.name, detail, error, message_id)
   else if (detail)
     meters?.causes.noteCause(queue.name, detail, input.cause ?? undefined, message_id)
-  meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error))
+  meters?.threwAt(queue.name, message_id, input.frame ?? frameOf(error), error)
   return andThen(queue.durably.reject(message_id, subscriber_id, rejection), (rejected) => {
     meters?.threwAt(queue.name, message_id, undefined)
     return { rejected }

@@ -14,6 +14,7 @@ import {
   createRealEnv,
   type Env,
   memberAt,
+  nodeNameOf,
   realClock,
   substituteFor,
 } from '../../../core/base/index.ts'
@@ -37,7 +38,12 @@ import {
   type Settings,
   type SettingsInput,
 } from '../../../core/settings/index.ts'
-import { createDiagnostics, createLog, errorForms } from '../../../core/telemetry/index.ts'
+import {
+  createDiagnostics,
+  createLog,
+  errorForms,
+  isApplicationLogger,
+} from '../../../core/telemetry/index.ts'
 import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
@@ -152,6 +158,10 @@ export async function createNode(input: SettingsInput = {}, deps: NodeDeps = {})
     throw new InvalidOptionError(
       "'encryption' is not a setting: write createNode(settings, { encryption })",
     )
+  if (memberAt(input, 'logger') !== undefined)
+    throw new InvalidOptionError(
+      "'logger' is not a setting: write createNode(settings, { logger })",
+    )
   if (memberAt(input, 'users') !== undefined)
     throw new InvalidOptionError(`'users' is not a setting: ${USERS_ADVICE}`)
   const declarations = declarationsOf(deps.systems)
@@ -244,6 +254,8 @@ async function assemble(
     debugScopes: settings.logDebugScopes,
     scopes: declarations.logScopes,
     sink: deps.logSink ?? createStreamSink(process.stderr),
+    logger: deps.logger,
+    node: () => nodeNameOf(env),
     format: settings.logFormat,
     errors: errorForms(settings.withholdErrorMessages),
   })
@@ -289,6 +301,10 @@ function checkDeps(deps: NodeDeps): void {
   if (contract !== undefined && !contractRule.holds(contract))
     throw new InvalidOptionError(`the contract of a node must be ${contractRule.wanted}`)
   if (users !== undefined) checkOwnPortUsers(users)
+  if (deps.logger !== undefined && !isApplicationLogger(deps.logger))
+    throw new InvalidOptionError(
+      'the logger of a node must be one of Pino or Winston, or have the methods debug, info, warn and error',
+    )
 }
 
 /** Errors quote values, so encryption would protect little if logs and measurements kept them. */

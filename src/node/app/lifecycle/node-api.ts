@@ -10,7 +10,7 @@ import type { Contract } from '../../../core/client/contract/contract.ts'
 import type { TopicExplanation } from '../../../core/pubsub/index.ts'
 import type { Call, CallMiddleware, FunctionOptions } from '../../../core/rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
-import type { LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
+import type { ApplicationLogger, LogSink, WorkFeed } from '../../../core/telemetry/index.ts'
 import type { Network } from '../../../core/transport/index.ts'
 import type { GoodbyeReason, Message, Problem } from '../../../core/wire/index.ts'
 import type { EncryptionOptions } from '../../../jobs/encryption/index.ts'
@@ -47,6 +47,8 @@ export interface NodeDeps {
    */
   readonly machine?: Machine | undefined
   readonly logSink?: LogSink | undefined
+  /** A logger of Pino or Winston, which then gets the node's records instead of `logSink`. */
+  readonly logger?: ApplicationLogger | undefined
   /**
    * The environment variables from which the `MPREG_DEBUG_*` switches are read. Default:
    * `process.env`.

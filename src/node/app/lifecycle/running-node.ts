@@ -18,6 +18,7 @@ import type { UserOptions } from '../../../cluster/users/index.ts'
 import { Logins, UserAccess } from '../../../cluster/users/index.ts'
 import {
   type Cancel,
+  defaultFlagsOf,
   type Env,
   hostForUrl,
   type Member,
@@ -234,8 +235,12 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       queueMax: WORKER_QUEUE_MAX,
       log: env.log,
     })
-    const ownCalls = createOwnCalls(host.executor, env.random, settings.clusterId, (caller) =>
-      host.originWithin(caller),
+    const ownCalls = createOwnCalls(
+      host.executor,
+      env.random,
+      settings.clusterId,
+      (caller) => host.originWithin(caller),
+      defaultFlagsOf(settings.defaults),
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     this.#contract = new ReloadedContract(

@@ -37,8 +37,8 @@ export class OwnRequests implements OwnNode {
 
   request(frame: string): Start {
     const { executor } = this.#host
-    return (respond, within) => {
-      const source = this.#sourceOf(within)
+    return (respond, within, traceKey) => {
+      const source = this.#sourceOf(within, traceKey)
       executor.execute(decodeRpcRequest(parseFrame(frame), frame), source, respond)
       return () => executor.abandon(source)
     }
@@ -69,8 +69,8 @@ export class OwnRequests implements OwnNode {
   }
 
   /** Each request gets its own source, so that it can be abandoned individually. */
-  #sourceOf(within: string | undefined): RequestSource {
+  #sourceOf(within: string | undefined, traceKey: string | undefined): RequestSource {
     const origin = this.#host.originWithin(within)
-    return { caller: this.#caller, inFlight: new LinkedList<object>(), origin }
+    return { caller: this.#caller, inFlight: new LinkedList<object>(), origin, traceKey }
   }
 }

@@ -13,6 +13,7 @@ import {
   type LogScope,
   unlessAborted,
   withTimeLimit,
+  withTraceId,
 } from '../../../core/base/index.ts'
 import { ClientLogin } from '../../../core/client/auth-token.ts'
 import { withTimeLeft } from '../../../core/client/call-frame.ts'
@@ -773,9 +774,11 @@ function closedError(): ClientClosedError {
 }
 
 function resultUnknown(what: string, url: string, cause: ConnectionLostError): ResultUnknownError {
-  return new ResultUnknownError(
+  const error = new ResultUnknownError(
     `the connection to ${url} was lost after ${what} was sent, so it may have been carried out; repeat it if that is safe, or pass 'idempotent: true'`,
     url,
     { cause },
   )
+  const isPrinted = Object.keys(cause).includes('traceId')
+  return cause.traceId === undefined ? error : withTraceId(error, cause.traceId, isPrinted)
 }

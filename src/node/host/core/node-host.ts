@@ -9,7 +9,13 @@ import type { NodePresence } from '../../../cluster/presence/index.ts'
 import { presenceSystem } from '../../../cluster/presence/system.ts'
 import type { NodeUsers } from '../../../cluster/users/index.ts'
 import { usersSystem } from '../../../cluster/users/system.ts'
-import { currentScope, type Env, type Tracer } from '../../../core/base/index.ts'
+import {
+  currentScope,
+  defaultFlagsOf,
+  type Env,
+  nameNode,
+  type Tracer,
+} from '../../../core/base/index.ts'
 import { type PubsubForwarding, TopicExchange } from '../../../core/pubsub/index.ts'
 import type { FunctionNames } from '../../../core/rpc/index.ts'
 import {
@@ -151,7 +157,9 @@ export class NodeHost {
     this.release = deps.release
     this.sharesQueues = this.settings.persistenceConfig?.mode === 'postgres'
     this.storesHistory = this.settings.persistenceConfig?.mode === 'sqlite'
-    this.work = new WorkTable(env, () => nodeName(settings.name, deps.nodeId()))
+    const ownName = (): string => nodeName(settings.name, deps.nodeId())
+    nameNode(env, ownName)
+    this.work = new WorkTable(env, ownName)
     const work = deps.createMeters && this.work
     this.storage = createNodeStorage(
       env,
@@ -324,6 +332,7 @@ export class NodeHost {
       env: this.env,
       release: this.release,
       callGraph: this.settings.callGraph,
+      flags: defaultFlagsOf(this.settings.defaults),
       waitingFunctions: this.declarations.waitingFunctions,
       ownOrigin: () => this.ownOrigin,
       isMeasured: (fun) => !isBuiltin(fun),

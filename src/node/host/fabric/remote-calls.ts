@@ -77,7 +77,7 @@ export class RemoteCalls {
     this.callNode = createNodeCalls(env, this.forwarder)
     this.hubs = this.#createHubCalls()
     this.placements.connect({
-      functionAt: (entry) => this.forwarder.functionAt(entry),
+      functionAt: (entry, passedOver) => this.forwarder.functionAt(entry, false, passedOver),
       beyond: (selector, explain) => this.hubs?.find(selector, explain),
     })
     this.pubsub = this.#createPubsub(onCopyRefused)

@@ -4,14 +4,17 @@
  */
 import { types } from 'node:util'
 import {
+  activeTraceId,
   asStep,
   currentScope,
+  type DefaultFlags,
   LinkedList,
   type OptionRules,
   optionProblem,
   optionRules,
   type Random,
   type WorkScope,
+  withTraceId,
 } from '../../../core/base/index.ts'
 import { type Executor, ownCaller, resultIn } from '../../../core/rpc/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
@@ -63,6 +66,7 @@ export function createOwnCalls(
   random: Random,
   clusterId: string,
   originWithin: (caller: string | undefined) => WorkOrigin,
+  flags?: Pick<DefaultFlags, 'printsTraceIds'>,
 ): OwnCall {
   const own = { caller: ownCaller(clusterId), inFlight: new LinkedList<object>() }
 
@@ -76,17 +80,19 @@ export function createOwnCalls(
     return new Promise((resolve, reject) => {
       const problem = optionProblem('a call', options, OPTIONS)
       if (problem !== undefined) throw new InvalidOptionError(problem)
+      const traceKey = scope?.traceKey ?? activeTraceId()
+      const origin = scope && originWithin(scope.site?.label)
       const source =
-        scope === undefined
+        (traceKey ?? origin) === undefined
           ? own
-          : { caller: own.caller, inFlight: own.inFlight, origin: originWithin(scope.site?.label) }
+          : { caller: own.caller, inFlight: own.inFlight, origin, traceKey }
       // A call that asks for the report of each hop also gets those of its nested calls.
       const parent = scope?.span?.context.hops === undefined ? undefined : scope.span
       const respond = (text: string): void => {
         try {
           resolve(resultIn(text, COMMAND, options.raiseRemoteFailures !== false))
         } catch (error) {
-          reject(error)
+          reject(withTraceId(error, traceKey ?? u, flags?.printsTraceIds))
         }
       }
       executor.execute(bareRequest(u, commandOf(options, fun, args)), source, respond, parent)

@@ -11,10 +11,15 @@
 import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
 import type { AcceptedPeer } from '../../../cluster/fabric/index.ts'
 import { loginOf } from '../../../cluster/users/index.ts'
-import { LinkedList, TokenBucket } from '../../../core/base/index.ts'
+import { LinkedList, loggingFor, TokenBucket } from '../../../core/base/index.ts'
 import type { Subscriber } from '../../../core/pubsub/index.ts'
 import { SubscriptionError } from '../../../core/pubsub/index.ts'
-import { type Caller, RemoteCaller, type RequestSource } from '../../../core/rpc/index.ts'
+import {
+  type Caller,
+  RemoteCaller,
+  type RequestSource,
+  traceKeyOfRequest,
+} from '../../../core/rpc/index.ts'
 import type { WorkOrigin } from '../../../core/telemetry/index.ts'
 import {
   CLOSE_POLICY_VIOLATION,
@@ -42,6 +47,7 @@ import {
   type Subscription,
   scanRpcRequest,
   splitCaller,
+  splitTraceKey,
 } from '../../../core/wire/index.ts'
 import type { ClientCalls } from '../processes/calls/client-calls.ts'
 import type { SessionDeps } from './session-deps.ts'
@@ -63,6 +69,8 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
   readonly connectedAt: number
   /** While a frame that names a caller is served, the origin includes that caller. */
   origin: WorkOrigin | undefined
+  /** It is set while a frame that names its trace is served. */
+  traceKey: string | undefined
   /** Handles the client's calls if the node is one of several processes of a machine. */
   machineCalls: ClientCalls | undefined
   /** Set only if the client is one of the application's users. */
@@ -177,8 +185,10 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     else this.#nested(...nested)
   }
 
-  #nested(caller: string, text: string): void {
+  #nested(caller: string, frame: string): void {
     const { origin } = this
+    const [traceKey, text] = splitTraceKey(frame)
+    this.traceKey = traceKey
     this.origin = this.#deps.records.originWithin(origin, caller)
     try {
       const plain = this.machineCalls === undefined ? scanRpcRequest(text) : undefined
@@ -186,6 +196,7 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
       else this.#plainCall(plain)
     } finally {
       this.origin = origin
+      this.traceKey = undefined
     }
   }
 
@@ -353,12 +364,13 @@ export class Session implements ConnectionHandlers, Subscriber, RequestSource {
     this.#deps.fabric.requests.execute(request, this, (answer) => this.answer(request.u, answer))
   }
 
-  #logStart({ cmds, u }: RpcRequest): void {
+  #logStart(request: RpcRequest): void {
     const { log } = this.#deps.records
-    if (log.debugOn)
-      log.debug(
-        `request started u=${u} from=${this.label} commands=${cmds.map(({ fun }) => fun).join(',')}`,
-      )
+    if (!log.debugOn) return
+    const commands = request.cmds.map(({ fun }) => fun).join(',')
+    loggingFor({ traceKey: traceKeyOfRequest(request, this) }, () =>
+      log.debug(`request started u=${request.u} from=${this.label} commands=${commands}`),
+    )
   }
 
   /** Sends the answer to a request, or an error if it is too large. */

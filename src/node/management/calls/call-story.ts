@@ -1,5 +1,6 @@
 /** Describes one call from its arrival to its response, as seen by the node that received it. */
 
+import { traceIdOf } from '../../../core/base/index.ts'
 import type { ListedCall } from '../../../core/telemetry/index.ts'
 import type { CallRow, CallSpan, MonitoringEvent } from '../../../core/wire/index.ts'
 import type { CallStory } from '../../../observe/http-api/index.ts'
@@ -74,7 +75,7 @@ function callRowOf(sources: StorySources, call: ListedCall): CallRow {
   const { at, error, id, ms, name } = call.span
   return {
     id,
-    trace_id: null,
+    trace_id: call.traceKey === undefined ? null : traceIdOf(call.traceKey),
     at,
     function: name,
     caller: call.caller,

@@ -18,7 +18,6 @@ import {
   type OwnAsking,
   type RunningFabric,
 } from '../../host/index.ts'
-import { hostOf } from '../nodes/node-logs.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import { LogRights, type RelayedCaller, type TokenProof } from './log-rights.ts'
 import { type LogPage, OwnLog, type OwnLogDeps, type PageQuestion } from './own-log.ts'
@@ -32,15 +31,15 @@ interface Asked {
 
 /** The nodes share this number of lines, which bounds the memory of one request. */
 const GATHERED_LINES_MAX = 50_000
-/** These releases cannot read their log from a cursor. */
-const OLDER_RELEASE = /^0\.[0-7]\./
+/** These releases cannot read their log from a cursor, and know no trace ids. */
+export const OLDER_RELEASE = /^0\.[0-7]\./
 
 export class FabricLogs implements FabricLogViews {
   readonly #nodeId: string
   readonly #clusterId: string
   readonly #table: Pick<NodeTable, 'rows'>
   readonly #own: OwnLog
-  readonly #rights: LogRights
+  readonly rights: LogRights
   readonly #asking: OwnAsking<FabricLogs['answers']>
 
   readonly answers = {
@@ -49,7 +48,7 @@ export class FabricLogs implements FabricLogViews {
       askingCluster?: string,
     ): Outcome => {
       if (askingCluster !== this.#clusterId) return 'other_cluster'
-      const right = this.#rights.ofRelayed(caller)
+      const right = this.rights.ofRelayed(caller)
       return right === 'none' ? 'forbidden' : this.#own.page(question, caller, right)
     },
   }
@@ -62,7 +61,7 @@ export class FabricLogs implements FabricLogViews {
     this.#clusterId = clusterId
     this.#table = table
     this.#own = new OwnLog(own)
-    this.#rights = new LogRights(settings, systems.of(tokensSystem).api as NodeTokens)
+    this.rights = new LogRights(settings, systems.of(tokensSystem).api as NodeTokens)
     const queries = { ...env, clusterId, catalog: fabric.catalog, callNode: remote.callNode }
     // A cached answer would lack the newest lines, and would not renew the lease.
     this.#asking = createAsking({ ...queries, onAsked: () => this.#asking.forget() })
@@ -75,7 +74,7 @@ export class FabricLogs implements FabricLogViews {
       .filter((row) => nodes.length === 0 || nodes.some((name) => isCalled(row, name)))
     const siblings = rows.filter(({ cluster_id }) => cluster_id === this.#clusterId)
     const limit = Math.min(filter.limit, Math.ceil(GATHERED_LINES_MAX / siblings.length))
-    const proof = await this.#rights.proofOf(caller)
+    const proof = await this.rights.proofOf(caller)
     const ask = async (row: NodeRow): Promise<Asked> => ({
       row,
       outcome: await this.#ask(
@@ -104,20 +103,20 @@ export class FabricLogs implements FabricLogViews {
     proof: TokenProof,
   ): Promise<Outcome> {
     const { cluster_id, node_id: id, status, version } = row
-    if (id === this.#nodeId)
-      return this.#own.page(question, caller, this.#rights.ofAdmitted(caller))
+    if (id === this.#nodeId) return this.#own.page(question, caller, this.rights.ofAdmitted(caller))
     if (cluster_id !== this.#clusterId) return 'other_cluster'
     if (status === 'unavailable') return 'down'
     if (OLDER_RELEASE.test(version ?? '')) return 'older_release'
-    const { address, name } = caller
-    const isLocal = caller.isLocal && hostOf(id) === hostOf(this.#nodeId)
-    const relayed = { name, address, isLocal, proof, through: this.#nodeId }
+    const relayed = LogRights.relayed(caller, proof, this.#nodeId, id)
     const outcome = await this.#asking.ask(id, 'logPage', { ...question, caller: relayed })
     return outcome ?? (version === null ? 'no_reports' : 'no_answer')
   }
 }
 
-function isCalled({ name, node_id }: NodeRow, asked: string): boolean {
+export function isCalled(
+  { name, node_id }: Pick<NodeRow, 'name' | 'node_id'>,
+  asked: string,
+): boolean {
   return name === asked || isSameNodeUrl(node_id, asked)
 }
 

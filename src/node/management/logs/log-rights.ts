@@ -11,7 +11,7 @@ import type { NodeTokens } from '../../../cluster/tokens/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { ManagementRole } from '../../../core/wire/index.ts'
 import type { LogsCaller } from '../../../observe/http-api/index.ts'
-import { isOpenTo } from '../nodes/node-logs.ts'
+import { hostOf, isOpenTo } from '../nodes/node-logs.ts'
 
 type Signed = Extract<Awaited<ReturnType<NodeTokens['read']>>, { readonly id: string }>
 
@@ -50,6 +50,28 @@ export class LogRights {
     const role = this.#roleOf(proof)
     if (isOperator(role) || (isOpen && !this.#settings.monitoringRequireToken)) return 'switch'
     return isOpen || role !== null ? 'read' : 'none'
+  }
+
+  /** Whether a caller that this node has admitted may see stack traces and attributes. */
+  showsDetails({ mayOperate, role }: LogsCaller): boolean {
+    return mayOperate === true || isOperator(role)
+  }
+
+  /** Like {@link showsDetails}, for a caller that another node has admitted. */
+  showsDetailsThrough({ isLocal, proof }: RelayedCaller): boolean {
+    const isTrusted = isLocal && this.#settings.development && isOpenTo('machine', this.#settings)
+    return isTrusted || isOperator(this.#roleOf(proof))
+  }
+
+  /** Describes the caller to another node of this cluster. */
+  static relayed(
+    caller: LogsCaller,
+    proof: TokenProof,
+    through: string,
+    to: string,
+  ): RelayedCaller {
+    const { address, isLocal, name } = caller
+    return { name, address, isLocal: isLocal && hostOf(to) === hostOf(through), proof, through }
   }
 
   async proofOf({ role, token = '' }: LogsCaller): Promise<TokenProof> {

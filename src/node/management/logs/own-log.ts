@@ -44,18 +44,24 @@ export class OwnLog {
 
   page(question: PageQuestion, reader: Reader, right: LogRight): LogPage {
     const { env, log, monitoringUrl } = this.#deps
-    const { after, level, limit, scopes, text } = question
+    const { after, ids, level, limit, scopes, text } = question
     this.#process ??= env.random.ulid()
     const warnings = scopes.map((scope) => log.scopes.warnings([scope])[0] ?? null)
     const known = scopes.filter((_, at) => warnings[at] === null)
     const lease = this.#lease({ ...question, scopes: known }, reader, right)
     const position = after?.process === this.#process ? after.line : 0
     const shown = scopes.flatMap((scope) => [scope, componentOfChannel(scope) ?? scope])
-    const { end, lines, lost } = log.linesAfter(position, { level, scopes: shown, text })
+    const { droppedUntil, end, lines, lost } = log.linesAfter(position, {
+      ids,
+      level,
+      scopes: shown,
+      text,
+    })
     return {
       monitoring_url: monitoringUrl(),
       cursor: { process: this.#process, line: end },
       lost,
+      ...(droppedUntil !== undefined && { dropped_until: droppedUntil }),
       scopes_on: known.every((scope) => log.debugs(scope)),
       lease,
       lines: lines.slice(-limit),

@@ -43,17 +43,16 @@ import {
 import { clusterEdges, clusterRows } from '../fabric/clusters.ts'
 import { FabricChanges } from '../fabric/fabric-changes.ts'
 import { FabricClients } from '../fabric/fabric-clients.ts'
-import { FabricGaps } from '../gaps/fabric-gaps.ts'
-import { Lifetimes } from '../gaps/lifetimes.ts'
 import { scrapedNodes } from '../gaps/scraped-nodes.ts'
 import { ownJobAnswers } from '../jobs/own-jobs.ts'
-import { FabricLogs } from '../logs/fabric-logs.ts'
+import type { FabricLogs } from '../logs/fabric-logs.ts'
 import { resolveNode } from '../nodes/find-node.ts'
 import { pagesOfNeighbours } from '../nodes/neighbour-dashboards.ts'
 import { followNodes } from '../nodes/node-changes.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import { NodeProfiles } from '../profiles/node-profiles.ts'
 import { GoneQueues } from '../queues/unavailable-queues.ts'
+import { createEvidence } from './evidence.ts'
 import { ClusterWaits } from '../waits/cluster-waits.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import type { WorkTotals } from '../work/work-totals.ts'
@@ -96,10 +95,9 @@ export class NodeManagement {
   constructor(deps: NodeManagementDeps) {
     const { log, meters, node, problems, running } = deps
     const { fabric, host, nodeId } = running
-    const { env, settings, systems } = host
+    const { env, systems } = host
     const { clock } = env
     const { catalog } = fabric
-    const { clusterId } = settings
     this.#explain = node.explain
     this.#problems = problems
     this.#audit = systems.of(auditSystem).api as Audit
@@ -130,12 +128,12 @@ export class NodeManagement {
       records: async () => (await this.views.audit(0, clock.wall() + AHEAD_SECONDS)).rows,
     })
     const cluster = createClusterViews({ ...parts, others })
-    this.#logs = new FabricLogs(running, table, { ...parts, env, log: log.log, monitoringUrl })
-    const lifetimes = new Lifetimes({ clock, nodeId, clusterId, fabric, table, asking })
-    const gaps = new FabricGaps({ clock, nodeId, clusterId, lifetimes, history, asking })
+    const { gaps, lifetimes, logs, traces } = createEvidence(deps, this.#records, asking)
+    this.#logs = logs
     this.scrapedNodes = () => scrapedNodes({ clock, nodeId, lifetimes, asking, monitoringUrl })
     const orders = {
       ...this.#logs.answers,
+      ...traces.answers,
       ...this.#actions.orders.answers,
       ...acknowledgements.answers,
       ...cluster.answers,
@@ -157,6 +155,7 @@ export class NodeManagement {
     const work = new FabricWork({ clock, details, history, asking, problems, others, gaps })
     this.views = {
       work,
+      traces,
       ...this.#inquiryViews(sources, work, clock.wall, host.work.errors),
       ...nodeAnswers(sources),
       ...routeAnswers(sources),

@@ -12,6 +12,8 @@ export interface LogsQuestion {
   readonly scopes: readonly string[]
   readonly level: LogLevel | undefined
   readonly text: string | undefined
+  /** The ids of traces, requests, jobs or runs. An empty list selects all lines. */
+  readonly ids?: readonly string[]
   /** Names or URLs. An empty list selects all nodes. */
   readonly nodes: readonly string[]
   readonly limit: number
@@ -30,6 +32,8 @@ export interface LogsCaller {
   readonly token: string | undefined
   /** Whether the caller is known to run on the node's host. */
   readonly isLocal: boolean
+  /** Whether the serving node treats the caller as an operator even without a token. */
+  readonly mayOperate?: boolean
   /** The local token is valid for the serving node alone. */
   readonly hasLocalToken: boolean
 }

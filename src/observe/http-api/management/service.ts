@@ -58,6 +58,7 @@ import { routingRoutes } from './routes/routing.ts'
 import { sessionRoutes } from './routes/sessions.ts'
 import { settingsRoutes } from './routes/settings.ts'
 import { tokenRoutes } from './routes/tokens.ts'
+import { traceRoutes } from './routes/traces.ts'
 import { workRoutes } from './routes/work.ts'
 import type { ManagementViews } from './views.ts'
 
@@ -157,6 +158,7 @@ class ManagementService {
       ...routingRoutes(context),
       ...catalogRoutes(context),
       ...historyRoutes(context, clock.wall),
+      ...traceRoutes(context, clock.wall, options.host),
       ...workRoutes(context, clock.wall),
       ...investigationRoutes(context, clock.wall),
       ...profileRoutes(context),

@@ -49,6 +49,7 @@ import type { InvestigationViews } from './investigation-views.ts'
 import type { JobViews } from './job-views.ts'
 import type { FabricLogViews } from './log-views.ts'
 import type { ProfileViews } from './profile-views.ts'
+import type { TraceViews } from './trace-views.ts'
 import type { WorkViews } from './work-views.ts'
 
 export interface ManagementViews {
@@ -56,6 +57,8 @@ export interface ManagementViews {
   readonly profiles: ProfileViews
   /** Without this view, `/logs` is not served. */
   readonly logs?: FabricLogViews | undefined
+  /** Without this view, `/traces` is not served, and no timeline is whole. */
+  readonly traces?: TraceViews | undefined
   readonly work: WorkViews
   readonly investigations: InvestigationViews
   readonly jobs: JobViews

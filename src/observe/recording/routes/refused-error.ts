@@ -3,7 +3,12 @@
  * message often quotes the request, so only its class, its code and its frames are kept.
  */
 import { copiedText } from '../../../core/base/index.ts'
-import { attributesFrom, type CaseAttribute, ownFrames } from '../../../core/wire/index.ts'
+import {
+  attributesFrom,
+  type CaseAttribute,
+  ownFrames,
+  shownFrames,
+} from '../../../core/wire/index.ts'
 
 const { isNativeError } = process.getBuiltinModule('node:util').types
 
@@ -38,14 +43,21 @@ export function refusedErrorText(thrown: unknown): string | undefined {
 
 /** Returns the top frames of the application's own code, from the innermost cause that has any. */
 export function refusedErrorFrames(thrown: unknown): CaseAttribute[] {
+  const named = (frame: string, at: number) =>
+    [at === 0 ? 'frame' : `frame ${at + 1}`, copiedText(frame)] as const
+  return attributesFrom('code', ownFrames(innermostLines(thrown)).slice(0, FRAMES_MAX).map(named))
+}
+
+/** Returns the stack of the same cause, as a kept trace shows it. */
+export function refusedErrorStack(thrown: unknown): string[] | undefined {
+  const frames = shownFrames(innermostLines(thrown))
+  return frames.length > 0 ? frames : undefined
+}
+
+function innermostLines(thrown: unknown): string[] {
   try {
-    const frames =
-      chainOf(thrown)
-        .map(framesOf)
-        .find(({ length }) => length > 0) ?? []
-    const named = (frame: string, at: number) =>
-      [at === 0 ? 'frame' : `frame ${at + 1}`, copiedText(frame)] as const
-    return attributesFrom('code', frames.slice(0, FRAMES_MAX).map(named))
+    const stacks = chainOf(thrown).map(framesOf)
+    return stacks.find((lines) => ownFrames(lines).length > 0) ?? stacks[0] ?? []
   } catch {
     return []
   }
@@ -61,7 +73,7 @@ function framesOf({ message, stack = '' }: Error): string[] {
   const lines = stack.slice(start, start + STACK_CHARACTERS_MAX).split('\n')
   // Libraries append the messages of causes.
   const end = lines.findIndex((line) => !line.startsWith(FRAME_START.slice(1)))
-  return ownFrames(end === -1 ? lines : lines.slice(0, end))
+  return end === -1 ? lines : lines.slice(0, end)
 }
 
 /** Returns an error and its causes, with the innermost first. */

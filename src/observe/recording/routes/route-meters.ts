@@ -8,6 +8,8 @@ import {
 } from '../../../core/base/index.ts'
 import {
   EXAMPLE_MS_MIN,
+  keptAttributes,
+  keptTraceKey,
   type LevelReading,
   NAME_CHARACTERS_MAX,
   OPEN_MS_MIN,
@@ -19,11 +21,14 @@ import {
 import {
   attributesOfScope,
   countAttributes,
+  type KeptSpan,
   REFUSED_REQUEST,
+  stackOf,
+  storedError,
   type WorkLabels,
 } from '../../../core/wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
-import { refusedErrorFrames, refusedErrorText } from './refused-error.ts'
+import { refusedErrorFrames, refusedErrorStack, refusedErrorText } from './refused-error.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
 import { thrownText } from './thrown-text.ts'
 
@@ -96,17 +101,17 @@ export class RouteMeters implements RouteRecorder {
     else meter.failed(failure, ms, nestedMs)
 
     const { cases, examples } = this.#work
-    if (cases.draws('route', meter.name, ms, failure !== '', nowMs)) {
-      const attributes = attributesOfScope(served, failure === '' ? undefined : error)
+    const thrown = failure === '' ? undefined : error
+    const isCase = cases.draws('route', meter.name, ms, failure !== '', nowMs)
+    if (isCase) {
+      const attributes = attributesOfScope(served, thrown)
       cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
     }
-    const isNotable = failure !== '' || ms >= EXAMPLE_MS_MIN
-    if (!isNotable && (nested === undefined || !examples.takesOrdinary(nowMs))) return
-    const at = this.env.clock.wall() - ms / 1000
-    // A stream goes on adding steps.
-    const steps = [...(nested?.steps ?? [])]
-    const span = { id: served.requestId, name, at, ms, error: failure, steps }
-    if (examples.add(span)) meter.example(span)
+    const isNotable = isCase || failure !== '' || ms >= EXAMPLE_MS_MIN
+    if (!isNotable && !examples.takesOrdinary('route', name, nested !== undefined, nowMs)) return
+    const stack = thrown === undefined ? undefined : stackOf(storedError(thrown))
+    const span = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
+    if (examples.add(span, isCase)) meter.example(span)
   }
 
   brokeOff(served: ServedRequest): void {
@@ -119,19 +124,53 @@ export class RouteMeters implements RouteRecorder {
     meter.lost('refused', 1, `HTTP ${status}`)
     const thrown = served.error ?? served.logged
     const text = refusedErrorText(thrown)
-    if (text === undefined) return
-    const error = `HTTP ${status}${thrown === served.error ? ':' : ', after it logged'} ${text}`
-    meter.threw(error)
-
     const { cases, examples } = this.#work
     const nowMs = served.now()
+    const ms = nowMs - served.startedMs
+    if (text === undefined) {
+      if (examples.takesOrdinary('route', name, true, nowMs))
+        examples.addRequest(
+          this.#spanOf(served, { name, ms, error: `HTTP ${status}`, is_refused: true }),
+        )
+      return
+    }
+    const error = `HTTP ${status}${thrown === served.error ? ':' : ', after it logged'} ${text}`
+    meter.threw(error)
+    const stack = refusedErrorStack(thrown)
+    const span = this.#spanOf(served, { name, ms, error, stack, is_refused: true })
+    examples.addRequest(span)
     if (!cases.drawsRefused(meter.name, nowMs)) return
-    const [id, ms] = [served.requestId, nowMs - served.startedMs]
-    const steps = [...(served.nested?.steps ?? [])]
-    const counts = countAttributes(steps.map((step) => step.name))
+    const counts = countAttributes(span.steps.map((step) => step.name))
     const attributes = [...counts, ...refusedErrorFrames(thrown)]
-    cases.keep({ id, ms, error, labels: meter.labels, attributes })
-    examples.keepRefused({ id, name, at: this.env.clock.wall() - ms / 1000, ms, error, steps })
+    cases.keep({ id: span.id, ms, error, labels: meter.labels, attributes })
+  }
+
+  #spanOf(
+    served: ServedRequest,
+    {
+      error,
+      is_refused,
+      ms,
+      name,
+      stack,
+    }: Pick<KeptSpan, 'error' | 'is_refused' | 'ms' | 'name' | 'stack'>,
+  ): KeptSpan {
+    return {
+      id: served.requestId,
+      name,
+      at: this.env.clock.wall() - ms / 1000,
+      ms,
+      error,
+      // A stream goes on adding steps.
+      steps: [...(served.nested?.steps ?? [])],
+      trace: keptTraceKey(served.traceKey),
+      subject: { kind: 'route', name },
+      release: this.#labels.release,
+      is_refused,
+      stack,
+      // The attributes of a refused request are often the input that was refused.
+      attributes: is_refused ? undefined : keptAttributes(served),
+    }
   }
 
   #reportOpen(report: WaitReport): void {

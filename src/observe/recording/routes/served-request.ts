@@ -6,9 +6,11 @@
  */
 import type { IncomingMessage } from 'node:http'
 import {
+  activeTraceId,
   type Env,
   isOwnTraffic,
   type NestedWork,
+  traceIdIn,
   type WorkScope,
   type WorkSite,
 } from '../../../core/base/index.ts'
@@ -58,6 +60,7 @@ export class ServedRequest implements WorkScope {
   #site: WorkSite | undefined
   #onRequest: { readonly route: object; readonly name: string } | undefined
   #id: string | undefined
+  #traceKey: string | undefined
 
   constructor(recorder: RouteRecorder, names: RouteNames, request: IncomingMessage) {
     this.recorder = recorder
@@ -71,6 +74,13 @@ export class ServedRequest implements WorkScope {
   get requestId(): string {
     this.#id ??= this.recorder.env.random.ulid()
     return this.#id
+  }
+
+  /** The request joins the trace of the application's tracer, or else that of its client. */
+  get traceKey(): string {
+    this.#traceKey ??=
+      activeTraceId() ?? traceIdIn(this.#request?.headers.traceparent) ?? this.requestId
+    return this.#traceKey
   }
 
   get site(): WorkSite | undefined {

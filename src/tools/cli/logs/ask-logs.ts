@@ -7,6 +7,7 @@ import { CommandFailure } from '../output/outcome.ts'
 export interface LogsQuery {
   readonly scopes?: readonly string[] | undefined
   readonly nodes?: readonly string[] | undefined
+  readonly ids?: readonly string[] | undefined
   readonly level?: string | undefined
   readonly text?: string | undefined
   readonly limit?: number | undefined
@@ -16,10 +17,11 @@ export interface LogsQuery {
 
 /** @throws {CommandFailure} If the node does not answer, or refuses. */
 export async function askLogs(client: MonitorClient, asked: LogsQuery): Promise<FabricLog> {
-  const { after, nodes = [], scopes = [], ...others } = asked
+  const { after, ids = [], nodes = [], scopes = [], ...others } = asked
   const query = queryOf(others)
   for (const scope of scopes) query.append('scope', scope)
   for (const node of nodes) query.append('node', node)
+  for (const id of ids) query.append('id', id)
   const search = query.size > 0 ? `?${query}` : ''
   const answer = await client.postJson(`/mgmt/v1/logs${search}`, { after })
   if (answer.status === 404)

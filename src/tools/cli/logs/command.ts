@@ -2,23 +2,31 @@
  * `mpreg logs` reads and follows the logs of all nodes in one stream. Lines go to standard output,
  * and notices about them to standard error.
  */
+
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
+import { TRACE_ID_PREFIX } from '../../../core/base/index.ts'
 import { logLevels } from '../../../core/telemetry/index.ts'
 import type { FabricLog } from '../../../core/wire/index.ts'
+import { bodyIfAny } from '../monitoring/answers.ts'
 import { lineText } from '../monitoring/log.ts'
-import { type MonitoringFlags, serviceOptions } from '../options/monitoring-options.ts'
+import {
+  findMonitorClient,
+  type MonitoringFlags,
+  serviceOptions,
+} from '../options/monitoring-options.ts'
 import { anyCase, collectNames, positiveInteger, timeSpan } from '../options/option-values.ts'
 import { isJsonMode } from '../output/json-mode.ts'
+import { textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
-import { localTime } from '../output/table.ts'
-import { pause } from '../terminal/watch.ts'
+import { keepPolling } from '../terminal/keep-polling.ts'
 import { type LogsQuery, statusOf } from './ask-logs.ts'
-import { linesText, stateNotices } from './log-notices.ts'
+import { droppedNotices, linesText, stateNotices } from './log-notices.ts'
 import { LogPosition } from './log-position.ts'
 import { LogSource } from './log-source.ts'
+import { preciseTime } from './precise-time.ts'
 
 interface LogsFlags extends MonitoringFlags {
   readonly follow?: boolean
@@ -28,10 +36,10 @@ interface LogsFlags extends MonitoringFlags {
   readonly node?: readonly string[]
   readonly level?: string
   readonly text?: string
+  readonly id?: string
   readonly limit?: number
 }
 
-const POLL_MS = 500
 const LINES_BEFORE_FOLLOWING = 10
 const DAY_SECONDS = 86_400
 const NAME_WIDTH_MAX = 24
@@ -44,6 +52,7 @@ export function declareLogsCommand(command: Command): void {
     .option('--level <level>', 'only lines of this level and above', anyCase(logLevels))
     .option('--node <name>', 'only lines of these nodes, by name or URL; repeatable', collectNames)
     .option('--text <text>', 'only lines that contain this text, in any case')
+    .option('--id <id>', 'only lines about the trace, request, job or run with this id')
     .option(
       '--limit <n>',
       `number of past lines; default: 200, or ${LINES_BEFORE_FOLLOWING} when following`,
@@ -56,7 +65,8 @@ export function declareLogsCommand(command: Command): void {
       if (level === 'DEBUG' && scopes === undefined)
         notice('--level only filters. To switch DEBUG lines on, add --follow and --scope.')
       const source = new LogSource(flags)
-      const query = { scopes, nodes, level, text, limit }
+      const ids = flags.id === undefined ? undefined : await idsOfTrace(flags.id, flags)
+      const query = { scopes, nodes, level, text, ids, limit }
       if (flags.follow || seconds !== undefined) await follow(source, query, seconds)
       else await readOnce(source, query)
     })
@@ -69,36 +79,40 @@ async function readOnce(source: LogSource, query: LogsQuery): Promise<void> {
   if (nodes.length === 0) throw new CommandFailure(['Error: No log could be read.', ...notices])
   printLines(reading)
   if (lines.length === 0) notices.unshift('None of the lines that the nodes keep matches.')
+  if (query.ids !== undefined) notices.push(...droppedNotices(reading))
   if (omitted > 0) notices.push(`Left out ${linesText(omitted)} before these. Raise --limit.`)
   tell(notices)
 }
 
 async function follow(source: LogSource, filter: LogsQuery, seconds?: number): Promise<void> {
-  const stopping = new AbortController()
-  const { signal } = stopping
-  const stop = (): void => stopping.abort()
   const query = { ...filter, follower: filter.scopes && randomUUID() }
   const position = new LogPosition()
-  // A second signal finds no listener here, and aborts the command.
-  process.once('SIGINT', stop).once('SIGTERM', stop)
   try {
-    const first = await source.read(
-      { ...query, limit: query.limit ?? LINES_BEFORE_FOLLOWING },
-      signal,
-    )
-    printLines(first)
-    tell(position.advance(first))
-    const endMs = performance.now() + (seconds ?? Number.POSITIVE_INFINITY) * 1000
-    while (performance.now() < endMs && (await pause(POLL_MS, signal))) {
-      // A slow reader loses lines at the nodes, where they are counted, and fills no buffer here.
-      await drained(signal)
-      await poll(source, query, position, signal)
-    }
-  } catch (error) {
-    if (!signal.aborted) throw error
+    await keepPolling(seconds, {
+      async begin(signal) {
+        const limit = query.limit ?? LINES_BEFORE_FOLLOWING
+        const first = await source.read({ ...query, limit }, signal)
+        printLines(first)
+        tell(position.advance(first))
+      },
+      poll: (signal) => poll(source, query, position, signal),
+    })
   } finally {
-    process.off('SIGINT', stop).off('SIGTERM', stop)
     if (query.follower !== undefined) await source.release(query)
+  }
+}
+
+/** The id of a nested request is in few lines, so the nodes are asked for that of its trace. */
+async function idsOfTrace(id: string, flags: MonitoringFlags): Promise<string[]> {
+  if (TRACE_ID_PREFIX.test(id)) return [id]
+  try {
+    const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}?whole=true`
+    const traceId = textAt(await bodyIfAny(await findMonitorClient(flags), path), 'trace_id')
+    return traceId === undefined ? [id] : [id, traceId]
+  } catch (error) {
+    // The local token reads only logs. Any other failure recurs with the request for the lines.
+    if (error instanceof CommandFailure) return [id]
+    throw error
   }
 }
 
@@ -119,11 +133,6 @@ async function poll(
   }
 }
 
-/** It adds no listener for errors, so that a closed pipe ends this command like any other. */
-async function drained(signal: AbortSignal): Promise<void> {
-  while (process.stdout.writableNeedDrain && !signal.aborted) await pause(POLL_MS, signal)
-}
-
 function printLines({ lines, nodes }: FabricLog): void {
   const width = Math.min(NAME_WIDTH_MAX, Math.max(...nodes.map(({ name }) => name.length)))
   const texts = lines.map((line) =>
@@ -132,11 +141,6 @@ function printLines({ lines, nodes }: FabricLog): void {
       : lineText(line, `${preciseTime(line.timestamp)} ${printable(line.node).padEnd(width)}`),
   )
   if (texts.length > 0) process.stdout.write(`${texts.join('\n')}\n`)
-}
-
-function preciseTime(seconds: number): string {
-  const ms = Math.round(seconds * 1000)
-  return `${localTime(Math.floor(ms / 1000))}.${String(ms % 1000).padStart(3, '0')}`
 }
 
 function tell(notices: readonly string[]): void {

@@ -1,5 +1,11 @@
 /** The sentences with which `mpreg logs` says what its lines lack. */
-import type { FabricLog, LoggingNode, MissingLog } from '../../../core/wire/index.ts'
+import {
+  type FabricLog,
+  type LoggingNode,
+  type MissingLog,
+  missingSentences,
+} from '../../../core/wire/index.ts'
+import { localTime } from '../output/table.ts'
 
 const NAMES_MAX = 20
 const WHY_MISSING: Readonly<Record<MissingLog['reason'], string>> = {
@@ -32,6 +38,17 @@ export function stateNotices({ missing, nodes, unknown }: FabricLog): string[] {
         `DEBUG lines of these scopes are off on ${namesOf(some)}. ${WHY_OFF[lease] ?? ''}`,
     ),
   ]
+}
+
+/** A search by id must not suggest that some work has logged nothing else. */
+export function droppedNotices({ lines, nodes }: FabricLog): string[] {
+  const since = lines[0]?.timestamp ?? 0
+  const missing = nodes.flatMap(({ dropped_until: until, name: node, node_id }) =>
+    until === undefined || until < since
+      ? []
+      : { node, node_id, until, what: 'lines', reason: 'dropped' },
+  )
+  return missingSentences(missing, localTime)
 }
 
 /** Describes what has happened to a node since its previous answer, if it has given one. */

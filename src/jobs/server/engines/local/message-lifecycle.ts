@@ -9,7 +9,13 @@
  * delivery-rounds.ts decides when a message is delivered, and to which consumer.
  */
 
-import { backoffMs, DeadlineQueue, isThenable } from '../../../../core/base/index.ts'
+import {
+  backoffMs,
+  DeadlineQueue,
+  isThenable,
+  loggingFor,
+  messageWork,
+} from '../../../../core/base/index.ts'
 import { errorFormsOf } from '../../../../core/telemetry/index.ts'
 import { errorLine } from '../../../../core/wire/index.ts'
 import type {
@@ -255,7 +261,8 @@ export class MessageLifecycle {
     const { log, name } = this.#state
     const detail = errorLine(error)
     if (log.debugOn)
-      log.debug(
+      this.#debug(
+        stored,
         `subscriber failed queue=${name} id=${stored.message.message_id} subscriber=${delivery.subscriber} ${errorFormsOf(log).text(detail)}`,
       )
     this.settle(stored, delivery, 'failed', { reason: 'All deliveries failed', detail })
@@ -405,7 +412,8 @@ export class MessageLifecycle {
     journal?.recordRetry(stored, delayMs)
     if (log.debugOn) {
       const consumers = deliveries.map(({ subscriber }) => subscriber).join(',')
-      log.debug(
+      this.#debug(
+        stored,
         `requeued queue=${name} id=${message.message_id} attempt=${attempt} consumers=${consumers} in_ms=${delayMs}`,
       )
     }
@@ -434,7 +442,8 @@ export class MessageLifecycle {
       journal?.record(['remove', stored.order])
     }
     if (log.debugOn)
-      log.debug(
+      this.#debug(
+        stored,
         `dead letter queue=${name} id=${message.message_id} reason=${reason} detail=${detail === null ? '-' : errorFormsOf(log).text(detail)}`,
       )
     tally.failed(message, reason)
@@ -531,7 +540,17 @@ export class MessageLifecycle {
     const { log, name } = this.#state
     if (!log.debugOn) return
     const names = deliveries.map(({ outcome, subscriber }) => `${subscriber}(${outcome})`).join(',')
-    log.debug(`delivered queue=${name} id=${message.message_id} attempt=${attempt} to=${names}`)
+    this.#debug(
+      { message },
+      `delivered queue=${name} id=${message.message_id} attempt=${attempt} to=${names}`,
+    )
+  }
+
+  #debug({ message }: Pick<StoredMessage, 'message'>, text: string): void {
+    const { log, name } = this.#state
+    loggingFor(messageWork(name, message.message_id, message.options.headers), () =>
+      log.debug(text),
+    )
   }
 }
 

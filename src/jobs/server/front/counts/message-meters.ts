@@ -6,8 +6,17 @@ import {
   copiedText,
   foldIds,
   type NestedStep,
+  NOT_EXPORTED,
+  traceIdIn,
+  traceKeyOfMessage,
 } from '../../../../core/base/index.ts'
-import type { WorkMeter, WorkSeries, WorkTable } from '../../../../core/telemetry/index.ts'
+import {
+  attributeValues,
+  EXAMPLE_MS_MIN,
+  type WorkMeter,
+  type WorkSeries,
+  type WorkTable,
+} from '../../../../core/telemetry/index.ts'
 import {
   attributesFrom,
   type CaseAttribute,
@@ -20,9 +29,12 @@ import {
   FIRST_RELEASE,
   frameAttributes,
   frameOf,
+  type KeptSpan,
   programIn,
   readQueueRefusal,
+  type StoredError,
   sizeOfResult,
+  stackOf,
   type WorkLabels,
   workflowOfQueue,
 } from '../../../../core/wire/index.ts'
@@ -52,10 +64,29 @@ export interface HandlerNote {
 const CONSUMERS_MAX = 2_000
 const KEYS_PER_CONSUMER_MAX = 200
 const NOTES_MAX = 1_000
+const TRACE_IDS_MAX = 10_000
 const SCHEDULES_MAX = 10_000
+const ERROR_CHARACTERS_MAX = 300
 const SLOW_MS = 1_000
 const NO_LABELS: WorkLabels = {}
 const NO_STEPS: readonly NestedStep[] = []
+
+interface ThrownFrames {
+  /** The top frame of the application's own code. */
+  readonly frame: string | undefined
+  readonly stack: KeptSpan['stack']
+}
+
+type SpanTrace = Pick<KeptSpan, 'has_sender_trace' | 'trace'>
+
+interface Ending {
+  readonly ms: number
+  /** It is empty if the handler succeeded. */
+  readonly error: string
+  readonly note: HandlerNote | undefined
+  readonly isCase: boolean
+  readonly stack?: KeptSpan['stack']
+}
 
 interface ConsumerLabels {
   readonly labels: WorkLabels
@@ -77,7 +108,9 @@ export class MessageMeters {
    */
   readonly #notes = new Map<string, HandlerNote>()
   /** The stack frames of the rejections that are under way, by queue and message id. */
-  readonly #frames = new Map<string, string>()
+  readonly #frames = new Map<string, ThrownFrames>()
+  /** The traces of the messages that are being handled, if their senders have named any. */
+  readonly #traceIds = new Map<string, SpanTrace>()
   /**
    * The runs whose present delivery a limit has cut short. Its time is not recorded, because the
    * deliveries that do the work would look slow beside it.
@@ -171,6 +204,7 @@ export class MessageMeters {
     consumer: string | undefined,
     nowMs: number,
   ): void {
+    this.#noteTrace(queue, message)
     if (attempt !== 1) return
     const { delay_seconds: delay, fair_key: key } = message.options
     const waitedMs = 1000 * (this.#wallAt(nowMs) - message.created_at - delay)
@@ -184,23 +218,25 @@ export class MessageMeters {
   }
 
   /** Notes where a handler threw while its message is being rejected. Undefined forgets that. */
-  threwAt(queue: string, id: string, frame: string | undefined): void {
+  threwAt(queue: string, id: string, frame: string | undefined, error?: StoredError): void {
     if (this.#frames.size >= NOTES_MAX) this.#frames.clear()
-    if (frame !== undefined) this.#frames.set(keyOf(queue, id), frame)
+    const stack = stackOf(error) ?? (frame === undefined ? undefined : [frame])
+    if (stack !== undefined) this.#frames.set(keyOf(queue, id), { frame, stack })
     else if (this.#frames.size > 0) this.#frames.delete(keyOf(queue, id))
   }
 
   handled(queue: string, message: MeteredMessage, ms: number, nowMs: number): void {
     const note = this.#takeNote(queue, message.id)
     const meter = this.#meterOf(queue, message.consumer, message.key)
-    if (this.#cutShort.size > 0 && this.#cutShort.delete(message.id)) meter.count()
-    else {
-      meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
-      this.#sample(meter, message.id, ms, '', note, nowMs)
-    }
+    const isCutShort = this.#cutShort.size > 0 && this.#cutShort.delete(message.id)
+    if (isCutShort) meter.count()
+    else meter.done(ms, Math.min(ms, note?.nestedMs ?? 0))
+    const isCase = !isCutShort && this.#sample(meter, message.id, ms, '', note, nowMs)
+    const isNotable = isCase || note !== undefined || ms >= SLOW_MS
     // Any message may be part of the trace of a request.
-    if (note !== undefined || ms >= SLOW_MS || this.#work.examples.takesOrdinary(nowMs))
-      this.#addSpan(meter, message.id, ms, '', note)
+    if (isNotable || this.#work.examples.takesOrdinary('message', queue, true, nowMs))
+      this.#addSpan(meter, message.id, { ms, error: '', note, isCase })
+    if (this.#traceIds.size > 0) this.#traceIds.delete(keyOf(queue, message.id))
   }
 
   /**
@@ -215,9 +251,18 @@ export class MessageMeters {
     const subject = isRun ? FAILED_RUN_TEXT.write(message.id) : `message ${message.id}`
     const meter = this.#meterOf(queue, message.consumer, message.key)
     meter.failedOn(subject, error, ms, Math.min(ms ?? 0, note?.nestedMs ?? 0))
-    this.#addSpan(meter, message.id, ms ?? 0, error, note)
-    const frame = this.#frames.get(keyOf(queue, message.id))
-    this.#sample(meter, message.id, ms ?? 0, error, note, this.#clock.monotonic(), frame)
+    const { frame, stack } = this.#frames.get(keyOf(queue, message.id)) ?? {}
+    const isCase = this.#sample(
+      meter,
+      message.id,
+      ms ?? 0,
+      error,
+      note,
+      this.#clock.monotonic(),
+      frame,
+    )
+    this.#addSpan(meter, message.id, { ms: ms ?? 0, error, note, isCase, stack })
+    this.#traceIds.delete(keyOf(queue, message.id))
   }
 
   /** Records an attempt of a step as `WORKFLOW/STEP`. Sleeping and waiting are not work. */
@@ -235,9 +280,28 @@ export class MessageMeters {
     else meter.failedOn(FAILED_RUN_TEXT.write(id), failure, ms, nestedMs)
     const { cases, examples } = this.#work
     examples.addPart(meter, id, ms, error && 'failed')
-    if (!cases.draws('step', meter.name, ms, error !== undefined, this.#clock.monotonic())) return
+    const nowMs = this.#clock.monotonic()
+    const isCase = cases.draws('step', meter.name, ms, error !== undefined, nowMs)
+    const isNotable = isCase || error !== undefined || ms >= EXAMPLE_MS_MIN
+    if (!isNotable && !examples.takesOrdinary('step', meter.name, true, nowMs)) return
     const { labels } = meter
-    cases.keep({ id, ms, error: failure, labels, attributes: attributesOfStep(record, labels) })
+    const attributes = isCase || record.attributes ? attributesOfStep(record, labels) : []
+    if (isCase) cases.keep({ id, ms, error: failure, labels, attributes })
+    const span: KeptSpan = {
+      id: copiedText(id),
+      name: meter.name,
+      // The worker's clock may differ from that of the delivery's span.
+      at: this.#clock.wall() - ms / 1000,
+      ms,
+      error: copiedText(failure, ERROR_CHARACTERS_MAX),
+      steps: NO_STEPS,
+      ...this.#traceOf(queue, id),
+      subject: { kind: 'step', name: meter.name },
+      release: labels.release,
+      stack: stackOf(checkedStoredError(error)),
+      attributes: attributeValues(attributes),
+    }
+    examples.addStep(span, isCase)
   }
 
   /** Records messages that left their queue without being handled or kept as dead letters. */
@@ -264,6 +328,7 @@ export class MessageMeters {
     return this.#wall + (nowMs - this.#wallReadMs) / 1000
   }
 
+  /** Returns whether the delivery was drawn as a case. */
   #sample(
     { labels, name }: WorkMeter,
     id: string,
@@ -272,37 +337,51 @@ export class MessageMeters {
     note: HandlerNote | undefined,
     nowMs: number,
     frame?: string,
-  ): void {
+  ): boolean {
     const { cases } = this.#work
     // Steps alone are reported only for the slower handlers, so those cases are no fair sample.
     const isDetailed = note?.attributes !== undefined
-    if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return
+    if (!cases.draws('message', name, ms, error !== '', nowMs, isDetailed)) return false
     const steps = note !== undefined && workflowOfQueue(name) === undefined ? note.steps : NO_STEPS
     const attributes = note?.attributes ?? [
       ...countAttributes(steps.map((step) => step.name)),
       ...frameAttributes(frame),
     ]
     cases.keep({ id, ms, error, labels, attributes })
+    return true
   }
 
-  #addSpan(
-    meter: WorkMeter,
-    id: string,
-    ms: number,
-    error: string,
-    note: HandlerNote | undefined,
-  ): void {
-    const at = this.#clock.wall() - ms / 1000
-    const name = `handle ${meter.name}`
-    const span = {
+  #addSpan(meter: WorkMeter, id: string, { error, isCase, ms, note, stack }: Ending): void {
+    const span: KeptSpan = {
       id: copiedText(id),
-      name,
-      at,
+      name: `handle ${meter.name}`,
+      at: this.#clock.wall() - ms / 1000,
       ms,
-      error: copiedText(error, 300),
+      error: copiedText(error, ERROR_CHARACTERS_MAX),
       steps: note?.steps ?? NO_STEPS,
+      ...this.#traceOf(meter.name, id),
+      subject: { kind: 'message', name: meter.name },
+      release: meter.labels.release,
+      stack,
+      attributes: attributeValues(note?.attributes),
     }
-    if (this.#work.examples.add(span)) meter.example(span)
+    if (this.#work.examples.add(span, isCase)) meter.example(span)
+  }
+
+  #noteTrace(queue: string, { message_id, options }: QueueMessage): void {
+    const traceId = traceIdIn(options.headers?.traceparent)
+    if (traceId === undefined) return
+    if (this.#traceIds.size >= TRACE_IDS_MAX) this.#traceIds.clear()
+    this.#traceIds.set(copiedText(keyOf(queue, message_id)), {
+      trace: copiedText(traceId),
+      has_sender_trace: options.headers?.tracestate === NOT_EXPORTED,
+    })
+  }
+
+  #traceOf(queue: string, id: string): SpanTrace {
+    return (
+      this.#traceIds.get(keyOf(queue, id)) ?? { trace: copiedText(traceKeyOfMessage(queue, id)) }
+    )
   }
 
   #takeNote(queue: string, id: string): HandlerNote | undefined {

@@ -2,7 +2,13 @@
  * Counts what happens to the messages of a queue, on any storage. Both engines report their events
  * here, so every loss reaches the statistics, the table of measurements and the log alike.
  */
-import type { Env, ErrorForms, LogScope } from '../../../../core/base/index.ts'
+import {
+  type Env,
+  type ErrorForms,
+  type LogScope,
+  loggingFor,
+  messageWork,
+} from '../../../../core/base/index.ts'
 import {
   keptError,
   logOncePer,
@@ -37,7 +43,7 @@ export interface QueueObserver {
   routed(queue: string, publication: Message, result: QueueSendResult): void
 }
 
-type Identified = Pick<QueueMessage, 'message_id'>
+type Identified = Pick<QueueMessage, 'message_id'> & Partial<Pick<QueueMessage, 'options'>>
 
 const WARNING_INTERVAL_MS = 10_000
 
@@ -78,7 +84,7 @@ export class QueueTally {
   accepted(message: QueueMessage): void {
     this.#counts.messages_sent++
     this.#observer?.sent(this.#name, message)
-    this.#logStep('accepted', message.message_id)
+    this.#logStep('accepted', message.message_id, message.options?.headers)
   }
 
   /** A sender has repeated a message that the queue had accepted. */
@@ -118,7 +124,7 @@ export class QueueTally {
     this.#counts.messages_acknowledged++
     this.outcomes.complete(processingMs)
     this.#observer?.acknowledged(this.#name, message, processingMs)
-    this.#logStep('acknowledged', message.message_id)
+    this.#logStep('acknowledged', message.message_id, message.options?.headers)
   }
 
   /** Returns the form of the innermost cause of a message's latest error, or else of that error. */
@@ -213,8 +219,11 @@ export class QueueTally {
     this.#warnings.log(kind, (more) => this.#log.warn(`queue ${this.#name} ${text}${more}`))
   }
 
-  #logStep(step: string, messageId: string): void {
-    if (this.#log.debugOn) this.#log.debug(`${step} queue=${this.#name} id=${messageId}`)
+  #logStep(step: string, messageId: string, headers?: QueueMessage['options']['headers']): void {
+    if (this.#log.debugOn)
+      loggingFor(messageWork(this.#name, messageId, headers), () =>
+        this.#log.debug(`${step} queue=${this.#name} id=${messageId}`),
+      )
   }
 }
 

@@ -1,5 +1,6 @@
 /** The formats of the parts that a job keeps beside its row, which all storages share. */
 
+import { traceIdIn } from '../../../../core/base/index.ts'
 import { RawJson, type StoredError } from '../../../../core/wire/index.ts'
 import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
 import {
@@ -123,7 +124,7 @@ export function keyOf(options: QueueSendOptions): string | null {
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header */
 export function traceIdOf({ headers }: QueueSendOptions): string | null {
-  return headers?.traceparent?.match(/^..-([\da-f]{32})/)?.[1] ?? null
+  return traceIdIn(headers?.traceparent) ?? null
 }
 
 /** Returns the timeout of a run. Any sender can set the header, so it may contain anything. */

@@ -1,7 +1,7 @@
-/** The history routes: `/calls`, `/timelines/{id}`, `/events/history` and `/metrics/timeline`. */
+/** The history routes: `/calls`, `/events/history` and `/metrics/timeline`. */
 import { CALL_OUTCOMES, managementAnswers, TIMELINE_METRICS } from '../../../../core/wire/index.ts'
 import { RequestRefusal } from '../../errors.ts'
-import { namesIn, pathParameter, queryText } from '../../route.ts'
+import { namesIn, queryText } from '../../route.ts'
 import { latestFirst, PAGE_QUERY, pageOf } from '../pages.ts'
 import {
   type ManagementContext,
@@ -38,23 +38,6 @@ export function historyRoutes({ views }: ManagementContext, now: () => number): 
         const { calls, ...coverage } = await views.calls(outcome)
         const { page, rows } = pageOf(request, calls, ({ at, id }) => latestFirst(at, id))
         return { calls: rows, ...coverage, page }
-      },
-    },
-    {
-      method: 'GET',
-      path: '/timelines/{id}',
-      description: 'The timeline of one call, by its request id or trace id',
-      permission: 'read',
-      answer: managementAnswers['/timelines/{id}'],
-      async reply(request) {
-        const id = pathParameter(request, 'id')
-        const story = await views.call(id)
-        if (story === undefined)
-          throw new RequestRefusal(
-            404,
-            `no node that was asked knows of a call ${id}. Nodes keep only recent calls`,
-          )
-        return { id, ...story }
       },
     },
     {

@@ -40,6 +40,7 @@ export function logsRoutes(
         level: LINES_QUERY.level,
         node: 'Only the node with this name or URL; repeatable',
         text: 'Only lines that contain this text, in any case',
+        id: 'Only lines about the trace, request, job or run with this id; repeatable',
         limit: `Maximum number of lines, up to ${LINES_MAX}; default ${LINES_SHOWN}, or the maximum with cursors`,
         follower:
           'A random id, under which an operator keeps the scopes on for 15 seconds. Without scopes, it ends that lease',
@@ -67,6 +68,7 @@ function questionOf(request: ManagementRequest): LogsQuestion {
     scopes: namesOf(request, 'scope'),
     level: level === undefined ? undefined : knownLevel(level),
     text: queryTexts(request, 'text')[0],
+    ids: namesOf(request, 'id'),
     nodes: namesOf(request, 'node'),
     limit: queryCount(request, 'limit', after === undefined ? LINES_SHOWN : LINES_MAX, LINES_MAX),
     after,
@@ -74,7 +76,7 @@ function questionOf(request: ManagementRequest): LogsQuestion {
   }
 }
 
-function callerOf({ actor, credentials }: ManagementRequest, host: string): LogsCaller {
+export function callerOf({ actor, credentials }: ManagementRequest, host: string): LogsCaller {
   return {
     name: actor?.name ?? '',
     address: credentials.address,
@@ -82,11 +84,12 @@ function callerOf({ actor, credentials }: ManagementRequest, host: string): Logs
     role: actor?.isValid === undefined ? null : actor.role,
     token: bearerOf(credentials.authorization) ?? credentials.apiKey,
     isLocal: whyNotLocal(credentials, host) === undefined,
+    mayOperate: actor?.permissions.includes('operate') === true,
     hasLocalToken: actor === LOCAL_TOKEN_HOLDER,
   }
 }
 
-function namesOf(request: ManagementRequest, parameter: string): readonly string[] {
+export function namesOf(request: ManagementRequest, parameter: string): readonly string[] {
   const names = queryTexts(request, parameter).map((name) => name.trim())
   const isUsable = (name: string): boolean => name !== '' && name.length <= NAME_CHARACTERS_MAX
   if (names.length <= NAMES_MAX && names.every(isUsable)) return names

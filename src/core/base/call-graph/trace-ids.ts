@@ -1,0 +1,77 @@
+/**
+ * The id that an operation shares with all the work that it causes.
+ *
+ * Work carries a *trace key*. That is either a W3C trace id, or the id of the outermost request or
+ * job, from which the trace id is computed when it is needed. So a client and its node agree on
+ * the id without sending it, and work that goes well never computes it.
+ */
+
+const TRACE_ID = /^[\da-f]{32}$/
+/** Operators may shorten a trace id to its first eight digits. */
+export const TRACE_ID_PREFIX = /^[\da-f]{8,32}$/
+/** A ULID or a trace id, which needs no escaping in a frame. */
+const PORTABLE = /^\w{26,32}$/
+const TRACEPARENT = /^[\da-f]{2}-((?!0{32})[\da-f]{32})-/
+/** A shorter id of a request may be a counter, which other clients use too. */
+export const UNIQUE_ID_CHARACTERS_MIN = 26
+
+/**
+ * The `tracestate` of a message whose sender has no tracer. It has made no sampling decision that a
+ * consumer with a tracer should follow.
+ */
+export const NOT_EXPORTED = 'mpreg=kept'
+
+function isTraceId(text: string): boolean {
+  return TRACE_ID.test(text)
+}
+
+/** Returns the W3C trace id of a trace key. The result must be the same in all releases. */
+export function traceIdOf(key: string): string {
+  if (isTraceId(key)) return key
+  // Four lanes of FNV-1a with different multipliers, which are then mixed as in MurmurHash3.
+  const lanes = [0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f].map((multiplier) => {
+    let lane = multiplier
+    for (let at = 0; at < key.length; at++) {
+      lane = Math.imul(lane ^ key.charCodeAt(at), multiplier)
+      lane ^= lane >>> 15
+    }
+    return lane
+  })
+  const all = lanes.reduce((sum, lane) => sum + lane)
+  return lanes
+    .map((lane) => {
+      const mixed = Math.imul((lane + all) ^ ((lane + all) >>> 16), 0x85ebca6b)
+      return ((mixed ^ (mixed >>> 13)) >>> 0).toString(16).padStart(8, '0')
+    })
+    .join('')
+}
+
+/** Returns a key of the same trace that is short, and that can be sent as it is. */
+export function portableTraceKey(key: string): string {
+  return PORTABLE.test(key) ? key : traceIdOf(key)
+}
+
+/** Returns the trace id in a `traceparent` header, or undefined if it has none. */
+export function traceIdIn(traceparent: unknown): string | undefined {
+  return typeof traceparent === 'string' ? TRACEPARENT.exec(traceparent)?.[1] : undefined
+}
+
+/** A message belongs to the trace of its sender, or else begins one of its own. */
+export function traceKeyOfMessage(queue: string, id: string, traceparent?: unknown): string {
+  return traceIdIn(traceparent) ?? `${queue}\n${id}`
+}
+
+/**
+ * Gives an error the id of its trace, as `traceId`.
+ * @param isPrinted Whether loggers print the member. Programs may compare or send their errors.
+ */
+export function withTraceId<T>(error: T, key: string, isPrinted = false): T {
+  if (error instanceof Error)
+    Reflect.defineProperty(error, 'traceId', {
+      value: traceIdOf(key),
+      enumerable: isPrinted,
+      configurable: true,
+      writable: true,
+    })
+  return error
+}

@@ -1,0 +1,47 @@
+/** Reduces the stack trace of an error to the frames that a kept trace shows. */
+import { copiedText } from '../../base/index.ts'
+import type { StoredError } from '../systems/stored-error.ts'
+
+const FRAMES_MAX = 10
+const FRAME_CHARACTERS_MAX = 200
+const PLACE = /:\d+:\d+\)?$/
+const RUNTIME = /[( ]node:|[\\/]node_modules[\\/]mpreg[\\/]/
+const LIBRARY = /[\\/]node_modules[\\/]/
+const SOURCES = /[\\/]src[\\/]core[\\/]wire[\\/]/
+
+let ownFolder: string | undefined
+
+/**
+ * Returns the frames of the innermost error that has any of the application's code. The frames of
+ * its libraries stay, but not those of Node.js and MPREG.
+ */
+export function stackOf(error: StoredError | undefined): string[] | undefined {
+  const stacks: string[][] = []
+  for (let one = error; one !== undefined; one = one.cause)
+    stacks.unshift(shownFrames(one.stack?.split('\n') ?? []))
+  return (
+    stacks.find((frames) => frames.some((frame) => !LIBRARY.test(frame))) ??
+    stacks.find(({ length }) => length > 0)
+  )
+}
+
+/** @param lines Those of a stack trace, without its message. */
+export function shownFrames(lines: readonly string[]): string[] {
+  return lines
+    .filter((line) => PLACE.test(line) && !RUNTIME.test(line) && !isOfCheckout(line))
+    .slice(0, FRAMES_MAX)
+    .map((line) => copiedText(line.trim().replace(/^at /, '').slice(-FRAME_CHARACTERS_MAX)))
+}
+
+/** A checkout of MPREG is not in `node_modules`. Its tools, such as the tour, are applications. */
+function isOfCheckout(line: string): boolean {
+  ownFolder ??= folderOfSources()
+  const at = ownFolder === '' ? -1 : line.indexOf(ownFolder)
+  return at >= 0 && !line.startsWith('tools', at + ownFolder.length)
+}
+
+function folderOfSources(): string {
+  const [, frame = ''] = String(new Error('here').stack).split('\n')
+  const end = frame.search(SOURCES)
+  return end < 0 ? '' : frame.slice(frame.indexOf('(') + 1, end + '/src/'.length)
+}

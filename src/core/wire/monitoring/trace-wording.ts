@@ -1,0 +1,89 @@
+/**
+ * The sentences about a kept trace, for the command line, MCP and the dashboard. They quote the
+ * names of nodes and of work, so the caller must escape them.
+ */
+import type { CallSpan } from './management-history.ts'
+import type { MissingEvidence, TracedWork } from './management-traces.ts'
+
+type TimeText = (seconds: number) => string
+
+const NAMES_MAX = 20
+const SUBJECTS: Readonly<Record<string, string>> = {
+  traces: 'The traces of',
+  details: 'The stacks, calling lines and attributes of',
+  lines: 'The log lines of',
+}
+const REASONS: Readonly<Record<string, string>> = {
+  down: 'down or unreachable',
+  no_answer: 'no answer in time',
+  older_release: 'an older release',
+  no_reports: 'a Python node, or one without monitoring',
+  other_cluster: 'another cluster; ask one of its nodes',
+}
+const NEEDS_READER = 'pass a token of at least 32 characters that is valid there'
+const NEEDS_OPERATOR = "pass an operator's token of at least 32 characters that is valid there"
+const ENDS: Readonly<Record<string, string>> = {
+  older_release: 'The view ends here, because that node runs an older release.',
+  no_reports: 'The view ends here, because that is a Python node, or one without monitoring.',
+  no_answer: 'The view ends here, because that node did not answer.',
+  not_kept: 'That node has not kept its part of the trace.',
+}
+const VERBS: Readonly<Record<TracedWork['outcome'], string>> = {
+  failed: 'failed after',
+  refused: 'was refused after',
+  slow: 'was slow and took',
+  ok: 'succeeded after',
+}
+
+export function traceHeadline(work: TracedWork, timeText: TimeText): string {
+  const { at, duration_ms, name, node, outcome, release, usual_ms } = work
+  const usual = usual_ms === undefined ? '' : ` It usually takes ${traceDuration(usual_ms)}.`
+  const where = `on ${node}${release === null ? '' : ` (release ${release})`}`
+  return `${name} ${VERBS[outcome]} ${traceDuration(duration_ms)}, at ${timeText(at)} ${where}.${usual}`
+}
+
+export function traceDuration(ms: number): string {
+  if (ms >= 10_000) return `${(ms / 1000).toFixed(1)} s`
+  return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
+}
+
+/** Says how a call has reached its node, and why the view does not go on from there. */
+export function routingSentences(span: Omit<CallSpan, 'unlisted'>): string[] {
+  const { end_of_view: end, other_cluster: cluster, passed_over = [], through = [] } = span
+  const way = [
+    cluster !== undefined && `in cluster ${cluster}`,
+    through.length > 0 && `through ${through.join(', ')}`,
+  ].filter(Boolean)
+  return [
+    ...(way.length > 0 ? [`It was sent to ${span.node_name} ${way.join(', ')}.`] : []),
+    ...passed_over.map(({ node, why }) => `${node} was passed over, because it ${why}.`),
+    ...(end === undefined ? [] : [ENDS[end] ?? 'The view ends here.']),
+  ]
+}
+
+export function missingSentences(
+  missing: readonly MissingEvidence[] | undefined,
+  timeText: TimeText,
+): string[] {
+  const groups = new Map<string, MissingEvidence[]>()
+  for (const one of missing ?? []) {
+    const key = `${one.what} ${one.reason}`
+    groups.set(key, [...(groups.get(key) ?? []), one])
+  }
+  return [...groups.values()].map((some) => {
+    const { reason, what } = some[0] as MissingEvidence
+    const subject = `${SUBJECTS[what] ?? 'Some data of'} ${namesOf(some)}`
+    if (reason === 'dropped') {
+      const until = Math.max(...some.map((one) => one.until ?? 0))
+      return `${subject} are incomplete up to ${timeText(until)}, because a node keeps only a limited number.`
+    }
+    const remedy = what === 'details' ? NEEDS_OPERATOR : NEEDS_READER
+    return `${subject} are missing (${reason === 'forbidden' ? remedy : (REASONS[reason] ?? reason)}).`
+  })
+}
+
+function namesOf(some: readonly MissingEvidence[]): string {
+  const names = some.map(({ node }) => node).sort()
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+  return names.slice(0, NAMES_MAX).join(', ') + more
+}

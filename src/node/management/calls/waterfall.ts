@@ -1,0 +1,135 @@
+/** Arranges the spans of a trace as the bars of a waterfall. */
+import type { NestedStep } from '../../../core/base/index.ts'
+import { isSlow } from '../../../core/telemetry/index.ts'
+import type { CallSpan, KeptSpan, WorkSpan } from '../../../core/wire/index.ts'
+
+/** Only the spans of a whole trace have more than a `WorkSpan`. */
+export interface PlacedSpan extends WorkSpan, Omit<Partial<KeptSpan>, keyof WorkSpan> {
+  readonly node_id: string
+  /** The name that the node had then. */
+  readonly node?: string
+}
+
+export interface WaterfallNodes {
+  nameOf(nodeId: string): string
+  /** Returns what else a whole trace says about a call that went to another node. */
+  describeHop?(span: PlacedSpan, runner: PlacedSpan | undefined): Partial<CallSpan>
+}
+
+type Place = Pick<PlacedSpan, 'node' | 'node_id'>
+
+const BARS_MAX = 500
+
+export class Waterfall {
+  /** Each bar is followed by those nested in it. */
+  readonly bars: CallSpan[] = []
+  readonly #spans: Map<string, PlacedSpan[]>
+  readonly #nodes: WaterfallNodes
+
+  constructor(spans: readonly PlacedSpan[], nodes: WaterfallNodes) {
+    this.#spans = Map.groupBy(
+      spans.toSorted((a, b) => a.at - b.at),
+      ({ id }) => id,
+    )
+    this.#nodes = nodes
+  }
+
+  addSpans(id: string, depth: number): void {
+    const spans = this.#spans.get(id) ?? []
+    // Applications choose the ids of jobs, so an id can appear below itself.
+    this.#spans.delete(id)
+    const deliveryOf = (attempt: PlacedSpan) =>
+      isAttempt(attempt)
+        ? spans.find((one) => !isAttempt(one) && contains(one, attempt))
+        : undefined
+    const attempts = Map.groupBy(spans, deliveryOf)
+    for (const span of attempts.get(undefined) ?? [])
+      this.#addSpan(span, attempts.get(span) ?? [], depth)
+  }
+
+  /** @param attempts Those of the steps that a run has made during this delivery. */
+  #addSpan(span: PlacedSpan, attempts: readonly PlacedSpan[], depth: number): void {
+    const { forwarded } = span
+    // A forwarded call is one bar. It has the time that the caller saw, and the other node's steps.
+    const runner = forwarded && this.#spans.get(forwarded.id)?.[0]
+    const own = runner ?? span
+    const isWhole = span.trace !== undefined
+    this.#add(runner ?? (forwarded ? { node_id: forwarded.node_id } : span), {
+      name: span.name,
+      started_at: span.at,
+      duration_ms: span.ms,
+      depth,
+      error: (isWhole && span.error && own.error) || span.error,
+      ...unlistedOf(own),
+      ...(isWhole && detailsOf(span, own)),
+      ...(forwarded && this.#nodes.describeHop?.(span, runner)),
+    })
+    if (runner !== undefined && isWhole) this.#spans.delete(runner.id)
+    const waiting = [...attempts]
+    const addAttempts = (until: number): void => {
+      while (waiting[0] !== undefined && waiting[0].at <= until)
+        this.#addSpan(waiting.shift() as PlacedSpan, [], depth + 1)
+    }
+    for (const step of own.steps) {
+      addAttempts(own.at + step.offset_ms / 1000)
+      this.#addStep(own, step, depth + 1)
+    }
+    addAttempts(Number.POSITIVE_INFINITY)
+  }
+
+  #addStep(parent: PlacedSpan, step: NestedStep, depth: number): void {
+    const { answer, error, id, line, ms, name, offset_ms, statement, summary } = step
+    // For a call, its own span has more detail than the step. For a send, the spans are the
+    // message's deliveries.
+    if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
+    this.#add(parent, {
+      name,
+      started_at: parent.at + offset_ms / 1000,
+      duration_ms: ms ?? parent.ms - offset_ms,
+      depth,
+      error: ms === null ? 'not finished' : error,
+      ...(summary !== undefined && { summary }),
+      ...(answer !== undefined && { answer }),
+      ...(line !== undefined && { line }),
+      ...(statement !== undefined && { statement }),
+    })
+    this.addSpans(id, depth + 1)
+  }
+
+  #add({ node, node_id }: Place, bar: Omit<CallSpan, 'node_id' | 'node_name'>): void {
+    if (this.bars.length >= BARS_MAX) return
+    const node_name = node ?? this.#nodes.nameOf(node_id)
+    this.bars.push({ node_id, node_name, ...bar, duration_ms: Math.max(0, bar.duration_ms) })
+  }
+}
+
+function isAttempt({ subject }: PlacedSpan): boolean {
+  return subject?.kind === 'step'
+}
+
+/** The node dates an attempt by the arrival of its record, so only its end is certain. */
+function contains(delivery: PlacedSpan, attempt: PlacedSpan): boolean {
+  const end = attempt.at + attempt.ms / 1000
+  return delivery.at <= end + 1e-3 && end <= delivery.at + delivery.ms / 1000 + 1e-3
+}
+
+function detailsOf({ id }: PlacedSpan, own: PlacedSpan): Partial<CallSpan> {
+  const { attributes, ms, release, stack, usual_ms } = own
+  const values = Object.entries(attributes ?? {}).map(([name, value]) => [name, String(value)])
+  return {
+    id,
+    ...(release !== undefined && { release }),
+    ...(usual_ms !== undefined && isSlow(ms, usual_ms) && { usual_ms }),
+    ...(stack !== undefined && { stack }),
+    ...(attributes !== undefined && { attributes: Object.fromEntries(values) }),
+  }
+}
+
+function unlistedOf({ at, steps }: WorkSpan): Pick<CallSpan, 'unlisted'> {
+  const unlisted = steps.at(-1)?.unlisted?.map(({ end_ms, offset_ms, ...group }) => ({
+    ...group,
+    started_at: at + offset_ms / 1000,
+    duration_ms: Math.max(0, end_ms - offset_ms),
+  }))
+  return unlisted === undefined ? {} : { unlisted }
+}

@@ -1,0 +1,28 @@
+/** Creates the parts that serve the logs and traces of all nodes, and that name their gaps. */
+import type { Audit } from '../../../observe/audit/index.ts'
+import { auditSystem } from '../../../observe/audit/system.ts'
+import type { Asking } from '../../host/index.ts'
+import type { NodeRecords, NodeRecordsDeps } from '../answers/node-records.ts'
+import type { SelfAnswers } from '../answers/own-answers.ts'
+import type { LogSwitches } from '../common/log-switches.ts'
+import { FabricGaps } from '../gaps/fabric-gaps.ts'
+import { Lifetimes } from '../gaps/lifetimes.ts'
+import { FabricLogs } from '../logs/fabric-logs.ts'
+import { FabricTraces } from '../traces/fabric-traces.ts'
+
+export function createEvidence(
+  { log, running }: NodeRecordsDeps & { readonly log: LogSwitches },
+  { details, history, table }: NodeRecords,
+  asking: Asking<SelfAnswers>,
+) {
+  const { fabric, host, nodeId } = running
+  const { env, settings, systems } = host
+  const { monitoringUrl, nameOf } = details
+  const audit = systems.of(auditSystem).api as Audit
+  const own = { clock: env.clock, nodeId, clusterId: settings.clusterId, asking }
+  const logs = new FabricLogs(running, table, { env, audit, log: log.log, monitoringUrl })
+  const lifetimes = new Lifetimes({ ...own, fabric, table })
+  const gaps = new FabricGaps({ ...own, lifetimes, history })
+  const traces = new FabricTraces(running, { table, logs, gaps, nameOf })
+  return { gaps, lifetimes, logs, traces }
+}

@@ -1,0 +1,314 @@
+/**
+ * Searches, watches and assembles the traces of all nodes. Each node decides by itself whether the
+ * reader gets its stacks and attributes, so a relay grants nothing.
+ */
+import { type Clock, traceIdOf } from '../../../core/base/index.ts'
+import type {
+  CallSpan,
+  Gaps,
+  MissingEvidence,
+  NodeRow,
+  TapCursor,
+  TappedWork,
+  TracedWork,
+  TraceFilter,
+  TraceList,
+} from '../../../core/wire/index.ts'
+import {
+  type LogsCaller,
+  RequestRefusal,
+  type TraceViews,
+  type UnknownTrace,
+  type WholeTrace,
+} from '../../../observe/http-api/index.ts'
+import { createAsking, type OwnAsking, type RunningFabric } from '../../host/index.ts'
+import { type PlacedSpan, Waterfall } from '../calls/waterfall.ts'
+import type { FabricGaps } from '../gaps/fabric-gaps.ts'
+import { type FabricLogs, isCalled } from '../logs/fabric-logs.ts'
+import { LogRights, type RelayedCaller } from '../logs/log-rights.ts'
+import type { NodeTable } from '../nodes/node-table.ts'
+import { type NodeSpan, tracedWorkOf } from './node-span.ts'
+import { OwnTraces, type SpansQuestion } from './own-traces.ts'
+import { membersOfTrace, rootsOf } from './trace-members.ts'
+import { TraceSurvey } from './trace-survey.ts'
+
+export interface FabricTracesDeps {
+  readonly table: Pick<NodeTable, 'row' | 'rows'>
+  readonly logs: Pick<FabricLogs, 'read' | 'rights'>
+  readonly gaps: Pick<FabricGaps, 'ofMemory'>
+  nameOf(nodeId: string): string
+}
+
+/** The caller is described only to the nodes of its own cluster. */
+type Relayed<Question> = Question & { readonly caller?: RelayedCaller | undefined }
+type TraceAnswers = FabricTraces['answers']
+type Name = keyof TraceAnswers
+
+const ALL: TraceFilter = {
+  names: [],
+  nodes: [],
+  clusters: [],
+  releases: [],
+  outcomes: [],
+  attributes: [],
+}
+const LINES_MAX = 200
+const GOOD_CANDIDATES = 50
+/** An unknown trace has no time, so what is missing is named for this long. */
+const RECENT_SECONDS = 3_600
+const CLOCK_SKEW_SECONDS = 60
+
+export class FabricTraces implements TraceViews {
+  readonly #nodeId: string
+  readonly #clusterId: string
+  readonly #clock: Clock
+  readonly #deps: FabricTracesDeps
+  readonly #own: OwnTraces
+  readonly #asking: OwnAsking<TraceAnswers>
+  readonly #questions = {
+    traceSpans: (question: SpansQuestion, showsDetails: boolean) =>
+      this.#own.spans(question, showsDetails),
+    traceList: ({ filter, limit }: { filter: TraceFilter; limit: number }, showsDetails: boolean) =>
+      this.#own.list(filter, limit, showsDetails),
+    traceTap: (
+      { after, filter }: { filter: TraceFilter; after: TapCursor | undefined },
+      showsDetails: boolean,
+    ) => this.#own.tap(filter, after, showsDetails),
+  }
+
+  readonly answers = {
+    traceSpans: this.#forOthers(this.#questions.traceSpans),
+    traceList: this.#forOthers(this.#questions.traceList),
+    traceTap: this.#forOthers(this.#questions.traceTap),
+  }
+
+  constructor({ fabric, host, nodeId, remote }: RunningFabric, deps: FabricTracesDeps) {
+    const { env, settings, work } = host
+    const { clusterId } = settings
+    this.#nodeId = nodeId
+    this.#clusterId = clusterId
+    this.#clock = env.clock
+    this.#deps = deps
+    const place = () => ({ node_id: nodeId, node: deps.nameOf(nodeId), cluster_id: clusterId })
+    this.#own = new OwnTraces(work.examples, env.random, place)
+    const queries = { ...env, clusterId, catalog: fabric.catalog, callNode: remote.callNode }
+    // A cached answer would lack the failure that the reader has just seen.
+    this.#asking = createAsking({ ...queries, onAsked: () => this.#asking.forget() })
+  }
+
+  async list(filter: TraceFilter, limit: number, caller: LogsCaller): Promise<TraceList> {
+    const survey = this.#survey(filter, caller)
+    const ask = await this.#asker(caller)
+    const answers = await survey.ask((row) => ask(row, 'traceList', { filter, limit }))
+    const rows = answers.flatMap(([, answer]) => answer.rows)
+    // Both ends of a hop have a span, and the node that ran the call knows more about it.
+    const ids = new Set(rows.map(({ id }) => id))
+    const all = rows
+      .filter(({ ran_as }) => ran_as === undefined || !ids.has(ran_as))
+      .map(({ ran_as: _, ...row }) => row)
+      .sort((a, b) => b.at - a.at)
+    const { since = 0, until = this.#clock.wall() } = filter
+    return {
+      traces: all.slice(0, limit),
+      omitted: answers.reduce((sum, [, one]) => sum + one.omitted, all.slice(limit).length),
+      ...(await this.#lacks(survey, survey.missing(since), { since, until }, filter)),
+    }
+  }
+
+  async tap(
+    filter: TraceFilter,
+    after: Readonly<Record<string, TapCursor>>,
+    caller: LogsCaller,
+  ): Promise<TappedWork> {
+    const survey = this.#survey(filter, caller)
+    const ask = await this.#asker(caller)
+    const answers = await survey.ask((row) =>
+      ask(row, 'traceTap', { filter, after: after[row.node_id] }),
+    )
+    const silent = this.#rowsOf(filter)
+      .filter(({ node_id }) => survey.whyEnded(node_id) === 'no_answer')
+      .map(({ name, node_id, status }) => ({
+        ...{ node_id, node: name, what: 'traces' },
+        reason: status === 'unavailable' ? 'down' : 'no_answer',
+      }))
+    const missing = [...survey.missing(0), ...silent]
+    const endOf = ({ at, duration_ms }: TracedWork): number => at + duration_ms / 1000
+    return {
+      traces: answers.flatMap(([, { rows }]) => rows).sort((a, b) => endOf(a) - endOf(b)),
+      cursors: Object.fromEntries([
+        ...silent.flatMap(({ node_id }) => (after[node_id] ? [[node_id, after[node_id]]] : [])),
+        ...answers.map(([{ node_id }, { cursor }]) => [node_id, cursor]),
+      ]),
+      lost: Object.fromEntries(
+        answers.flatMap(([{ name }, { lost }]) => (lost ? [[name, lost]] : [])),
+      ),
+      ...(missing.length > 0 && { missing }),
+    }
+  }
+
+  async whole(id: string, caller: LogsCaller): Promise<WholeTrace | UnknownTrace> {
+    const survey = this.#survey(ALL, caller)
+    const ask = await this.#asker(caller)
+    const { others, spans } = await membersOfTrace(id, async (question) => {
+      const answers = await survey.ask((row) => ask(row, 'traceSpans', question))
+      return answers.flatMap(([, answer]) => answer.spans)
+    })
+    const roots = rootsOf(spans)
+    if (roots[0] === undefined) {
+      const range = { since: this.#clock.wall() - RECENT_SECONDS, until: this.#clock.wall() }
+      return this.#lacks(survey, survey.missing(0), range)
+    }
+    const waterfall = new Waterfall(spans, {
+      nameOf: this.#deps.nameOf,
+      describeHop: (span, runner) => this.#describeHop(span, runner, survey),
+    })
+    // What a cycle of links has left out comes last.
+    for (const span of [...roots, ...spans]) waterfall.addSpans(span.id, 0)
+    const work = tracedWorkOf(mainSpan(roots[0], spans))
+    const since = roots[0].at
+    const until = Math.max(...spans.map(({ at, ms }) => at + ms / 1000))
+    const [log, good] = await Promise.all([
+      this.#linesOf(spans, since, caller),
+      this.#goodBeside(work, caller),
+    ])
+    const missing = [...survey.missing(since, false), ...log.missing]
+    return {
+      trace_id: work.trace_id,
+      work,
+      spans: waterfall.bars,
+      lines: log.lines,
+      ...(good && { good }),
+      ...(others.length > 0 && { others: others.map(tracedWorkOf) }),
+      ...(await this.#lacks(survey, missing, { since, until })),
+    }
+  }
+
+  #forOthers<Question, Answer>(answer: (question: Question, showsDetails: boolean) => Answer) {
+    return (question: Relayed<Question>, askingCluster?: string): Answer => {
+      const { caller } = question
+      const isSibling = caller !== undefined && askingCluster === this.#clusterId
+      return answer(question, isSibling && this.#deps.logs.rights.showsDetailsThrough(caller))
+    }
+  }
+
+  /** Returns the function that asks one node, which may be this one, on behalf of a caller. */
+  async #asker(caller: LogsCaller) {
+    const { rights } = this.#deps.logs
+    const proof = await rights.proofOf(caller)
+    return async <K extends Name>(
+      { cluster_id, node_id: id }: NodeRow,
+      name: K,
+      question: Omit<Parameters<TraceAnswers[K]>[0], 'caller'>,
+    ): Promise<ReturnType<TraceAnswers[K]> | undefined> => {
+      if (id === this.#nodeId)
+        return this.#questions[name](question as never, rights.showsDetails(caller)) as never
+      const isSibling = cluster_id === this.#clusterId
+      const relayed = isSibling ? LogRights.relayed(caller, proof, this.#nodeId, id) : undefined
+      return this.#asking.ask<Name>(id, name, { ...question, caller: relayed } as never) as never
+    }
+  }
+
+  #rowsOf({ clusters, nodes }: TraceFilter): NodeRow[] {
+    return this.#deps.table
+      .rows()
+      .filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
+      .filter((row) => nodes.length === 0 || nodes.some((name) => isCalled(row, name)))
+  }
+
+  #survey(filter: TraceFilter, caller: LogsCaller): TraceSurvey {
+    if (filter.attributes.length > 0 && !this.#deps.logs.rights.showsDetails(caller))
+      throw new RequestRefusal(403, "a filter by attribute needs an operator's token")
+    const askable = this.#asking.askableNodes()
+    const isAskable = (id: string): boolean => id === this.#nodeId || askable.has(id)
+    return new TraceSurvey(this.#rowsOf(filter), this.#clusterId, isAskable)
+  }
+
+  async #lacks(
+    survey: TraceSurvey,
+    missing: readonly MissingEvidence[],
+    range: { readonly since: number; readonly until: number },
+    { clusters, nodes }: TraceFilter = ALL,
+  ): Promise<UnknownTrace> {
+    const found: Gaps = await this.#deps.gaps.ofMemory(range, {
+      answered: survey.accounted,
+      skipped: [],
+    })
+    const gaps = found.gaps
+      ?.filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
+      .filter(
+        ({ node, node_id }) =>
+          nodes.length === 0 || nodes.some((name) => isCalled({ name: node, node_id }, name)),
+      )
+    return { ...(missing.length > 0 && { missing }), ...(gaps?.length && { ...found, gaps }) }
+  }
+
+  #describeHop(
+    span: PlacedSpan,
+    runner: PlacedSpan | undefined,
+    survey: TraceSurvey,
+  ): Partial<CallSpan> {
+    const { nameOf, table } = this.#deps
+    const { forwarded, node_id, route } = span
+    const target = forwarded?.node_id ?? ''
+    const cluster = table.row(target)?.cluster_id
+    const passed = route?.passed_over.map((one) => ({ node: nameOf(one.node_id), why: one.why }))
+    const end = runner === undefined ? survey.whyEnded(target) : undefined
+    // A node keeps no span of a call that was fast and succeeded.
+    const isEndWorthNaming = end !== undefined && (end !== 'not_kept' || span.error !== '')
+    return {
+      ...(cluster && cluster !== table.row(node_id)?.cluster_id && { other_cluster: cluster }),
+      ...(route?.through.length && { through: route.through.map(nameOf) }),
+      ...(passed?.length && { passed_over: passed }),
+      ...(isEndWorthNaming && { end_of_view: end }),
+    }
+  }
+
+  async #linesOf(spans: readonly NodeSpan[], since: number, caller: LogsCaller) {
+    const ids = [...new Set(spans.map(({ trace }) => traceIdOf(trace)))]
+    const question = { scopes: [], nodes: [], level: undefined, text: undefined, ids }
+    const log = await this.#deps.logs.read(
+      { ...question, limit: LINES_MAX, after: undefined, follower: undefined },
+      caller,
+    )
+    const involved = new Set(
+      spans.flatMap(({ node_id, route }) => [node_id, ...(route?.through ?? [])]),
+    )
+    const missing: MissingEvidence[] = [
+      ...log.missing,
+      ...log.nodes
+        .filter(({ dropped_until: until = 0 }) => until >= since)
+        .map(({ dropped_until: until = 0, name, node_id }) => ({
+          name,
+          node_id,
+          until,
+          reason: 'dropped',
+        })),
+    ]
+      .filter(({ node_id }) => involved.has(node_id))
+      .map(({ name, ...one }) => ({ ...one, node: name, what: 'lines' }))
+    return { lines: log.lines, missing }
+  }
+
+  async #goodBeside(bad: TracedWork, caller: LogsCaller): Promise<TracedWork | undefined> {
+    if (bad.outcome === 'ok') return undefined
+    const until = bad.at + CLOCK_SKEW_SECONDS
+    const filter: TraceFilter = { ...ALL, names: [bad.name], outcomes: ['ok'] }
+    const near = await this.list({ ...filter, until }, GOOD_CANDIDATES, caller)
+    const { traces } = near.traces.length > 0 ? near : await this.list(filter, 1, caller)
+    return traces
+      .filter(
+        ({ kind, name, trace_id }) =>
+          kind === bad.kind && name === bad.name && trace_id !== bad.trace_id,
+      )
+      .sort((a, b) => Math.abs(a.at - bad.at) - Math.abs(b.at - bad.at))[0]
+  }
+}
+
+/** Returns the span that says how the outermost work has ended, and where it ran. */
+function mainSpan(root: NodeSpan, spans: readonly NodeSpan[]): NodeSpan {
+  const own = spans.filter(({ id, name }) => id === root.id && name === root.name)
+  const last = own.findLast(({ error }) => error !== '') ?? root
+  const runner = spans.find(({ id }) => id === last.forwarded?.id)
+  // The caller may have given up on a call that then succeeded.
+  return runner !== undefined && (runner.error === '') === (last.error === '') ? runner : last
+}

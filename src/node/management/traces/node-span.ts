@@ -1,0 +1,47 @@
+/** A kept span together with its node, and the links between such spans. */
+import { traceIdOf, UNIQUE_ID_CHARACTERS_MIN } from '../../../core/base/index.ts'
+import { outcomeOfSpan, shownSubject } from '../../../core/telemetry/index.ts'
+import type { KeptSpan, TracedWork } from '../../../core/wire/index.ts'
+
+export interface SpanPlace {
+  readonly node_id: string
+  /** The name of the node. */
+  readonly node: string
+  readonly cluster_id: string
+}
+
+export interface NodeSpan extends KeptSpan, SpanPlace {}
+
+export function tracedWorkOf(span: NodeSpan): TracedWork {
+  const { at, cluster_id, error, id, ms, node, node_id, release = null, usual_ms } = span
+  return {
+    trace_id: traceIdOf(span.trace),
+    id,
+    ...shownSubject(span.subject),
+    ...{ node, node_id, cluster_id, release, at },
+    duration_ms: Math.round(ms * 10) / 10,
+    ...(usual_ms !== undefined && { usual_ms: Math.round(usual_ms * 100) / 100 }),
+    outcome: outcomeOfSpan(span),
+    error,
+  }
+}
+
+/** A link names the work that a span has started, such as `send to queue mails` with its id. */
+export function linksBelow({ forwarded, name, steps }: KeptSpan): string[] {
+  const started = [...steps, ...(forwarded ? [{ id: forwarded.id, name }] : [])]
+  return started.filter(({ id }) => id !== '').map((one) => `${one.name}\n${one.id}`)
+}
+
+/**
+ * Returns the link under which the parent of a span lists it, if that link can be trusted to find
+ * a parent with another trace id.
+ */
+export function linkAbove(span: KeptSpan): string | undefined {
+  const { has_sender_trace, id, subject } = span
+  if (subject.kind === 'message') return has_sender_trace ? undefined : linkOf(span)
+  return subject.kind === 'call' && id.length >= UNIQUE_ID_CHARACTERS_MIN ? linkOf(span) : undefined
+}
+
+export function linkOf({ id, subject: { kind, name } }: KeptSpan): string {
+  return `${kind === 'message' ? 'send to queue ' : ''}${name}\n${id}`
+}

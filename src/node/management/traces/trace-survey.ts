@@ -1,0 +1,82 @@
+/** Asks the nodes of the fabric for one reader, and remembers what their answers lack. */
+import type { MissingEvidence, NodeRow } from '../../../core/wire/index.ts'
+import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
+import { OLDER_RELEASE } from '../logs/fabric-logs.ts'
+import type { ListAnswer } from './own-traces.ts'
+
+type NodeAnswer = Pick<ListAnswer, 'droppedUntil' | 'isWithheld'>
+
+export class TraceSurvey {
+  /** The ids of the nodes that have answered every question so far. */
+  readonly answered: Set<string>
+  readonly #rows: readonly NodeRow[]
+  readonly #clusterId: string
+  /** The nodes that cannot answer such questions, with the reason. */
+  readonly #unable = new Map<NodeRow, string>()
+  readonly #withheld = new Set<NodeRow>()
+  readonly #dropped = new Map<NodeRow, number>()
+
+  /** @param isAskable Whether a node serves the questions of other nodes. */
+  constructor(rows: readonly NodeRow[], clusterId: string, isAskable: (id: string) => boolean) {
+    const running = rows.filter(({ status }) => status !== 'unavailable')
+    for (const row of running) {
+      if (OLDER_RELEASE.test(row.version ?? '')) this.#unable.set(row, 'older_release')
+      else if (!isAskable(row.node_id)) this.#unable.set(row, 'no_reports')
+    }
+    this.#rows = running.filter((row) => !this.#unable.has(row))
+    this.#clusterId = clusterId
+    this.answered = new Set(this.#rows.map(({ node_id }) => node_id))
+  }
+
+  /** A node that has failed to answer is not asked again. */
+  async ask<A extends NodeAnswer>(
+    askOne: (row: NodeRow) => Promise<A | undefined>,
+  ): Promise<[NodeRow, A][]> {
+    const rows = this.#rows.filter(({ node_id }) => this.answered.has(node_id))
+    const answers: [NodeRow, A][] = []
+    const read = async (row: NodeRow): Promise<void> => {
+      const answer = await askOne(row)
+      if (answer === undefined) return void this.answered.delete(row.node_id)
+      if (answer.isWithheld) this.#withheld.add(row)
+      if (answer.droppedUntil) this.#dropped.set(row, answer.droppedUntil)
+      answers.push([row, answer])
+    }
+    for (let at = 0; at < rows.length; at += ASKED_AT_ONCE_MAX)
+      await Promise.all(rows.slice(at, at + ASKED_AT_ONCE_MAX).map(read))
+    return answers
+  }
+
+  /** Says why the trace does not go on at a node that has sent no span for it. */
+  whyEnded(nodeId: string): string {
+    const [, reason] = [...this.#unable].find(([row]) => row.node_id === nodeId) ?? []
+    return reason ?? (this.answered.has(nodeId) ? 'not_kept' : 'no_answer')
+  }
+
+  /** The nodes that need no gap, because they have answered or {@link missing} names them. */
+  get accounted(): { readonly nodeId: string }[] {
+    const unable = Array.from(this.#unable.keys(), ({ node_id }) => node_id)
+    return [...this.answered, ...unable].map((nodeId) => ({ nodeId }))
+  }
+
+  /**
+   * @param since What a node has dropped before this time does not matter.
+   * @param withUnable False if the answer itself marks the nodes that cannot be asked.
+   */
+  missing(since: number, withUnable = true): MissingEvidence[] {
+    const of = ({ name: node, node_id }: NodeRow, what: string, reason: string) => ({
+      node_id,
+      node,
+      what,
+      reason,
+    })
+    return [
+      ...(withUnable ? [...this.#unable].map(([row, reason]) => of(row, 'traces', reason)) : []),
+      ...[...this.#dropped]
+        .filter(([, until]) => until >= since)
+        .map(([row, until]) => ({ ...of(row, 'traces', 'dropped'), until })),
+      ...[...this.#withheld].map((row) =>
+        of(row, 'details', row.cluster_id === this.#clusterId ? 'forbidden' : 'other_cluster'),
+      ),
+    ]
+  }
+}

@@ -1,0 +1,115 @@
+/** How the command line prints kept traces. */
+import {
+  type FabricLogLine,
+  type Gaps,
+  type ManagementAnswer,
+  type MissingEvidence,
+  missingSentences,
+  routingSentences,
+  type TracedWork,
+  type TraceRow,
+  traceDuration,
+  traceHeadline,
+  traceRows,
+  traceRowTitle,
+} from '../../../core/wire/index.ts'
+import { preciseTime } from '../logs/precise-time.ts'
+import { lineText } from '../monitoring/log.ts'
+import { gapLines } from '../output/gap-notice.ts'
+import { printable } from '../output/lines.ts'
+import { colors, localTime } from '../output/table.ts'
+import { waterfallText } from '../trace-jobs.ts'
+
+type Trace = Omit<ManagementAnswer<'/timelines/{id}'>, 'observed_at' | 'request_id'>
+
+/** Among a million kept traces, two share this many digits less than once in 500 times. */
+const SHORT_ID_DIGITS = 12
+const ERROR_CHARACTERS_MAX = 160
+const LINES_SHOWN = 20
+
+export function shortId({ trace_id }: Pick<TracedWork, 'trace_id'>): string {
+  return trace_id.slice(0, SHORT_ID_DIGITS)
+}
+
+/** Returns one line for each piece of work, in columns. */
+export function workLines(all: readonly TracedWork[]): string[] {
+  const widthOf = (text: (work: TracedWork) => string): number =>
+    Math.max(...all.map((work) => printable(text(work)).length))
+  const [nameWidth, nodeWidth] = [widthOf(({ name }) => name), widthOf(({ node }) => node)]
+  return all.map((work) => {
+    const { at, duration_ms, error, name, node, outcome, usual_ms } = work
+    const paint = error === '' ? printable : colors.red
+    const usual = outcome === 'slow' && usual_ms ? `usually ${traceDuration(usual_ms)}` : ''
+    return [
+      preciseTime(at),
+      shortId(work),
+      paint(outcome.padEnd('refused'.length)),
+      traceDuration(duration_ms).padStart('1000 ms'.length),
+      printable(node).padEnd(nodeWidth),
+      printable(name).padEnd(nameWidth),
+      printable(
+        error.length > ERROR_CHARACTERS_MAX ? `${error.slice(0, ERROR_CHARACTERS_MAX)}…` : error,
+      ) || usual,
+    ]
+      .join('  ')
+      .trimEnd()
+  })
+}
+
+export function lackLines(
+  body: Gaps & { readonly missing?: readonly MissingEvidence[] },
+): string[] {
+  return [...gapLines(body), ...missingSentences(body.missing, localTime)]
+}
+
+/** An older node answers with the spans alone. */
+export function traceText({ good, lines = [], others = [], spans, work }: Trace): string {
+  if (work === undefined) return waterfallText(spans)
+  const rows = traceRows(spans)
+  const table = waterfallText(spans, ({ error }) => error && 'failed')
+  const parts = [
+    [traceHeadline(work, localTime), `Trace ${work.trace_id}`].map(printable).concat(table),
+    ...rows.map((row, at) => detailLines(row, rows.slice(at + 1))),
+    logLines(lines, work),
+    others.length === 0 ? [] : ['Other work has this id too:', ...workLines(others)],
+    good
+      ? [`A good one took ${traceDuration(good.duration_ms)}: mpreg trace show ${shortId(good)}`]
+      : [],
+  ]
+  return parts
+    .filter(({ length }) => length > 0)
+    .map((part) => part.join('\n'))
+    .join('\n\n')
+}
+
+/** @param later The rows after this one, of which the first ones are nested in it. */
+function detailLines(row: TraceRow, later: readonly TraceRow[]): string[] {
+  const { attributes = {}, depth, error, line, node_name, stack = [], statement, usual_ms } = row
+  const end = later.findIndex((one) => one.depth <= depth)
+  const nested = end < 0 ? later : later.slice(0, end)
+  const isPassedOn = nested.some((one) => one.error !== '' && error.includes(one.error))
+  const values = Object.entries(attributes).map(([name, value]) => `${name}=${value}`)
+  const lines = [
+    ...routingSentences(row),
+    ...(usual_ms === undefined || depth === 0
+      ? []
+      : [`It usually takes ${traceDuration(usual_ms)}.`]),
+    ...(values.length === 0 ? [] : [`Attributes: ${values.join(', ')}`]),
+    ...(statement === undefined ? [] : [statement]),
+    ...(line === undefined ? [] : [`Called at ${line}`]),
+    ...(error === '' || (isPassedOn && stack.length === 0) ? [] : [error]),
+    ...stack.map((frame) => `  at ${frame}`),
+  ]
+  if (lines.length === 0) return []
+  const title = colors.bold(`${traceRowTitle(row)} on ${node_name}:`)
+  return [title, ...lines.map((one) => `  ${printable(one)}`)]
+}
+
+function logLines(lines: readonly FabricLogLine[], work: TracedWork): string[] {
+  if (lines.length === 0) return []
+  const shown = lines
+    .slice(-LINES_SHOWN)
+    .map((line) => lineText(line, `${preciseTime(line.timestamp)} ${printable(line.node)}`))
+  const more = lines.length > LINES_SHOWN ? [`All lines: mpreg logs --id ${shortId(work)}`] : []
+  return [colors.bold('Log:'), ...shown, ...more]
+}
