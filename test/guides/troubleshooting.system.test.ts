@@ -26,6 +26,11 @@ interface Expected {
 const EXPECTED: Readonly<Record<string, Expected>> = {
   'mpreg doctor': { printed: /policy_blocks_peer/, code: 1 },
   'mpreg investigate': { printed: /^Problem /m },
+  'mpreg trace show TRACE_ID': { printed: /RangeError: sold out\n +at .*troubleshooting/ },
+  'mpreg logs --id TRACE_ID': { printed: /None of the lines that the nodes keep matches/ },
+  'mpreg trace list checkout --failed --since 10m': { printed: /failed .* checkout +RangeError/ },
+  'mpreg trace list --slow': { printed: /No kept trace matches|Open one/ },
+  'mpreg tap checkout --slower-than 500ms --for 5s': { printed: /^Watching\./m },
   'mpreg logs --text started': { printed: /working .*node started/ },
   'mpreg logs --follow --scope fabric.router --for 5s': { printed: /^Following working\./m },
   'mpreg monitor log --scope fabric.router --for 10m': { printed: /debug_scopes.*fabric\.router/ },
@@ -91,6 +96,7 @@ const nodes: Node[] = []
 let working: Node
 let far: Node
 let missing: Node
+let traceId: string
 
 beforeAll(async () => {
   working = await start({
@@ -103,6 +109,8 @@ beforeAll(async () => {
   missing = await start({ name: 'missing', clusterId: 'alhpa', peers: [working.url] })
   far.register('price', () => 1)
   await waitUntil('gamma is reached', () => working.call('price').then(Boolean, () => false))
+  working.register('checkout', () => Promise.reject(new RangeError('sold out')))
+  traceId = (await working.call('checkout').catch((error) => error.traceId)) as string
 
   mkdirSync(path.join(project, 'node_modules'))
   symlinkSync(path.join(root, 'node_modules/vitest'), path.join(project, 'node_modules/vitest'))
@@ -175,6 +183,7 @@ function type(command: string): Running {
   const line = command
     .replace('ws://WORKING-NODE:10000', working.url)
     .replace('ws://MISSING-NODE:10000', missing.url)
+    .replace('TRACE_ID', traceId)
     .replace(/ URL$/, ` ${far.url}`)
     .replace(/ NAME$/, ' price')
     .replace('NAME.py', 'pytest_log_digest.py --log run.log')

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../../client.ts'
 import { type CallSpan, type ManagementAnswer, traceRows } from '../../core/wire/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
-import { bodyOf } from './monitoring/answers.ts'
+import { answerFailure } from './monitoring/answers.ts'
 import {
   type MonitoringFlags,
   monitorClient,
@@ -20,6 +20,7 @@ import { rpcFailureLines } from './output/rpc-failure.ts'
 import { type Cell, colors, tableText } from './output/table.ts'
 import { waterfallOf, waterfallText } from './trace-jobs.ts'
 import { type TimelineRow, timelineOf } from './trace-timeline.ts'
+import { askTrace } from './traces/ask-trace.ts'
 import { declareTraceList } from './traces/list.ts'
 import { lackLines, traceText } from './traces/trace-text.ts'
 
@@ -64,8 +65,9 @@ export function declareTraceCommands(trace: Command): void {
 
 async function showTrace(id: string, flags: ShowFlags): Promise<void> {
   const { format = 'table', whole = format === 'table' } = flags
-  const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}${whole ? '?whole=true' : ''}`
-  const body = await bodyOf(monitorClient(flags), path)
+  const answer = await askTrace(monitorClient(flags), id, { isWhole: whole })
+  if (answer.status !== 200) throw answerFailure(answer)
+  const { body } = answer
   const trace = body as ManagementAnswer<'/timelines/{id}'>
   if (format === 'json') printJson(body)
   else

@@ -104,8 +104,9 @@ async function readPages({ ask, node }: Site, subjects: Subjects, keep: Keep): P
       const url = path.includes('{')
         ? path.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(values[name]))
         : `${path}?${new URLSearchParams(given as Json)}`
-      for (const [role, token] of Object.entries({ anonymous: undefined, ...TOKENS }))
-        keep(`${role} ${path}`, await (await ask(url, token)).text())
+      for (const one of path.includes('/timelines/') ? [url, `${url}?whole=true`] : [url])
+        for (const [role, token] of Object.entries({ anonymous: undefined, ...TOKENS }))
+          keep(`${role} ${path}`, await (await ask(one, token)).text())
     }
 }
 

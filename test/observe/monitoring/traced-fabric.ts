@@ -55,7 +55,7 @@ export async function startTracedFabric(options: {
         name: `n${index}`,
         release: 'r2',
         clusterId: `c${index % clusters}`,
-        ...(clusters > 1 && { federationConfig: { mode: 'permissive_bridging' } }),
+        ...(clusters > 1 && { federationConfig: { federationMode: 'permissive_bridging' } }),
         ...(defaults && { defaults }),
         monitoringToken: TOKEN,
         monitoringReadToken: READ_TOKEN,

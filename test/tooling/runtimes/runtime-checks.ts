@@ -21,7 +21,7 @@ interface Counts {
   readonly programs: number
 }
 
-const [README] = samplesOf('README.md') as readonly [Sample]
+const README = samplesOf('README.md').find(({ saved }) => saved === 'order.mts') as Sample
 
 /** Without `counts`, only the quick checks run. */
 export function describeRuntimes(project: () => string, counts?: Counts): void {

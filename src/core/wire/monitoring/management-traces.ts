@@ -65,7 +65,7 @@ const missingEvidence = record({
   /** `traces`, `details` (stacks, calling lines and attributes) or `lines` of the log. */
   what: text,
   /**
-   * `dropped`, `down`, `no_answer`, `older_release`, `no_reports`, `other_cluster` or `forbidden`.
+   * `dropped`, `down`, `unknown`, `no_answer`, `older_release`, `no_reports`, `other_cluster` or `forbidden`.
    * Later releases may add others.
    */
   reason: text,

@@ -15,6 +15,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
 }
 const REASONS: Readonly<Record<string, string>> = {
   down: 'down or unreachable',
+  unknown: 'no running node has that name',
   no_answer: 'no answer in time',
   older_release: 'an older release',
   no_reports: 'a Python node, or one without monitoring',

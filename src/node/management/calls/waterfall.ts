@@ -34,7 +34,8 @@ export class Waterfall {
     this.#nodes = nodes
   }
 
-  addSpans(id: string, depth: number): void {
+  /** @param startedAt When the caller began the call, by its own clock. */
+  addSpans(id: string, depth: number, startedAt?: number): void {
     const spans = this.#spans.get(id) ?? []
     // Applications choose the ids of jobs, so an id can appear below itself.
     this.#spans.delete(id)
@@ -43,8 +44,10 @@ export class Waterfall {
         ? spans.find((one) => !isAttempt(one) && contains(one, attempt))
         : undefined
     const attempts = Map.groupBy(spans, deliveryOf)
-    for (const span of attempts.get(undefined) ?? [])
-      this.#addSpan(span, attempts.get(span) ?? [], depth)
+    for (const span of attempts.get(undefined) ?? []) {
+      const at = span.trace === undefined ? span.at : (startedAt ?? span.at)
+      this.#addSpan({ ...span, at }, attempts.get(span) ?? [], depth)
+    }
   }
 
   /** @param attempts Those of the steps that a run has made during this delivery. */
@@ -52,8 +55,8 @@ export class Waterfall {
     const { forwarded } = span
     // A forwarded call is one bar. It has the time that the caller saw, and the other node's steps.
     const runner = forwarded && this.#spans.get(forwarded.id)?.[0]
-    const own = runner ?? span
     const isWhole = span.trace !== undefined
+    const own = runner === undefined ? span : isWhole ? placedWithin(span, runner) : runner
     this.#add(runner ?? (forwarded ? { node_id: forwarded.node_id } : span), {
       name: span.name,
       started_at: span.at,
@@ -81,10 +84,11 @@ export class Waterfall {
     const { answer, error, id, line, ms, name, offset_ms, statement, summary } = step
     // For a call, its own span has more detail than the step. For a send, the spans are the
     // message's deliveries.
-    if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
+    const started_at = parent.at + offset_ms / 1000
+    if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth, started_at)
     this.#add(parent, {
       name,
-      started_at: parent.at + offset_ms / 1000,
+      started_at,
       duration_ms: ms ?? parent.ms - offset_ms,
       depth,
       error: ms === null ? 'not finished' : error,
@@ -101,6 +105,12 @@ export class Waterfall {
     const node_name = node ?? this.#nodes.nameOf(node_id)
     this.bars.push({ node_id, node_name, ...bar, duration_ms: Math.max(0, bar.duration_ms) })
   }
+}
+
+/** The clocks of two nodes may differ, but a function runs while its caller waits. */
+function placedWithin(caller: PlacedSpan, runner: PlacedSpan): PlacedSpan {
+  const latest = caller.at + Math.max(0, caller.ms - runner.ms) / 1000
+  return { ...runner, at: Math.min(latest, Math.max(caller.at, runner.at)) }
 }
 
 function isAttempt({ subject }: PlacedSpan): boolean {

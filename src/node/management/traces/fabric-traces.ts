@@ -111,7 +111,12 @@ export class FabricTraces implements TraceViews {
     return {
       traces: all.slice(0, limit),
       omitted: answers.reduce((sum, [, one]) => sum + one.omitted, all.slice(limit).length),
-      ...(await this.#lacks(survey, survey.missing(since), { since, until }, filter)),
+      ...(await this.#lacks(
+        survey,
+        [...survey.missing(since), ...this.#unknownNodes(filter, all)],
+        { since, until },
+        filter,
+      )),
     }
   }
 
@@ -131,7 +136,7 @@ export class FabricTraces implements TraceViews {
         ...{ node_id, node: name, what: 'traces' },
         reason: status === 'unavailable' ? 'down' : 'no_answer',
       }))
-    const missing = [...survey.missing(0), ...silent]
+    const missing = [...survey.missing(0), ...silent, ...this.#unknownNodes(filter, [])]
     const endOf = ({ at, duration_ms }: TracedWork): number => at + duration_ms / 1000
     return {
       traces: answers.flatMap(([, { rows }]) => rows).sort((a, b) => endOf(a) - endOf(b)),
@@ -213,6 +218,14 @@ export class FabricTraces implements TraceViews {
       .rows()
       .filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
       .filter((row) => nodes.length === 0 || nodes.some((name) => isCalled(row, name)))
+  }
+
+  /** A misspelt name must not look like a node without any such work. */
+  #unknownNodes({ nodes }: TraceFilter, found: readonly TracedWork[]): MissingEvidence[] {
+    const known = [...this.#deps.table.rows(), ...found.map((one) => ({ ...one, name: one.node }))]
+    return nodes
+      .filter((node) => !known.some((one) => isCalled(one, node)))
+      .map((node) => ({ node_id: '', node, what: 'traces', reason: 'unknown' }))
   }
 
   #survey(filter: TraceFilter, caller: LogsCaller): TraceSurvey {

@@ -8,7 +8,6 @@ import type { Command } from 'commander'
 import { TRACE_ID_PREFIX } from '../../../core/base/index.ts'
 import { logLevels } from '../../../core/telemetry/index.ts'
 import type { FabricLog } from '../../../core/wire/index.ts'
-import { bodyIfAny } from '../monitoring/answers.ts'
 import { lineText } from '../monitoring/log.ts'
 import {
   findMonitorClient,
@@ -22,6 +21,7 @@ import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { keepPolling } from '../terminal/keep-polling.ts'
+import { askTrace } from '../traces/ask-trace.ts'
 import { type LogsQuery, statusOf } from './ask-logs.ts'
 import { droppedNotices, linesText, stateNotices } from './log-notices.ts'
 import { LogPosition } from './log-position.ts'
@@ -106,8 +106,7 @@ async function follow(source: LogSource, filter: LogsQuery, seconds?: number): P
 async function idsOfTrace(id: string, flags: MonitoringFlags): Promise<string[]> {
   if (TRACE_ID_PREFIX.test(id)) return [id]
   try {
-    const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}?whole=true`
-    const traceId = textAt(await bodyIfAny(await findMonitorClient(flags), path), 'trace_id')
+    const traceId = textAt((await askTrace(await findMonitorClient(flags), id)).body, 'trace_id')
     return traceId === undefined ? [id] : [id, traceId]
   } catch (error) {
     // The local token reads only logs. Any other failure recurs with the request for the lines.

@@ -25,7 +25,7 @@ const ENTRY = fileURLToPath(
 )
 
 export class TourFabric {
-  /** The monitoring token of all nodes, which a change of their log needs. */
+  /** The monitoring token of all nodes, which their stack traces and a change of their log need. */
   readonly token: string = randomBytes(16).toString('hex')
   readonly #running = new Map<TourNode, Running>()
   readonly #directory = mkdtempSync(join(tmpdir(), 'mpreg-tour-'))

@@ -96,6 +96,11 @@ function registerCheckout(node: Node): void {
     returns: 'float',
     doc: 'Sells an item. It calls price.quote.',
   })
+  node.register('gift.wrap', (item: string) => node.call('shop.price', item), {
+    params: { item: 'str' },
+    returns: 'dict',
+    doc: 'Prices an item as a gift. It calls shop.price, which fails for an unknown item.',
+  })
 }
 
 /** Registers a function whose next version is much slower, and one that deploys either version. */

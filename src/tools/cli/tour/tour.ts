@@ -9,6 +9,7 @@ import {
   type CommandInit,
   CommandNotFoundError,
   connect,
+  type MpregError,
 } from '../../../client-node.ts'
 import type { RouteTrace } from '../../../node/app/index.ts'
 import { answerFailure, bodyOf } from '../monitoring/answers.ts'
@@ -19,6 +20,7 @@ import { printable } from '../output/lines.ts'
 import { isDecorated } from '../output/outcome.ts'
 import { explanationLines } from '../output/rpc-failure.ts'
 import { printEndpoint } from '../server.ts'
+import { traceText } from '../traces/trace-text.ts'
 import type { TourChapter } from './chapter.ts'
 import { TOUR_NODES, TOUR_ROLES, type TourNode } from './clusters.ts'
 import type { TourFabric } from './fabric.ts'
@@ -59,6 +61,7 @@ export class Tour {
     await this.#callFunctions(client)
     await this.#runGraph(client)
     await this.#callMissingFunctions(client)
+    await this.#traceFailure(client)
     await this.#followTopic(client)
     await this.#crossClusters(client)
     await this.#switchOnLogScope(client)
@@ -96,8 +99,11 @@ ${this.#systems.flatMap(({ commands }) => commands.map((command) => `  bin/mpreg
   bin/mpreg explain function train
   bin/mpreg monitor status
 
-The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect evidence by hand. It begins with these:
+The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect evidence by hand. It has these commands:
 
+  bin/mpreg trace list --failed
+  bin/mpreg tap checkout
+  bin/mpreg logs --follow --scope ${LOG_SCOPE}
   bin/mpreg monitor log --scope ${LOG_SCOPE} --for 10m
   bin/mpreg monitor log-lines`)
     return { url, monitoringUrl: this.#frontMonitoring }
@@ -185,6 +191,21 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
     await refused('trian("resnet")', client.call('trian', 'resnet'))
   }
 
+  async #traceFailure(client: Client): Promise<void> {
+    if (this.#frontMonitoring === null) return
+    this.#chapter('Make a call that fails on another node, and follow the id on its error')
+    const { traceId } = (await client
+      .call('gift.wrap', 'plum')
+      .catch((error) => error)) as MpregError
+    answer('gift.wrap("plum"), error.traceId', traceId)
+    const trace = await bodyOf(
+      this.#monitor(this.#frontMonitoring),
+      `/mgmt/v1/timelines/${traceId}`,
+    )
+    say(`\n  $ bin/mpreg trace show ${traceId}`)
+    say(traceText(trace as Parameters<typeof traceText>[0]).replace(/^(?=.)/gm, '  '))
+  }
+
   async #followTopic(client: Client): Promise<void> {
     this.#chapter('Subscribe on one node, publish on another')
     await using elsewhere = await this.#connect('depot')
@@ -218,11 +239,7 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
   async #switchOnLogScope(client: Client): Promise<void> {
     if (this.#frontMonitoring === null) return
     this.#chapter(`Turn on the log scope ${LOG_SCOPE} of a running node, and see where a call goes`)
-    const monitor = new MonitorClient({
-      url: this.#frontMonitoring,
-      token: this.#fabric.token,
-      timeoutMs: CONVERGENCE_TIMEOUT_MS,
-    })
+    const monitor = this.#monitor(this.#frontMonitoring)
     const switched = await monitor.postJson('/log', { debug_scopes: [LOG_SCOPE] })
     if (switched.status !== 200) throw answerFailure(switched)
     answer('train("resnet")', await train(client))
@@ -314,6 +331,10 @@ The page Troubleshooting, docs/operate/troubleshooting.md, shows how to collect 
     await sendOrder(client, 'to nobody', { order: 4, item: 'plum' })
     say(`  In a quarter of a minute the dashboard says what is wrong, why, and what to do: ${this.#frontMonitoring}/ui/
   Take the order, and it is healthy again: bin/mpreg queue receive orders --url ${url}`)
+  }
+
+  #monitor(url: string): MonitorClient {
+    return new MonitorClient({ url, token: this.#fabric.token, timeoutMs: CONVERGENCE_TIMEOUT_MS })
   }
 
   #connect(name: TourNode): Promise<Client> {

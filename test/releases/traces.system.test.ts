@@ -1,0 +1,44 @@
+/** A trace says that its view ends at a node of the last release, and still shows that node's own. */
+import { expect, it, vi } from 'vitest'
+import * as present from '../../src/index.ts'
+import { mpreg } from '../support/run-mpreg.ts'
+import { startNode } from './nodes.ts'
+import { buildRelease } from './releases.ts'
+
+const WAIT = { timeout: 60_000, interval: 200 }
+
+it('marks a node of 0.7.0 as the end of the view', async () => {
+  const released: typeof present = await import(buildRelease('0.7.0').module('index.js'))
+  const settings = { monitoringEnabled: true, monitoringPort: 0, gossipInterval: 0.25 }
+  const newer = await startNode(present, { ...settings, name: 'newer', defaults: '0.8' })
+  const older = await startNode(released, { ...settings, name: 'older', peers: [newer.url] })
+  let requestId = ''
+  const reserve = (call: present.Call) => {
+    requestId = call.requestId
+    throw new RangeError('sold out')
+  }
+  older.register('reserve', reserve, { withCall: true })
+  // This client's nested call has the member that 0.7.0 does not know.
+  await using client = await present.connect({ url: older.url })
+  newer.register('checkout', (isDirect: boolean) => (isDirect ? client : newer).call('reserve'))
+  const failure = (isDirect: boolean) =>
+    newer.call('checkout', isDirect).catch((error) => error) as Promise<present.MpregError>
+  expect((await failure(true)).message).toContain('sold out')
+
+  const run = (...words: string[]) => mpreg(words, { MPREG_URL: newer.url })
+  await vi.waitFor(async () => {
+    const { stdout } = await run('trace', 'show', (await failure(false)).traceId ?? '')
+    expect(stdout).toMatch(
+      /reserve on older:\n +The view ends here, because that node runs an older/,
+    )
+  }, WAIT)
+  expect((await run('trace', 'list')).stderr).toContain(
+    'traces of older are missing (an older release)',
+  )
+  const ofOlder = await mpreg(['trace', 'show', requestId], { MPREG_URL: older.url })
+  expect(ofOlder.stdout).toMatch(/reserve .*sold out/)
+  expect(await mpreg(['tap'], { MPREG_URL: older.url })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('older release'),
+  })
+}, 300_000)
