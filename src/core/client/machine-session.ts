@@ -18,6 +18,7 @@ export interface Repetition {
   readonly kind: ResponseKind
   readonly frame: string
   readonly urls: readonly string[]
+  readonly traceKey: string | undefined
 }
 
 /**
@@ -170,10 +171,10 @@ export function withRepetition(error: Error, pending: Pending): Error {
  * Returns the repetition of a call, or undefined if no process could tell whether the call has
  * already run.
  */
-function repetitionOf({ kind, receipt, u }: Pending): Repetition | undefined {
+function repetitionOf({ kind, receipt, traceKey, u }: Pending): Repetition | undefined {
   if (receipt?.stream.ticket === undefined || receipt.isRepeated) return undefined
   const { seq, stream, text } = receipt
-  return { u, kind, frame: machineRepeat(u, receipt.stream.ticket, seq, text), urls: stream.urls }
+  return { traceKey, u, kind, frame: machineRepeat(u, receipt.stream.ticket, seq, text), urls: stream.urls }
 }
 
 function newStream(): CallStream {

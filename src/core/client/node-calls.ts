@@ -79,7 +79,8 @@ export class NodeCalls {
     const context = freshContext(this.#env.random)
     const { url } = this.#options
     const { traceId } = context
-    return tracedCall(this.#env.clock, { fun, traceId, url }, () =>
+    const traceKey = currentScope()?.traceKey ?? traceId
+    return tracedCall(this.#env.clock, { fun, traceId, traceKey, url }, () =>
       this.#send('traced', options, fun, args, context),
     )
   }
@@ -152,7 +153,8 @@ export class NodeCalls {
     const caller = callerOf(options, fun)
     const { partsAhead } = receiver ?? {}
     const isOwnLimit = hasOwnLimit(options)
-    const request = { u, kind, signal, receiver, traceKey: traceIdIn(trace?.traceparent) }
+    const outer = currentScope()?.traceKey
+    const request = { u, kind, signal, receiver, traceKey: outer ?? traceIdIn(trace?.traceparent) }
     if (waitFor === undefined) {
       const text = followedFrame(plain, { id, timeoutMs, isOwnLimit, partsAhead, waits: [] })
       const { frame, traceKey } = nested(text, caller, trace)
@@ -162,7 +164,8 @@ export class NodeCalls {
     }
     return this.#retryAfterShutdown(timeoutMs, signal, (leftMs, waitedSeconds) => {
       const waits = [{ waitFor: withExtendedBacklog(waitFor, waitedSeconds) }]
-      const text = followedFrame(plain, { id, timeoutMs: leftMs, isOwnLimit, partsAhead, waits })
+      const frame = followedFrame(plain, { id, timeoutMs: leftMs, isOwnLimit, partsAhead, waits })
+      const text = withTraceKey(frame, outer)
       return this.#followed.run<T>({ ...request, text, timeoutMs: leftMs, plainText: undefined })
     })
   }
@@ -244,13 +247,15 @@ export class NodeCalls {
         this.#link.ask<T>(u, frame, kind, timeoutMs, signal, fun, traceKey),
       )
     }
+    const outer = currentScope()?.traceKey
+    const frame = followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits })
     const followed = {
       u,
-      text: followedFrame(text, { id, timeoutMs, isOwnLimit: hasOwnLimit(options), waits }),
+      text: withTraceKey(frame, outer),
       kind,
       timeoutMs,
       signal,
-      traceKey: traceIdIn(trace?.traceparent),
+      traceKey: outer ?? traceIdIn(trace?.traceparent),
     }
     return this.#followed.run({ ...followed, plainText: waits.length > 0 ? undefined : text })
   }

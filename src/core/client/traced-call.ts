@@ -48,7 +48,7 @@ export function freshContext(random: Random): TraceContext & { readonly traceId:
 
 export async function tracedCall(
   clock: Clock,
-  { fun, traceId, url }: { readonly fun: string; readonly traceId: string; readonly url: string },
+  { fun, traceId, traceKey, url }: Readonly<Record<'fun' | 'traceId' | 'traceKey' | 'url', string>>,
   ask: () => Promise<TracedOutcome>,
 ): Promise<TracedCall> {
   const at = clock.wall()
@@ -64,7 +64,7 @@ export async function tracedCall(
     attributes: { 'mpreg.target_node': url },
     hops,
   }
-  return { result, error: withTraceId(error, traceId), traceId, trace }
+  return { result, error: withTraceId(error, traceKey), traceId, trace }
 }
 
 /**

@@ -54,6 +54,8 @@ export const LOG_LINES_MAX = 1_000
 export const LOG_LINES_CHARACTERS_MAX = 256 * 1024
 /** Maximum length of one line. Longer lines are truncated so that they do not evict all others. */
 const LINE_CHARACTERS_MAX = 8 * 1024
+const ID_FIELDS = ['trace_id', 'queue', 'job_id', 'workflow', 'run_id'] as const
+const ID_CHARACTERS_MAX = 256
 
 export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
   const kept = new BoundedQueue<LogLine>(LOG_LINES_MAX, evict)
@@ -115,6 +117,8 @@ function mentions({ error = '', message, scope }: LogLine, lowerCase: string): b
 function cut(line: LogLine): LogLine {
   const { error, message } = line
   const short = { ...line, message: shortened(message, LINE_CHARACTERS_MAX) }
+  // An id may be a part of a frame, which it would keep in memory.
+  for (const name of ID_FIELDS) short[name] &&= copiedText(short[name], ID_CHARACTERS_MAX)
   return error === undefined
     ? short
     : { ...short, error: shortened(error, Math.max(0, LINE_CHARACTERS_MAX - message.length)) }

@@ -64,6 +64,8 @@ interface OpenCall {
   readonly caller: string | undefined
   /** The trace of the work that makes the call, if the call passes the executor. */
   readonly traceKey: string | undefined
+  /** The id of the request. It is empty if the call bypasses the executor. */
+  readonly u: string
   readonly resolve: (answer: OwnAnswer) => void
   readonly reject: (error: unknown) => void
   /** Abandons the request. It is undefined until the request has started. */
@@ -111,8 +113,10 @@ export class InProcessClient extends QueueClient {
     this.#deadlines = new DeadlineQueue<OpenCall>({
       clock: env.clock,
       timers: env.timers,
-      onExpire: (call) =>
-        this.#fail(call, new RequestTimeoutError(`no answer to ${call.fun} in time`)),
+      onExpire: (call) => {
+        const error = new RequestTimeoutError(`no answer to ${call.fun} in time`)
+        this.#fail(call, this.#withTraceId(error, call))
+      },
     })
   }
 
@@ -223,6 +227,7 @@ export class InProcessClient extends QueueClient {
       start,
       caller,
       traceKey,
+      u,
       resolve,
       reject,
       abandon: undefined,
@@ -236,7 +241,7 @@ export class InProcessClient extends QueueClient {
     this.#submit(call)
     try {
       const answer = await promise
-      if (typeof answer === 'string') return this.#valueIn(answer, traceKey ?? u)
+      if (typeof answer === 'string') return this.#valueIn(answer, call)
       if ('value' in answer) return answer.value
       throw rpcErrorOf(parseJson(encodeJson(answer.failure)) as RpcErrorObject)
     } finally {
@@ -244,13 +249,16 @@ export class InProcessClient extends QueueClient {
     }
   }
 
-  /** @param traceKey It is empty if the call was meant to bypass the executor. */
-  #valueIn(answer: string, traceKey: string): unknown {
+  #valueIn(answer: string, call: OpenCall): unknown {
     try {
       return outcomeOf('value', parseJson(answer) as ResponseFrame, answer, true)
     } catch (error) {
-      throw traceKey === '' ? error : withTraceId(error, traceKey, this.flags.printsTraceIds)
+      throw this.#withTraceId(error, call)
     }
+  }
+
+  #withTraceId(error: unknown, { traceKey, u }: OpenCall): unknown {
+    return u === '' ? error : withTraceId(error, traceKey ?? u, this.flags.printsTraceIds)
   }
 
   protected override adopt(consumer: Consumer, ended: Promise<void>): Consumer {

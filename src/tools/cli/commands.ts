@@ -73,7 +73,6 @@ export const mainCommands: readonly string[] = [
   'dashboard',
   'work',
   'trace',
-  'tap',
   'logs',
   'profile',
   'what',

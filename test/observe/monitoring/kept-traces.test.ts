@@ -135,6 +135,45 @@ it('says which nodes were passed over, and where the view ends', async () => {
   ])
 })
 
+it('keeps two requests apart that have submitted a job with one id', async () => {
+  const { client, fabric, trace } = await shop({ settings: () => ({ enableDefaultQueue: true }) })
+  const host = fabric.node(0)
+  await fabric.settle(client(0).queues.create('mails', { maxRetries: 0 }))
+  const failed: MpregError[] = []
+  const onFailed = ({ error }: { error: Error }) => void failed.push(error as MpregError)
+  host.consume('mails', () => Promise.reject(new Error('bounced')), { onError() {}, onFailed })
+  fabric.register(0, 'checkout', async () => {
+    await host.submit('mails', 1, { id: 'receipt-7' })
+    throw new Error('declined')
+  })
+  const first = await fabric.settle(failure(client(0).call('checkout')))
+  const second = await fabric.settle(failure(client(0).call('checkout')))
+  await fabric.advance(10_000)
+  const names = async ({ traceId = '' }: MpregError) => (await trace(1, traceId)).spans.map(({ name }) => name)
+  expect(await names(first)).toEqual(['checkout', 'send to queue mails', 'handle mails'])
+  expect(await names(second)).toEqual(['checkout', 'send to queue mails'])
+  expect((await trace(1, failed[0]?.traceId ?? '')).trace_id).toBe(first.traceId)
+})
+
+it('keeps no text as a frame that a library has appended to a stack', async () => {
+  const { fabric, trace } = await shop()
+  fabric.register(1, 'book', () => {
+    const error = new Error('no slot')
+    error.stack += '\nCaused by: no slot for ada at 10:35:30'
+    throw error
+  })
+  const { traceId = '' } = await fabric.settle(failure(fabric.node(1).call('book')))
+  const { spans } = await trace(1, traceId)
+  expect(spans).toMatchObject([{ stack: STACK }])
+  expect(JSON.stringify(spans)).not.toContain('10:35:30')
+})
+
+it('refuses a malformed tap, and goes on serving calls', async () => {
+  const { fabric, reserve, tap } = await shop()
+  await expect(tap(1, { names: [1 as never], nodes: ['n1'] })).rejects.toThrow(TypeError)
+  expect(await fabric.settle(reserve('pear'))).toBeNull()
+})
+
 it('taps each call once, also a fast one, and counts what a watcher has missed', async () => {
   const { fabric, reserve, tap } = await shop({ settings: () => ({ logDebugScopes: [] }) })
   const filter = { names: ['reserve'] }

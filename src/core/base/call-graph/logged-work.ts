@@ -15,7 +15,8 @@ export interface WorkIds {
 }
 
 const nodeNames = /* @__PURE__ */ new WeakMap<object, () => string>()
-let logged: LoggedWork | undefined
+/** `scope` was current when the logging began. Work that begins meanwhile has ids of its own. */
+let logged: { readonly work: LoggedWork | undefined; readonly scope: unknown } | undefined
 
 /** Says which node has this environment. Its name can change until it has a port. */
 export function nameNode(env: object, name: () => string): void {
@@ -29,7 +30,7 @@ export function nodeNameOf(env: object | undefined): string | undefined {
 /** Runs code that logs about some work outside its scope, such as after that work has failed. */
 export function loggingFor<T>(work: LoggedWork | undefined, write: () => T): T {
   const outer = logged
-  logged = work
+  logged = { work, scope: currentScope() }
   try {
     return write()
   } finally {
@@ -49,10 +50,11 @@ export function messageWork(
 
 /** Returns the ids of the work that the present code does or logs about, if there is any. */
 export function currentWorkIds(): WorkIds | undefined {
-  const scope = logged === undefined ? currentScope() : undefined
-  const work = logged ?? scope
+  const scope = currentScope()
+  const named = logged?.scope === scope ? logged?.work : undefined
+  const work = named ?? scope
   if (work === undefined) return undefined
   const { job, traceKey } = work
-  const node = nodeNameOf(logged?.env ?? scope?.site?.env)
+  const node = nodeNameOf(named ? named.env : scope?.site?.env)
   return { traceId: traceKey === undefined ? undefined : traceIdOf(traceKey), job, node }
 }

@@ -21,7 +21,7 @@ export const UNIQUE_ID_CHARACTERS_MIN = 26
  */
 export const NOT_EXPORTED = 'mpreg=kept'
 
-function isTraceId(text: string): boolean {
+export function isTraceId(text: string): boolean {
   return TRACE_ID.test(text)
 }
 

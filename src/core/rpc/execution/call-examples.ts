@@ -170,7 +170,9 @@ function routeOf({ passedOver = [], path = [] }: RunningCall, isAnswered: boolea
     .slice(1, -1)
     .slice(0, RELAYS_MAX)
     .map((id) => copiedText(id, TEXT_CHARACTERS_MAX))
-  return { through, passed_over: passedOver, is_answered: isAnswered }
+  // A reason may quote the caller's selector.
+  const passed_over = passedOver.slice(0, RELAYS_MAX).map((one) => ({ ...one, why: copiedText(one.why, TEXT_CHARACTERS_MAX) }))
+  return { through, passed_over, is_answered: isAnswered }
 }
 
 /** Whether a request that ended in this way is worth listing. */

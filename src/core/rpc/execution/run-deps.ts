@@ -32,10 +32,10 @@ export interface RequestSource {
 
 /** Returns the trace of a request. Call it when the request arrives, because a source changes. */
 export function traceKeyOfRequest(
-  { trace, u }: Pick<RpcRequest, 'trace' | 'u'>,
+  { trace, trace_key, u }: RpcRequest,
   { caller, traceKey }: RequestSource,
 ): string {
-  const given = traceKey ?? (trace && traceIdIn(trace.traceparent))
+  const given = traceKey ?? trace_key ?? (trace && traceIdIn(trace.traceparent))
   return given ?? (u.length < UNIQUE_ID_CHARACTERS_MIN ? `${caller.connectionId} ${u}` : u)
 }
 

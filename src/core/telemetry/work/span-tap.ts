@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../base/index.ts'
 import type { KeptSpan, WorkSubject } from '../../wire/index.ts'
+import { NAME_CHARACTERS_MAX } from './names.ts'
 import { hasName } from './span-filter.ts'
 import { SpanRing } from './span-stores.ts'
 
@@ -15,6 +16,7 @@ interface Watch {
 
 const WATCH_MS = 10_000
 const WATCHES_MAX = 50
+const NAMES_MAX = 50
 const SPANS_MAX = 1_000
 
 export class SpanTap {
@@ -31,6 +33,9 @@ export class SpanTap {
 
   /** Begins or renews a watch. With too many different ones, the oldest ends. */
   watch(watch: Watch): void {
+    // The names may come from a peer, and the end of all work reads them.
+    if (watch.names.length > NAMES_MAX || !watch.names.every(isPattern))
+      throw new TypeError(`a tap takes up to ${NAMES_MAX} names of ${NAME_CHARACTERS_MAX} characters`)
     const key = JSON.stringify(watch)
     this.untilMs = this.#clock.monotonic() + WATCH_MS
     this.#watches.delete(key)
@@ -67,4 +72,8 @@ export class SpanTap {
   get cursor(): { readonly position: number; readonly skipped: number } {
     return { position: this.#spans.end, skipped: this.#skipped }
   }
+}
+
+function isPattern(name: unknown): boolean {
+  return typeof name === 'string' && name.length <= NAME_CHARACTERS_MAX
 }

@@ -27,7 +27,10 @@ export function stackOf(error: StoredError | undefined): string[] | undefined {
 
 /** @param lines Those of a stack trace, without its message. */
 export function shownFrames(lines: readonly string[]): string[] {
+  // Libraries append the messages of causes, which may quote the application's values.
+  const end = lines.findIndex((line) => !line.startsWith('    at '))
   return lines
+    .slice(0, end < 0 ? undefined : end)
     .filter((line) => PLACE.test(line) && !RUNTIME.test(line) && !isOfCheckout(line))
     .slice(0, FRAMES_MAX)
     .map((line) => copiedText(line.trim().replace(/^at /, '').slice(-FRAME_CHARACTERS_MAX)))

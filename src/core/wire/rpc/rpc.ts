@@ -6,7 +6,7 @@
  * is encoded exactly once.
  */
 import { Type } from 'typebox'
-import type { TraceContext } from '../../base/index.ts'
+import { portableTraceKey, type TraceContext } from '../../base/index.ts'
 import { carriedElements, carriedMembers, nestsDeeper, tooDeep } from '../codec/carried-text.ts'
 import { encodeJson, isLossy, JSON_DEPTH_MAX, mayBeLossy, quoted } from '../codec/json.ts'
 import { memberStarts, scanArray } from '../codec/json-scan.ts'
@@ -52,6 +52,8 @@ export interface RpcRequest {
   readonly raise_remote_failures?: boolean
   /** The caller's trace context. */
   readonly trace?: TraceContext | undefined
+  /** The trace of the work inside which the request is made (trace-key-member.ts). */
+  readonly trace_key?: string
 }
 
 /**
@@ -88,6 +90,7 @@ export const rpcRequestFrame = frameSchema(
     tracestate: Type.Optional(Type.Unknown()),
     baggage: Type.Optional(Type.Unknown()),
     trace_hops: Type.Optional(Type.Unknown()),
+    trace_key: Type.Optional(Type.Unknown()),
   }),
 )
 
@@ -121,6 +124,7 @@ export function decodeRpcRequest(parsed: unknown, text: string): RpcRequest {
     debug_mode: frame.debug_mode ?? false,
     raise_remote_failures: frame.raise_remote_failures === true,
     trace: frame.traceparent === undefined ? undefined : traceContextOf(frame),
+    ...(typeof frame.trace_key === 'string' && { trace_key: portableTraceKey(frame.trace_key) }),
   }
 }
 

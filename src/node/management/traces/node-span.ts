@@ -1,5 +1,5 @@
 /** A kept span together with its node, and the links between such spans. */
-import { traceIdOf, UNIQUE_ID_CHARACTERS_MIN } from '../../../core/base/index.ts'
+import { traceIdOf, UNIQUE_ID_CHARACTERS_MIN, isTraceId, traceKeyOfMessage } from '../../../core/base/index.ts'
 import { outcomeOfSpan, shownSubject } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TracedWork } from '../../../core/wire/index.ts'
 
@@ -44,4 +44,19 @@ export function linkAbove(span: KeptSpan): string | undefined {
 
 export function linkOf({ id, subject: { kind, name } }: KeptSpan): string {
   return `${kind === 'message' ? 'send to queue ' : ''}${name}\n${id}`
+}
+
+/**
+ * A sender with a tracer gives its messages its own trace id. So a message with another one is that
+ * of an earlier sender, which has used the same id.
+ */
+export function mayBeParent(parent: KeptSpan, child: KeptSpan): boolean {
+  return child.subject.kind !== 'message' || !isTraceId(child.trace) || !isTraceId(parent.trace)
+}
+
+/** The error of a job may have the job's own id, if its reader has not learnt that of the sender. */
+export function hasTraceId({ id, subject, trace }: KeptSpan, prefixes: readonly string[]): boolean {
+  const hasOther = subject.kind === 'message' && isTraceId(trace)
+  const ids = [trace, ...(hasOther ? [traceKeyOfMessage(subject.name, id)] : [])].map(traceIdOf)
+  return prefixes.some((prefix) => ids.some((one) => one.startsWith(prefix)))
 }

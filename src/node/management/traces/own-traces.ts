@@ -1,5 +1,5 @@
 /** Answers the questions about the spans of this node, in the form that each reader may see. */
-import { type Env, traceIdOf } from '../../../core/base/index.ts'
+import type { Env } from '../../../core/base/index.ts'
 import {
   hasDetails,
   hasName,
@@ -8,7 +8,7 @@ import {
   withoutDetails,
 } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TapCursor, TracedWork, TraceFilter } from '../../../core/wire/index.ts'
-import { linkAbove, linksBelow, type NodeSpan, type SpanPlace, tracedWorkOf } from './node-span.ts'
+import { linkAbove, linksBelow, type NodeSpan, type SpanPlace, tracedWorkOf, hasTraceId } from './node-span.ts'
 
 /** A span is wanted if any of these lists selects it. */
 export interface SpansQuestion {
@@ -73,10 +73,7 @@ export class OwnTraces {
       ids.has(span.id) ||
       (below.size > 0 && below.has(linkAbove(span) ?? '')) ||
       (above.size > 0 && linksBelow(span).some((link) => above.has(link)))
-    const isOfTrace = ({ trace }: KeptSpan): boolean => {
-      const traceId = traceIdOf(trace)
-      return question.traceIds.some((wanted) => traceId.startsWith(wanted))
-    }
+    const isOfTrace = (span: KeptSpan): boolean => hasTraceId(span, question.traceIds)
     const all = this.#examples.all().sort((a, b) => b.at - a.at)
     const found = [...new Set([...all.filter(isNamed), ...all.filter(isOfTrace)])]
     const spans = found.slice(0, TRACE_SPANS_MAX)

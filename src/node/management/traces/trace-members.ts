@@ -3,7 +3,7 @@
  * such as a message whose sender has not passed the id on.
  */
 import { TRACE_ID_PREFIX, traceIdOf } from '../../../core/base/index.ts'
-import { linkAbove, linkOf, linksBelow, type NodeSpan } from './node-span.ts'
+import { linkAbove, linkOf, linksBelow, type NodeSpan, hasTraceId, mayBeParent } from './node-span.ts'
 import type { SpansQuestion } from './own-traces.ts'
 
 export interface TraceMembers {
@@ -25,7 +25,7 @@ export async function membersOfTrace(
 ): Promise<TraceMembers> {
   const prefix = TRACE_ID_PREFIX.test(id) ? id : traceIdOf(id)
   const pool = new SpanPool(await ask({ ids: [id], traceIds: [prefix], above: [], below: [] }))
-  const named = pool.all.filter((span) => span.id === id || pool.idOf(span).startsWith(prefix))
+  const named = pool.all.filter((span) => span.id === id || hasTraceId(span, [prefix]))
   // If the id has several meanings, the operator is most likely looking for a failure.
   const chosen = named.findLast(({ error }) => error !== '') ?? named.at(-1)
   if (chosen === undefined) return { spans: [], others: [] }
@@ -93,16 +93,20 @@ class SpanPool {
 
   /** Returns the spans of these traces, after adding the traces to which they are linked. */
   connected(traceIds: Set<string>): NodeSpan[] {
+    const links = this.all.flatMap((span) => linksBelow(span).map((link) => ({ link, span })))
+    const senders = Map.groupBy(links, ({ link }) => link)
+    const linked = this.all.map((child) => {
+      const parents = (senders.get(linkAbove(child) ?? '') ?? []).map(({ span }) => span)
+      return [child, parents.filter((parent) => mayBeParent(parent, child))] as const
+    })
     for (;;) {
       const { size } = traceIds
       const members = this.all.filter((span) => traceIds.has(this.idOf(span)))
-      const listed = new Set(members.flatMap(linksBelow))
-      for (const span of this.all)
-        if (listed.has(linkAbove(span) ?? '')) traceIds.add(this.idOf(span))
-      for (const link of members.flatMap((span) => linkAbove(span) ?? [])) {
+      const inside = new Set(members)
+      for (const [child, parents] of linked) {
+        if (parents.some((parent) => inside.has(parent))) traceIds.add(this.idOf(child))
         // Of several senders of one message, the first one has created it.
-        const parent = !listed.has(link) && this.all.find((span) => linksBelow(span).includes(link))
-        if (parent) traceIds.add(this.idOf(parent))
+        else if (inside.has(child) && parents[0]) traceIds.add(this.idOf(parents[0]))
       }
       if (traceIds.size === size) return members
     }

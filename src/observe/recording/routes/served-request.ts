@@ -76,10 +76,10 @@ export class ServedRequest implements WorkScope {
     return this.#id
   }
 
-  /** The request joins the trace of the application's tracer, or else that of its client. */
+  /** The request joins the trace of its client, or else that of the application's tracer. */
   get traceKey(): string {
     this.#traceKey ??=
-      activeTraceId() ?? traceIdIn(this.#request?.headers.traceparent) ?? this.requestId
+      traceIdIn(this.#request?.headers.traceparent) ?? activeTraceId() ?? this.requestId
     return this.#traceKey
   }
 

@@ -5,7 +5,6 @@
 
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
-import { TRACE_ID_PREFIX } from '../../../core/base/index.ts'
 import { logLevels } from '../../../core/telemetry/index.ts'
 import type { FabricLog } from '../../../core/wire/index.ts'
 import { lineText } from '../monitoring/log.ts'
@@ -104,7 +103,6 @@ async function follow(source: LogSource, filter: LogsQuery, seconds?: number): P
 
 /** The id of a nested request is in few lines, so the nodes are asked for that of its trace. */
 async function idsOfTrace(id: string, flags: MonitoringFlags): Promise<string[]> {
-  if (TRACE_ID_PREFIX.test(id)) return [id]
   try {
     const traceId = textAt((await askTrace(await findMonitorClient(flags), id)).body, 'trace_id')
     return traceId === undefined ? [id] : [id, traceId]

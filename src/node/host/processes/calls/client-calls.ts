@@ -8,18 +8,7 @@ import {
   type Connection,
   SHUTDOWN_REASON,
 } from '../../../../core/transport/index.ts'
-import {
-  decodeRpcRequest,
-  encodeRpcError,
-  type Frame,
-  MACHINE_LEAVING,
-  machineWelcome,
-  markedAsMachine,
-  NODE_STOPPING,
-  parseFrame,
-  RPC_CODES,
-  type RpcRequest,
-} from '../../../../core/wire/index.ts'
+import { decodeRpcRequest, encodeRpcError, type Frame, MACHINE_LEAVING, machineWelcome, markedAsMachine, NODE_STOPPING, parseFrame, RPC_CODES, type RpcRequest, withTraceKey } from '../../../../core/wire/index.ts'
 import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
 import {
@@ -166,7 +155,11 @@ export class ClientCalls implements CallOrigin {
       this.#session.answer(request.u, this.#isMarked ? answered : markedAsMachine(answered))
       this.#isMarked = true
     }
-    return { request, text, seq, origin: this, source: this.#session, costMs, respond }
+    const call = { request, text, seq, origin: this, source: this.#session, costMs, respond }
+    const { traceKey: trace_key } = call.source
+    // The call may run later or in another process, when the session no longer has its key.
+    if (trace_key === undefined || costMs === 0) return call
+    return { ...call, request: { ...request, trace_key }, text: withTraceKey(text, trace_key) }
   }
 
   #welcome(): void {
