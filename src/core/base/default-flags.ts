@@ -220,7 +220,7 @@ export const DEFAULT_FLAGS = {
   describesRequests: {
     since: '0.8',
     subject: 'A query or another request in a [kept trace](measurements.md#requests-in-a-trace)',
-    on: 'It has its verb and tables, its Redis command or its HTTP method, and the kind of its answer.',
+    on: 'It has its verb and tables, its Redis command or its HTTP method, the kind of its answer, the phases of its connection and, if it was slow or failed, its calling line. Child processes, garbage collection and each statement of a database are measured too.',
     off: 'It has only its host and port.',
   },
   keepsTraceIds: {

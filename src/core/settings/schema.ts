@@ -794,6 +794,10 @@ const monitoring = {
     true,
     'Measure the requests that the process makes with `fetch`, `node:http`, database and Redis drivers, and other TCP sockets, by host.',
   ),
+  traceStatements: optional(
+    boolean(),
+    'Keep the text of each SQL statement in traces, without its literals and comments. Only operators see it.',
+  ),
   detectRoutes: setting(
     boolean(),
     true,
@@ -968,11 +972,15 @@ export const settingFields = {
 
 /** The settings that a node runs with. They are complete, validated and normalised. */
 export interface Settings
-  extends Resolved<Omit<typeof settingFields, 'mgmtShowProgress' | 'withholdErrorMessages'>> {
+  extends Resolved<
+    Omit<typeof settingFields, 'mgmtShowProgress' | 'traceStatements' | 'withholdErrorMessages'>
+  > {
   /** A node always has this member. It is optional so that test doubles do not need it. */
   readonly withholdErrorMessages?: boolean | null | undefined
   /** A node always has this member too. */
   readonly mgmtShowProgress?: boolean | undefined
+  /** A node always has this member too. */
+  readonly traceStatements?: boolean | undefined
 }
 
 /**

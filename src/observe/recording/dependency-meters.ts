@@ -17,6 +17,7 @@ import {
   type WorkTable,
 } from '../../core/telemetry/index.ts'
 import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
+import { CallingLines, CallOrigin } from './calling-lines.ts'
 import { reportDependencies } from './dependency-waits.ts'
 import { noteAnswer } from './note-answer.ts'
 import { type DriverConnection, OpenRequests, type Operation } from './open-requests.ts'
@@ -29,6 +30,7 @@ import {
   watchOutgoingRequests,
 } from './outgoing-requests.ts'
 import { RequestStep } from './request-step.ts'
+import { StatementMeters } from './statement-meters.ts'
 
 const CALLERS_MAX = 2_000
 const HOSTS_MAX = 1_000
@@ -36,6 +38,8 @@ const HOSTS_MAX = 1_000
 const BODY_MS_MIN = 10
 /** Further failures within one caller count as if they had made it fail. */
 const FAILURES_MAX = 1_000
+/** If a request is noticed this late, the code that has made it is no longer on the stack. */
+const ON_STACK_MS_MAX = 50
 const POOL_SUMMARY = 'wait for a connection'
 
 /** Ends an operation without a row, because it was no request or is recorded elsewhere. */
@@ -59,6 +63,12 @@ interface EndDetails {
 interface BeginDetails {
   /** What the request asks for. It must contain no value of the application. */
   readonly summary?: string | undefined
+  /** Whether it goes to a database, whose measurements can be split by their summary. */
+  readonly isQuery?: boolean
+  /** The text of a query without its literals. */
+  readonly statement?: string | undefined
+  /** It gets the step of the request, if a trace may describe that. */
+  readonly onStep?: ((step: RequestStep) => void) | undefined
   readonly waitsFor?: RequestWait | undefined
   /** If this is false, the operation adds nothing to the nested time of its caller. */
   readonly isStep?: boolean
@@ -68,8 +78,19 @@ interface BeginDetails {
   readonly agoMs?: number
 }
 
+interface DependencyOptions extends Pick<DefaultFlags, 'describesRequests'> {
+  /** The setting of this name. */
+  readonly traceStatements?: boolean | undefined
+}
+
 function stepName(name: string, operation: Operation): string {
   return operation === 'request' ? name : `${name} (pool)`
+}
+
+function count(meter: WorkMeter, ms: number, outcome: string | undefined): void {
+  if (outcome === CANCELLED) meter.lost('abandoned')
+  if (outcome === undefined || outcome === CANCELLED) meter.done(ms)
+  else meter.failed(outcome, ms)
 }
 
 /** Lets the caller say, when it ends, whether it has succeeded despite this failure. */
@@ -82,6 +103,9 @@ function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
 export class DependencyMeters {
   readonly env: Env
   readonly describesRequests: boolean
+  readonly keepsStatements: boolean
+  readonly #lines: CallingLines
+  readonly #statements: StatementMeters
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
   /** A series is fastest if it is asked for the same row each time, so each operation has one. */
@@ -93,9 +117,12 @@ export class DependencyMeters {
   readonly #wrappedCounts = new WeakMap<WorkScope, number>()
   #stopWatching: Cancel | undefined
 
-  constructor(env: Env, work: WorkTable, release: string | undefined, flags?: DefaultFlags) {
+  constructor(env: Env, work: WorkTable, release: string | undefined, options?: DependencyOptions) {
     this.env = env
-    this.describesRequests = flags?.describesRequests === true
+    this.keepsStatements = options?.traceStatements === true
+    this.describesRequests = options?.describesRequests === true || this.keepsStatements
+    this.#lines = new CallingLines(env)
+    this.#statements = new StatementMeters(work)
     this.#release = release
     this.#examples = work.examples
     this.#series = {
@@ -153,8 +180,9 @@ export class DependencyMeters {
     scope: WorkScope | undefined,
     waitsFor?: RequestWait,
     summary?: string,
+    onStep?: BeginDetails['onStep'],
   ): EndRequest {
-    const end = this.callerIn(scope).begin(name, 'request', { waitsFor, summary })
+    const end = this.callerIn(scope).begin(name, 'request', { waitsFor, summary, onStep })
     return (failure, response) => end(failure, { response }, response?.answer)
   }
 
@@ -162,8 +190,12 @@ export class DependencyMeters {
     this.#series.request.meter(name, this.#labelsOf(caller)).failedLater(failure)
   }
 
-  callerIn(scope: WorkScope | undefined): Caller {
-    return new Caller(this, scope, this.#labelsOf(scope?.site?.label))
+  /** @param shared The origin of the request that a driver is continuing. */
+  callerIn(scope: WorkScope | undefined, shared?: CallOrigin): Caller {
+    const label = scope?.site?.label
+    const isTraced = this.describesRequests && label !== undefined
+    const origin = isTraced ? (shared ?? new CallOrigin(this.#lines, label)) : undefined
+    return new Caller(this, scope, this.#labelsOf(label), origin)
   }
 
   /** Whether the node has seen requests to this server itself, so that spans would repeat them. */
@@ -179,7 +211,7 @@ export class DependencyMeters {
   }
 
   open(
-    { labels, scope }: Caller,
+    { labels, origin, scope }: Caller,
     name: string,
     operation: Operation,
     begun: BeginDetails | undefined,
@@ -195,7 +227,7 @@ export class DependencyMeters {
       pool: begun?.pool,
       connection: begun?.connection,
     })
-    const step = this.#beginStep(scope, name, operation, begun)
+    const step = this.#beginStep(scope, name, operation, begun, origin)
     let hasEnded = false
     return (outcome, details, answer) => {
       if (hasEnded) return
@@ -204,7 +236,9 @@ export class DependencyMeters {
       const finalName = details?.name?.slice(0, NAME_CHARACTERS_MAX) ?? name
       const agoMs = details?.agoMs ?? 0
       const lateName = details?.name && stepName(finalName, operation)
-      step?.end({ name: lateName, error: outcome === UNRECORDED ? '' : outcome, answer, agoMs })
+      const error = outcome === UNRECORDED ? undefined : outcome
+      step?.end({ name: lateName, error, answer, agoMs })
+      origin?.ended(step, error !== undefined)
       if (outcome === UNRECORDED) return
       const endedMs = details?.response?.endedMs ?? this.env.clock.monotonic() - agoMs
       const ms = Math.max(0, endedMs - sinceMs) + (details?.setupMs ?? 0)
@@ -214,8 +248,9 @@ export class DependencyMeters {
         finalName,
         reason ? { ...labels, reason } : labels,
       )
-      if (outcome === CANCELLED) meter.lost('abandoned')
-      this.#record(meter, scope, ms, outcome === CANCELLED ? undefined : outcome)
+      count(meter, ms, outcome)
+      const twin = this.#countStatement(finalName, begun, ms, outcome, answer)
+      this.#linkToWork(meter, twin, scope, ms, outcome === CANCELLED ? undefined : outcome)
       if (outcome === undefined && answer !== undefined) noteAnswer(meter, scope, answer)
     }
   }
@@ -225,22 +260,48 @@ export class DependencyMeters {
     name: string,
     operation: Operation,
     begun: BeginDetails | undefined,
+    origin: CallOrigin | undefined,
   ): RequestStep | undefined {
     if (operation === 'hold' || begun?.isStep === false || scope?.site === undefined)
       return undefined
     const summary = operation === 'acquire' ? POOL_SUMMARY : begun?.summary
     const shown = this.describesRequests ? summary : undefined
-    return new RequestStep(scope, stepName(name, operation), shown, begun?.agoMs ?? 0)
+    const agoMs = begun?.agoMs ?? 0
+    const step = new RequestStep(scope, stepName(name, operation), shown, agoMs)
+    if (origin === undefined) return step
+    if (begun?.statement !== undefined) step.setStatement(begun.statement)
+    begun?.onStep?.(step)
+    origin.began(step, summary ?? name, agoMs < ON_STACK_MS_MAX)
+    return step
   }
 
-  #record(meter: WorkMeter, scope: WorkScope | undefined, ms: number, failure?: string): void {
-    if (failure === undefined) meter.done(ms)
-    else meter.failed(failure, ms)
+  /** Returns the row of the request's statement, if it has one. */
+  #countStatement(
+    server: string,
+    begun: BeginDetails | undefined,
+    ms: number,
+    outcome: string | undefined,
+    answer: string | undefined,
+  ): WorkMeter | undefined {
+    if (!this.describesRequests || begun?.isQuery !== true) return undefined
+    const meter = this.#statements.meter(server, begun.summary)
+    count(meter, ms, outcome)
+    if (outcome === undefined && answer !== undefined) meter.answered(answer)
+    return meter
+  }
+
+  #linkToWork(
+    meter: WorkMeter,
+    twin: WorkMeter | undefined,
+    scope: WorkScope | undefined,
+    ms: number,
+    failure?: string,
+  ): void {
     if (scope === undefined || (failure === undefined && ms < EXAMPLE_MS_MIN)) return
     if (failure !== undefined && scope.site !== undefined) noteFailure(scope, meter)
     // A route creates its id only when it is read.
     const id = (scope.outer ?? scope).requestId
-    if (id !== undefined) this.#examples.addPart(meter, id, ms, failure)
+    if (id !== undefined) this.#examples.addPart(meter, id, ms, failure, twin)
   }
 
   #noteFirstByte(name: string, labels: WorkLabels, sinceMs: number, times?: ResponseTimes): void {
@@ -264,16 +325,19 @@ export class Caller {
   readonly node: DependencyMeters
   readonly scope: WorkScope | undefined
   readonly labels: WorkLabels
+  /** It is set if a trace may show the calling line. */
+  readonly origin: CallOrigin | undefined
 
-  constructor(node: DependencyMeters, scope: WorkScope | undefined, labels: WorkLabels) {
+  constructor(
+    node: DependencyMeters,
+    scope: WorkScope | undefined,
+    labels: WorkLabels,
+    origin: CallOrigin | undefined,
+  ) {
+    this.origin = origin
     this.node = node
     this.scope = scope
     this.labels = labels
-  }
-
-  /** Whether a trace could show the summary of a request, so that it is worth computing. */
-  get wantsSummary(): boolean {
-    return this.scope !== undefined && this.node.describesRequests
   }
 
   begin(given: string, operation: Operation = 'request', details?: BeginDetails): EndOperation {

@@ -9,6 +9,7 @@ import {
 } from '../../core/telemetry/index.ts'
 import {
   WAIT_FOR_CONNECTION,
+  WAIT_FOR_EXIT,
   WAIT_FOR_GREETING,
   WAIT_FOR_LOOKUP,
   WAIT_FOR_REST,
@@ -85,6 +86,11 @@ function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): Ope
   const reason = operation === 'acquire' ? WAIT_FOR_CONNECTION : waitsFor?.()
   if (reason === RECEIVING)
     return { kind: 'stream', name, ms, text: `the end of a stream from ${name}`, is_fault: false }
+  if (reason === WAIT_FOR_EXIT)
+    return {
+      ...{ kind: 'dependency', name, ms, text: `the exit of ${name}` },
+      remedy: `Find out why ${name} does not exit, and give it a timeout. It may be waiting for input, or for its output to be read.`,
+    }
   return {
     ...{ kind: 'dependency', name, ms },
     ...(isLoopbackHost(name.replace(/:\d+$/, '')) && { place: hostname() }),

@@ -4,13 +4,15 @@
  * for the oldest connection to its host.
  */
 import type { Socket } from 'node:net'
-import type { Cancel } from '../../core/base/index.ts'
+import type { Cancel, ConnectionPhases } from '../../core/base/index.ts'
 import { WAIT_FOR_CONNECTION, WAIT_FOR_LOOKUP } from '../../core/wire/index.ts'
+import { PhaseTimer } from './connection-phases.ts'
 
 /** Further connections are not followed. */
 const OPENING_MAX = 10_000
 
 const waits = new Map<Socket, string>()
+const phases = new WeakMap<Socket, ConnectionPhases>()
 const socketsOfHosts = new Map<string, Set<Socket>>()
 
 export function waitOfSocket(socket: Socket): string | undefined {
@@ -23,24 +25,44 @@ export function waitOfHost(host: string): string | undefined {
   return oldest && waits.get(oldest)
 }
 
+/** Returns the phases of a new connection, but only to the first request that asks for them. */
+export function takePhases(socket: Socket): ConnectionPhases | undefined {
+  const found = phases.get(socket)
+  if (found !== undefined) phases.delete(socket)
+  return found
+}
+
 /** Call this before `connect`, because a cache may answer the lookup at once. */
 export function followOpening(
   socket: Socket,
   { host, needsLookup }: { readonly host: string | undefined; readonly needsLookup: boolean },
 ): Cancel | undefined {
   if (waits.size >= OPENING_MAX) return undefined
-  const opened = 'encrypted' in socket ? 'secureConnect' : 'connect'
-  const lookedUp = (): void => {
+  const isSecure = 'encrypted' in socket
+  const timer = new PhaseTimer(needsLookup ? 'lookup_ms' : 'connect_ms')
+  const lookedUp = (error: unknown): void => {
+    timer.lookedUp(error)
     if (waits.has(socket)) waits.set(socket, WAIT_FOR_CONNECTION)
   }
+  const connected = (): void => (isSecure ? timer.connected(true) : opened())
+  const opened = (): void => {
+    timer.opened()
+    stop()
+  }
   const stop = (): void => {
-    socket.off('lookup', lookedUp).off(opened, stop).off('close', stop)
+    socket
+      .off('lookup', lookedUp)
+      .off('connect', connected)
+      .off('secureConnect', opened)
+      .off('close', stop)
     waits.delete(socket)
     if (host === undefined) return
     socketsOfHosts.get(host)?.delete(socket)
     if (socketsOfHosts.get(host)?.size === 0) socketsOfHosts.delete(host)
   }
-  socket.on('lookup', lookedUp).on(opened, stop).on('close', stop)
+  socket.on('lookup', lookedUp).on('connect', connected).on('close', stop)
+  if (isSecure) socket.on('secureConnect', opened)
+  phases.set(socket, timer.phases)
   waits.set(socket, needsLookup ? WAIT_FOR_LOOKUP : WAIT_FOR_CONNECTION)
   if (host !== undefined)
     socketsOfHosts.set(host, (socketsOfHosts.get(host) ?? new Set<Socket>()).add(socket))

@@ -56,6 +56,7 @@ import { measureDatabase } from './database-meters.ts'
 import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
 import { FunctionWindow } from './function-window.ts'
+import { watchGarbageCollections } from './garbage-collections.ts'
 import { measuredStorage } from './measured-storage.ts'
 import { OpenClaims } from './open-claims.ts'
 import { RouteMeters } from './routes/route-meters.ts'
@@ -124,6 +125,7 @@ export class Meters implements RequestObserver {
   readonly #subscribed: WorkMeter
   #stopDatabase: Cancel | undefined
   #stopDrivers: Cancel | undefined
+  #stopCollections: Cancel | undefined
   #isClosed = false
 
   constructor(deps: MetersDeps) {
@@ -134,7 +136,10 @@ export class Meters implements RequestObserver {
     this.#clusterId = clusterId
     this.admissions = new AdmissionMeters(work, release)
     this.connections = new ConnectionMeters(clock, work, this.admissions)
-    this.dependencies = new DependencyMeters(env, work, release, defaultFlagsOf(settings.defaults))
+    this.dependencies = new DependencyMeters(env, work, release, {
+      ...defaultFlagsOf(settings.defaults),
+      traceStatements: settings.traceStatements,
+    })
     this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
     const claims = new OpenClaims(clock)
@@ -324,14 +329,17 @@ export class Meters implements RequestObserver {
     if (!this.#isClosed) this.#stopDrivers ??= watchDrivers(this.dependencies)
   }
 
-  /** A simulated node must not do this, because the probe takes real time. */
-  watchThreadPool(): void {
+  /** A simulated node must not do this, because the thread pool and the heap are real. */
+  watchRuntime(): void {
     this.#work.waits.add(new ThreadPoolProbe())
+    if (this.dependencies.describesRequests && !this.#isClosed)
+      this.#stopCollections ??= watchGarbageCollections(this.#clock, this.#work)
   }
 
   close(): void {
     this.#isClosed = true
     this.#stopDrivers?.()
+    this.#stopCollections?.()
     this.dependencies.close()
     this.#stopDatabase?.()
     this.routes.close()

@@ -17,7 +17,8 @@ import {
   type WorkScope,
 } from '../../core/base/index.ts'
 import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
-import { waitOfHost, waitOfSocket } from './http-connections.ts'
+import { takePhases, waitOfHost, waitOfSocket } from './http-connections.ts'
+import type { RequestStep } from './request-step.ts'
 import { type BodyOptions, ResponseBody } from './response-body.ts'
 
 /** It must be called once, without an argument if the request has succeeded. */
@@ -47,6 +48,7 @@ interface RequestRecorder {
     scope: WorkScope | undefined,
     waitsFor?: RequestWait,
     method?: string,
+    onStep?: (step: RequestStep) => void,
   ): EndRequest
   /** Records the failure of a request that has already been counted. */
   failedLater(host: string, caller: string | undefined, failure: string): void
@@ -76,6 +78,10 @@ interface RunningRequest {
   response: IncomingMessage | undefined
   body: ResponseBody | undefined
   answer: string | undefined
+  /** It is set if a trace may describe the request. */
+  step: RequestStep | undefined
+  /** The connection that undici has begun to open for it. */
+  opening: Socket | undefined
 }
 
 /** Other statuses below 500 concern one request, and say nothing about the service. */
@@ -94,6 +100,9 @@ let recorders: readonly RequestRecorder[] = []
 const running = new WeakMap<object, RunningRequest>()
 /** The requests whose body has a timer, which must not outlive their node. */
 const followed = new Set<RunningRequest>()
+
+/** The described requests of undici that have neither a socket nor an opening connection. */
+const unsent = new WeakMap<WorkScope, Set<RunningRequest>>()
 
 const LISTENERS = Object.entries({
   'undici:request:create': undiciBegan,
@@ -118,6 +127,17 @@ export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
   }
 }
 
+/** Undici does not say for which request it opens a connection, but does so in its context. */
+export function undiciConnecting(host: string, socket: Socket): void {
+  const scope = currentScope()
+  const requests = scope && unsent.get(scope)
+  const known = requests?.values().find((one) => one.host === host)
+  if (known === undefined) return
+  requests?.delete(known)
+  known.opening = socket
+  known.step?.setConnection(takePhases(socket))
+}
+
 /** Describes an error without its message, which may quote a URL or the values of a statement. */
 export function failureCode(error: unknown): string {
   const { cause, code = cause?.code, name } = Object(error)
@@ -131,11 +151,19 @@ function undiciBegan({ request }: { readonly request: UndiciRequest }): void {
   const host = /\/\/(?:[^/]*@)?([^/?#]+)/.exec(String(origin))?.[1]
   if (host === undefined || isOwnRequest(host, path)) return
   begin(request, host, () => (running.get(request)?.socket ? undefined : waitOfHost(host)))
+  const known = running.get(request)
+  if (known?.step === undefined || known.scope === undefined) return
+  unsent.set(known.scope, (unsent.get(known.scope) ?? new Set<RunningRequest>()).add(known))
 }
 
 function undiciSent(message: { readonly request: object; readonly socket: Socket }): void {
   const known = running.get(message.request)
-  if (known !== undefined) known.socket = message.socket
+  if (known === undefined) return
+  known.socket = message.socket
+  if (known.scope !== undefined) unsent.get(known.scope)?.delete(known)
+  // Another connection may have become free first.
+  if (known.opening !== undefined && known.opening !== message.socket)
+    known.step?.setConnection(undefined)
 }
 
 function undiciAnswered(message: { readonly request: object; readonly response: UndiciResponse }) {
@@ -193,9 +221,15 @@ function observeEvents(request: ClientRequest): void {
   function emit(this: ClientRequest, ...args: unknown[]): unknown {
     if (args[0] === 'close') httpClosed(request)
     else if (args[0] === 'timeout') httpTimedOut(request)
+    else if (args[0] === 'socket') httpGotSocket(request, args[1] as Socket)
     return Reflect.apply(original, this, args)
   }
   Object.defineProperty(request, 'emit', { value: emit, configurable: true, writable: true })
+}
+
+function httpGotSocket(request: ClientRequest, socket: Socket): void {
+  const phases = takePhases(socket)
+  if (phases !== undefined) running.get(request)?.step?.setConnection(phases)
 }
 
 function httpAnswered(message: { request: ClientRequest; response: IncomingMessage }): void {
@@ -265,13 +299,14 @@ function begin(request: { readonly method: string }, host: string, waitsFor: Req
     response: undefined,
     body: undefined,
     answer: undefined,
-    end: recorder.begin(
-      host,
-      scope,
-      awaited,
-      METHODS.has(request.method) ? request.method : 'HTTP',
-    ),
+    step: undefined,
+    opening: undefined,
+    end: undefined,
   }
+  const method = METHODS.has(request.method) ? request.method : 'HTTP'
+  known.end = recorder.begin(host, scope, awaited, method, (step) => {
+    known.step = step
+  })
   running.set(request, known)
 }
 
@@ -310,6 +345,7 @@ function end(request: object, failure?: string): void {
   const known = running.get(request)
   if (known === undefined) return
   running.delete(request)
+  if (known.scope !== undefined) unsent.get(known.scope)?.delete(known)
   followed.delete(known)
   const { answer, body, caller, host, recorder } = known
   if (body === undefined) return known.end?.(failure)

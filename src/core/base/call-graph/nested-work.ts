@@ -18,9 +18,21 @@ export interface NestedStep {
   line?: string
   /** The text of a query without its literals, if a setting asks for it. Only operators get it. */
   statement?: string
+  /** It is set if the request has waited for a new connection. */
+  connection?: ConnectionPhases
   /** The last step of a full list counts the requests that came after it. */
   unlisted?: UnlistedRequests[]
 }
+
+/** A phase that was not needed or not reached is absent, and one that has not ended is null. */
+export interface ConnectionPhases {
+  lookup_ms?: number | null
+  connect_ms?: number | null
+  tls_ms?: number | null
+}
+
+/** The phases in their order. */
+export const CONNECTION_PHASES = ['lookup_ms', 'connect_ms', 'tls_ms'] as const
 
 /** Equal requests for which the list of steps had no room. A text that is unknown is empty. */
 export interface UnlistedRequests {
@@ -34,8 +46,12 @@ export interface UnlistedRequests {
   end_ms: number
   total_ms: number
   longest_ms: number
+  /** Those of the longest request that has them. Only operators get them. */
+  line?: string
+  statement?: string
 }
 
+export const STATEMENT_CHARACTERS_MAX = 2_000
 /** Further steps count for the nested time, but are not listed. */
 export const STEPS_MAX = 50
 /** The last of this many groups of unlisted requests takes all further kinds. */

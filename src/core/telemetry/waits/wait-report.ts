@@ -31,6 +31,8 @@ export class WaitReport {
   readonly at: number
   /** What code probably waits for if no source knows better, such as a full thread pool. */
   presumedWait: OpenWait | undefined
+  /** Returns the wait of code that has run for this long, if its process was mostly paused. */
+  pauseWithin: ((ms: number) => OpenWait | undefined) | undefined
   readonly #nodeId: string
   readonly #code = new Map<object, RunningCode>()
   /** The deliveries of runs whose steps are listed in their place. */
@@ -103,8 +105,9 @@ export class WaitReport {
   }
 
   #withPresumedWait(code: Activity): Activity {
-    const wait = this.presumedWait
-    if (wait === undefined || code.waits.length > 0 || code.has_ended) return code
+    if (code.waits.length > 0 || code.has_ended) return code
+    const wait = this.pauseWithin?.(code.ms) ?? this.presumedWait
+    if (wait === undefined) return code
     return { ...code, waits: [{ ...wait, ms: Math.min(wait.ms, code.ms) }] }
   }
 }

@@ -16,7 +16,7 @@ export const ANSWERS = {
 /** A cell keeps this many kinds, and counts the rarer ones as "other". */
 export const ANSWERS_MAX = 12
 
-const POSITIVE = /^(?:rows$|value$|done$|HTTP [23])/
+const POSITIVE = /^(?:rows$|value$|done$|exit code 0$|HTTP [23])/
 
 /** Returns whether the caller did not get what it had asked for. */
 export function isNegativeAnswer(kind: string): boolean {

@@ -31,7 +31,7 @@ const KEPT_INTERVALS = 6
 const INCUMBENT_FACTOR = 3
 
 /** The labels whose values are chosen by applications, so that there can be any number of them. */
-const OPEN_LABELS = ['program', 'caller', 'entry', 'key'] as const
+const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
 const ALL_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
 
 interface Candidate {
@@ -48,6 +48,7 @@ const OWN_WORDS: readonly TableKind[] = [
   'link_call',
   'lock',
   'queue_outcome',
+  'statement',
   'storage',
 ]
 

@@ -30,7 +30,8 @@ export const LOCAL_KINDS = [
 
 export type LocalKind = (typeof LOCAL_KINDS)[number]
 
-export type TableKind = WorkKind | LocalKind
+/** The rows of `statement` are reported apart, as an operation of their dependency. */
+export type TableKind = WorkKind | LocalKind | 'statement'
 
 export interface TableRow<Kind extends TableKind = TableKind> extends Omit<WorkRow, 'kind'> {
   readonly kind: Kind

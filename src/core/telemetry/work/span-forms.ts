@@ -19,7 +19,9 @@ export function withErrorsInForm(span: KeptSpan, errors: ErrorForms): KeptSpan {
 export function hasDetails({ attributes, stack, steps }: KeptSpan): boolean {
   return (
     (attributes ?? stack) !== undefined ||
-    steps.some(({ line, statement }) => (line ?? statement) !== undefined)
+    steps
+      .flatMap((step) => [step, ...(step.unlisted ?? [])])
+      .some(({ line, statement }) => (line ?? statement) !== undefined)
   )
 }
 
@@ -33,5 +35,6 @@ export function plainSpan({ at, error, forwarded, id, ms, name, steps }: KeptSpa
 }
 
 function plainStep({ line: _, statement: __, ...step }: NestedStep): NestedStep {
-  return step
+  const unlisted = step.unlisted?.map(({ line: _, statement: __, ...group }) => group)
+  return unlisted === undefined ? step : { ...step, unlisted }
 }

@@ -93,5 +93,7 @@ export class FairSpans {
 function weightOf({ attributes, stack, steps }: KeptSpan): number {
   const details = (stack?.length ?? 0) + (attributes ? Object.keys(attributes).length : 0)
   const unlisted = steps.length < STEPS_MAX ? 0 : UNLISTED_MAX
-  return STEPS_PER_SPAN + steps.length + unlisted + details / 2
+  const texts = [...steps, ...(steps.at(-1)?.unlisted ?? [])]
+  const characters = texts.reduce((sum, { statement = '' }) => sum + statement.length, 0)
+  return STEPS_PER_SPAN + steps.length + unlisted + details / 2 + Math.floor(characters / 500)
 }

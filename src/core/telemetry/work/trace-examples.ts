@@ -27,6 +27,7 @@ import {
   type WorkSpan,
 } from '../../wire/index.ts'
 import { REDACTED } from '../errors/error-forms.ts'
+import { CollectionPauses } from './collection-pauses.ts'
 import { errorFingerprint, NAME_CHARACTERS_MAX } from './names.ts'
 import { EXAMPLE_MS_MIN, isSlow } from './span-filter.ts'
 import { plainSpan, withErrorsInForm } from './span-forms.ts'
@@ -64,6 +65,7 @@ export class TraceExamples {
   keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
+  readonly pauses = new CollectionPauses()
   readonly #clock: Clock
   readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
@@ -149,13 +151,14 @@ export class TraceExamples {
   /**
    * Like {@link add}, for work that has no span of its own, such as a request to a dependency. Its
    * example is the trace of the call or message that it belongs to, which may not have ended yet.
+   * @param twin Another row that counts the same work.
    */
-  addPart(meter: WorkMeter, id: string, ms: number, error = ''): void {
+  addPart(meter: WorkMeter, id: string, ms: number, error = '', twin?: WorkMeter): void {
     if (!this.#isExample({ name: meter.name, ms, error })) return
     const kept = copiedText(id, NAME_CHARACTERS_MAX)
     this.#awaited.add(kept)
     this.keep([kept])
-    meter.example({ id: kept, ms, error })
+    for (const one of [meter, twin]) one?.example({ id: kept, ms, error })
   }
 
   /** Keeps the span of a request that has no row of its own, such as a refused one. */
@@ -187,7 +190,8 @@ export class TraceExamples {
 
   /** Removes the application's values from the errors of a span, and adds its usual duration. */
   shown(span: KeptSpan): KeptSpan {
-    return { ...withErrorsInForm(span, this.#errors), usual_ms: this.usual.of(span.subject) }
+    const added = { usual_ms: this.usual.of(span.subject), pauses: this.pauses.ofSpan(span) }
+    return { ...withErrorsInForm(span, this.#errors), ...added }
   }
 
   /** The node has every failure and refusal that has ended after this time, in Unix seconds. */

@@ -53,7 +53,7 @@ export class WorkTable implements WorkFeed {
     this.#env = env
     this.#nodeName = nodeName
     this.errors = errorFormsOf(env.log)
-    for (const kind of [...WORK_KINDS, ...LOCAL_KINDS])
+    for (const kind of [...WORK_KINDS, ...LOCAL_KINDS, 'statement'] as const)
       this.#rows.set(kind, new KindRows(kind, this.errors))
     this.examples = new TraceExamples(env.clock, this.errors)
     this.cases = new CaseSamples(env.clock, nodeName, this.errors)
@@ -143,6 +143,7 @@ export class WorkTable implements WorkFeed {
       start: Math.floor(this.#env.clock.wall() / WORK_INTERVAL_SECONDS) * WORK_INTERVAL_SECONDS,
       seconds: WORK_INTERVAL_SECONDS,
       rows: this.#takeRows(),
+      ...this.#takeStatements(),
       resources: [],
     }
   }
@@ -168,7 +169,10 @@ export class WorkTable implements WorkFeed {
     const levels = [...this.#levelReaders].flatMap((read) => this.#guarded(read) ?? [])
     const rows = [...this.#takeRows(), ...levelRows(levels, this.#nodeName())]
     this.examples.usual.add(rows)
-    const interval = { start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() }
+    const interval = {
+      ...{ start, seconds: WORK_INTERVAL_SECONDS, rows, resources: this.resources() },
+      ...this.#takeStatements(),
+    }
     for (const observer of this.#intervalObservers) this.#guarded(() => observer(interval))
   }
 
@@ -185,6 +189,13 @@ export class WorkTable implements WorkFeed {
     }
     for (const kind of LOCAL_KINDS) take(kind)
     return WORK_KINDS.flatMap(take)
+  }
+
+  #takeStatements(): Pick<WorkInterval, 'statements'> {
+    const rows = (this.#rows.get('statement') as KindRows).take(this.#nodeName())
+    return rows.length === 0
+      ? {}
+      : { statements: rows.map((row) => ({ ...row, kind: 'dependency' })) }
   }
 
   /** Keeps a faulty reader or observer from affecting the others. */

@@ -47,6 +47,19 @@ const countedRequests = record({
   count,
   total_ms: amount,
   longest_ms: amount,
+  line: optional(text),
+  statement: optional(text),
+})
+
+/** The pauses during a span, from the start of the first one to the end of the last one. */
+const collectionPauses = record({
+  started_at: time,
+  duration_ms: amount,
+  count,
+  total_ms: amount,
+  longest_ms: amount,
+  /** The part of the total that the code has asked for, as with `gc()`. */
+  forced_ms: amount,
 })
 
 /** A span of a call: one stretch of its time on one node. */
@@ -63,12 +76,17 @@ export const callSpan = record({
   summary: optional(text),
   /** The kind of that request's answer, such as `no row` or `HTTP 200`. */
   answer: optional(text),
+  /** How long that request has waited for each phase of a new connection. */
+  connection: optional(
+    record({ lookup_ms: optional(amount), connect_ms: optional(amount), tls_ms: optional(amount) }),
+  ),
   /** The requests that this span has made after its first 50 steps. */
   unlisted: optional(list(countedRequests)),
   // Only a whole trace has the members from here on.
   /** The id of the request, message or run. */
   id: optional(text),
   release: optional(text),
+  garbage_collection: optional(collectionPauses),
   /** The usual duration of this work, if the span has taken several times as long. */
   usual_ms: optional(amount),
   /** The cluster in which a call ran, if its caller is in another one. */

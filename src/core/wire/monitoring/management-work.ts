@@ -31,6 +31,7 @@ export const WORK_SPLITS = [
   'key',
   'reason',
   'name',
+  'statement',
 ] as const
 export type WorkSplit = (typeof WORK_SPLITS)[number]
 

@@ -33,6 +33,11 @@ export function shownFrames(lines: readonly string[]): string[] {
     .map((line) => copiedText(line.trim().replace(/^at /, '').slice(-FRAME_CHARACTERS_MAX)))
 }
 
+/** Returns the first frame of the application's own code. */
+export function callingLine(lines: readonly string[]): string | undefined {
+  return shownFrames(lines.filter((line) => !LIBRARY.test(line)))[0]?.replace(/^async /, '')
+}
+
 /** A checkout of MPREG is not in `node_modules`. Its tools, such as the tour, are applications. */
 function isOfCheckout(line: string): boolean {
   ownFolder ??= folderOfSources()

@@ -14,6 +14,11 @@ interface Repeats {
 
 /** Two equal requests are easier to read in their order. */
 const FOLDED_MIN = 3
+const PHASES = [
+  ['lookup_ms', 'name lookup'],
+  ['connect_ms', 'connecting'],
+  ['tls_ms', 'TLS'],
+] as const
 
 /** Equal requests of one parent become one row, in the place of the first. */
 export function traceRows(spans: readonly CallSpan[]): TraceRow[] {
@@ -30,7 +35,7 @@ export function traceRows(spans: readonly CallSpan[]): TraceRow[] {
   })
   return grouped.flatMap(({ group, row }) => {
     if (group.length < FOLDED_MIN && group.every(({ repeats }) => !repeats)) return [row]
-    return row === group[0] ? [group.reduce(joined)] : []
+    return row === group[0] ? [folded(group)] : []
   })
 }
 
@@ -39,13 +44,19 @@ export function traceRowTitle({ name, repeats, summary }: TraceRow): string {
   return `${repeats ? `${repeats.count} × ` : ''}${summary || name}`
 }
 
-/** Returns the server and the answer of a request, and the longest time of repeated ones. */
-export function traceRowDetails({ answer, name, repeats, summary }: TraceRow): string {
+/**
+ * Returns the server, answer and connection of a request, and the longest time of repeated ones.
+ */
+export function traceRowDetails({ answer, connection, name, repeats, summary }: TraceRow): string {
+  const phases = PHASES.map(([phase, words]) => {
+    const ms = connection?.[phase]
+    return ms !== undefined && `${words} ${ms.toFixed(1)} ms`
+  })
   const longest = repeats && `longest ${repeats.longest_ms.toFixed(1)} ms`
-  return [summary && name, answer, longest].filter(Boolean).join(', ')
+  return [summary && name, answer, longest, ...phases].filter(Boolean).join(', ')
 }
 
-/** Puts the requests that a span has only counted after all that it lists. */
+/** Puts the requests that a span has only counted, and its pauses, after all that it lists. */
 function withUnlisted(spans: readonly CallSpan[]): TraceRow[] {
   const rows: TraceRow[] = []
   const waiting: TraceRow[] = []
@@ -59,9 +70,39 @@ function withUnlisted(spans: readonly CallSpan[]): TraceRow[] {
         ...request,
         ...(count > 1 && { repeats: { count, total_ms, longest_ms } }),
       })),
+      ...pauseRows(span.garbage_collection, place),
     )
   }
   return [...rows, ...waiting]
+}
+
+function pauseRows(
+  pauses: CallSpan['garbage_collection'],
+  place: Pick<TraceRow, 'depth' | 'node_id' | 'node_name'>,
+): TraceRow[] {
+  if (pauses === undefined) return []
+  const { count, duration_ms, forced_ms, longest_ms, started_at, total_ms } = pauses
+  const name = `${forced_ms > total_ms / 2 ? 'forced ' : ''}garbage collection`
+  const repeats = count > 1 && { repeats: { count, total_ms, longest_ms } }
+  return [{ ...place, name, started_at, duration_ms, error: '', ...repeats }]
+}
+
+/** Equal summaries may come from several places, of which the slowest one matters most. */
+function folded(group: readonly TraceRow[]): TraceRow {
+  const slowestFirst = group.toSorted((a, b) => repeatsOf(b).longest_ms - repeatsOf(a).longest_ms)
+  const { line: _, statement: __, ...row } = group.reduce(joined)
+  const { line, statement } =
+    slowestFirst.find((one) => one.line) ?? slowestFirst.find((one) => one.statement) ?? {}
+  const phases = PHASES.flatMap(([phase]) => {
+    const times = group.flatMap(({ connection }) => connection?.[phase] ?? [])
+    return times.length === 0 ? [] : [[phase, times.reduce((sum, ms) => sum + ms)] as const]
+  })
+  return {
+    ...row,
+    ...(line && { line }),
+    ...(statement && { statement }),
+    ...(phases.length > 0 && { connection: Object.fromEntries(phases) }),
+  }
 }
 
 function joined(first: TraceRow, later: TraceRow): TraceRow {

@@ -29,6 +29,9 @@ export const OPEN_WORK = 'open'
 /** The operation that has the time to the headers of responses whose body took longer. */
 export const FIRST_BYTE = 'first_byte'
 
+/** The operation of the rows that count a dependency's requests again, by their statement. */
+export const STATEMENT = 'statement'
+
 /** The values of the label `reason` for waits that the application or an operator asked for. */
 export const WAIT_FOR_TIMER = 'a timer'
 /** The SQL function `hold_job` stores the same words. */
@@ -74,6 +77,7 @@ export function blockingCommandReason(sender: string | undefined): string {
 
 export const WAIT_FOR_CONNECTION = 'their client to connect'
 export const WAIT_FOR_LOOKUP = 'a name lookup'
+export const WAIT_FOR_EXIT = 'the program to exit'
 export const WAIT_FOR_GREETING = 'the greeting of the server'
 export const WAIT_FOR_REST = 'what is probably the rest of an answer'
 

@@ -44,6 +44,8 @@ export interface WorkLabels {
    * open work waits for.
    */
   readonly reason?: string
+  /** The summary of a query, such as `SELECT orders`, or the name of a Redis command. */
+  readonly statement?: string
 }
 
 /** The reason is `unknown` if the node does not remember that it ever had the entry. */
@@ -145,6 +147,8 @@ export interface WorkInterval {
   readonly seconds: number
   /** A subject without a row did no work in the interval. */
   readonly rows: readonly WorkRow[]
+  /** These repeat the work of some of the rows, so only the history reads them. */
+  readonly statements?: readonly WorkRow[]
   /** Read at the end of the interval. */
   readonly resources: readonly ResourceReading[]
 }
@@ -193,12 +197,25 @@ export interface KeptSpan extends WorkSpan {
   readonly is_refused?: boolean | undefined
   /** The usual duration of such work, as far as the node knew it when the span was read. */
   readonly usual_ms?: number | undefined
+  /** The garbage collections that have paused the node meanwhile, if they matter. */
+  readonly pauses?: PauseTotals | undefined
   /** How a forwarded call has reached the node that ran it. */
   readonly route?: CallRoute | undefined
   /** The frames of the error, innermost first. Only operators get them. */
   readonly stack?: readonly string[] | undefined
   /** What the application has said with `setAttribute`. Only operators get it. */
   readonly attributes?: Readonly<Record<string, AttributeValue>> | undefined
+}
+
+export interface PauseTotals {
+  readonly count: number
+  readonly total_ms: number
+  readonly longest_ms: number
+  /** The part of the total that the code has asked for. */
+  readonly forced_ms: number
+  /** The first start and the last end, from the start of the span. */
+  readonly offset_ms: number
+  readonly end_ms: number
 }
 
 export interface CallRoute {

@@ -4,8 +4,11 @@
  */
 
 import {
+  CONNECTION_PHASES,
+  type ConnectionPhases,
   copiedText,
   type NestedStep,
+  STATEMENT_CHARACTERS_MAX,
   STEPS_MAX,
   UNLISTED_MAX,
   type UnlistedRequests,
@@ -247,7 +250,7 @@ function noteOperation(access: QueueAccess, meters: MessageMeters | undefined): 
 }
 
 function checkedStep(given: unknown, index: number): NestedStep {
-  const { answer, error, id, ms, name, offset_ms, summary, unlisted } = membersOf(given)
+  const { answer, connection, error, id, ms, name, offset_ms, summary, unlisted } = membersOf(given)
   const hasUnlisted = index === STEPS_MAX - 1 && Array.isArray(unlisted)
   return {
     id: textIn(id),
@@ -257,6 +260,8 @@ function checkedStep(given: unknown, index: number): NestedStep {
     error: textIn(error),
     ...(summary !== undefined && { summary: textIn(summary) }),
     ...(answer !== undefined && { answer: textIn(answer) }),
+    ...(connection !== undefined && { connection: checkedPhases(connection) }),
+    ...checkedSource(given),
     ...(hasUnlisted && { unlisted: unlisted.slice(0, UNLISTED_MAX).map(checkedUnlisted) }),
   }
 }
@@ -273,6 +278,24 @@ function checkedUnlisted(given: unknown): UnlistedRequests {
     end_ms: millisecondsIn(group.end_ms),
     total_ms: millisecondsIn(group.total_ms),
     longest_ms: millisecondsIn(group.longest_ms),
+    ...checkedSource(given),
+  }
+}
+
+function checkedPhases(given: unknown): ConnectionPhases {
+  const phases: ConnectionPhases = {}
+  for (const phase of CONNECTION_PHASES) {
+    const ms = membersOf(given)[phase]
+    if (ms !== undefined) phases[phase] = ms === null ? null : millisecondsIn(ms)
+  }
+  return phases
+}
+
+function checkedSource(given: unknown): Pick<NestedStep, 'line' | 'statement'> {
+  const { line, statement } = membersOf(given)
+  return {
+    ...(line !== undefined && { line: textIn(line) }),
+    ...(statement !== undefined && { statement: textIn(statement, STATEMENT_CHARACTERS_MAX) }),
   }
 }
 
@@ -280,8 +303,8 @@ function membersOf(given: unknown): Readonly<Record<string, unknown>> {
   return Object(given)
 }
 
-function textIn(value: unknown): string {
-  return typeof value === 'string' ? copiedText(value, TEXT_CHARACTERS_MAX) : ''
+function textIn(value: unknown, max = TEXT_CHARACTERS_MAX): string {
+  return typeof value === 'string' ? copiedText(value, max) : ''
 }
 
 function millisecondsIn(value: unknown): number {

@@ -629,7 +629,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const isReal = this.#init.network === undefined
       if (isReal && this.settings.detectDependencies) {
         this.#host.meters?.dependencies.watchProcess()
-        this.#host.meters?.watchThreadPool()
+        this.#host.meters?.watchRuntime()
         await this.#host.meters?.watchDrivers()
       }
       if (isReal && this.settings.detectRoutes) this.#host.meters?.routes.watchProcess()

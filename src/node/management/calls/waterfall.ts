@@ -1,5 +1,9 @@
 /** Arranges the spans of a trace as the bars of a waterfall. */
-import type { NestedStep } from '../../../core/base/index.ts'
+import {
+  CONNECTION_PHASES,
+  type ConnectionPhases,
+  type NestedStep,
+} from '../../../core/base/index.ts'
 import { isSlow } from '../../../core/telemetry/index.ts'
 import type { CallSpan, KeptSpan, WorkSpan } from '../../../core/wire/index.ts'
 
@@ -78,7 +82,7 @@ export class Waterfall {
   }
 
   #addStep(parent: PlacedSpan, step: NestedStep, depth: number): void {
-    const { answer, error, id, line, ms, name, offset_ms, statement, summary } = step
+    const { answer, connection, error, id, line, ms, name, offset_ms, statement, summary } = step
     // For a call, its own span has more detail than the step. For a send, the spans are the
     // message's deliveries.
     if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
@@ -90,6 +94,7 @@ export class Waterfall {
       error: ms === null ? 'not finished' : error,
       ...(summary !== undefined && { summary }),
       ...(answer !== undefined && { answer }),
+      ...(connection && { connection: phasesWithin(connection, ms ?? parent.ms - offset_ms) }),
       ...(line !== undefined && { line }),
       ...(statement !== undefined && { statement }),
     })
@@ -113,6 +118,25 @@ function contains(delivery: PlacedSpan, attempt: PlacedSpan): boolean {
   return delivery.at <= end + 1e-3 && end <= delivery.at + delivery.ms / 1000 + 1e-3
 }
 
+/** A phase that has not ended takes the rest of its request's time. */
+function phasesWithin(phases: ConnectionPhases, ms: number): NonNullable<CallSpan['connection']> {
+  const shown: Partial<Record<keyof ConnectionPhases, number>> = {}
+  let restMs = ms
+  for (const phase of CONNECTION_PHASES) {
+    if (phases[phase] === undefined || restMs <= 0) continue
+    shown[phase] = Math.min(restMs, phases[phase] ?? restMs)
+    restMs -= shown[phase]
+  }
+  return shown
+}
+
+function pausesOf({ at, pauses }: PlacedSpan): Pick<CallSpan, 'garbage_collection'> {
+  if (pauses === undefined) return {}
+  const { end_ms, offset_ms, ...totals } = pauses
+  const times = { started_at: at + offset_ms / 1000, duration_ms: end_ms - offset_ms }
+  return { garbage_collection: { ...totals, ...times } }
+}
+
 function detailsOf({ id }: PlacedSpan, own: PlacedSpan): Partial<CallSpan> {
   const { attributes, ms, release, stack, usual_ms } = own
   const values = Object.entries(attributes ?? {}).map(([name, value]) => [name, String(value)])
@@ -120,6 +144,7 @@ function detailsOf({ id }: PlacedSpan, own: PlacedSpan): Partial<CallSpan> {
     id,
     ...(release !== undefined && { release }),
     ...(usual_ms !== undefined && isSlow(ms, usual_ms) && { usual_ms }),
+    ...pausesOf(own),
     ...(stack !== undefined && { stack }),
     ...(attributes !== undefined && { attributes: Object.fromEntries(values) }),
   }

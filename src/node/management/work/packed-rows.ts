@@ -12,7 +12,7 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../../core/wire/index.ts'
-import { topRows } from './top-rows.ts'
+import { isOfStatement, topRows } from './top-rows.ts'
 
 /** A simulated node may not use zlib, so it keeps plain text, which has room for fewer rows. */
 export type Encoding = 'deflate' | 'plain'
@@ -24,6 +24,9 @@ const UNPACKED_BYTES_MAX = 4_000_000
 const INDENT = ' '
 /** Release 0.5.0 skips blanks, so routes are hidden from it in another way. */
 const ROUTE_MARK = '~'
+/** Release 0.7.0 would count the rows of statements as further requests. */
+const STATEMENT_MARK = '|'
+const MARKS: ReadonlySet<string> = new Set([INDENT, ROUTE_MARK, STATEMENT_MARK])
 
 /** Folds the lesser rows into "other" rows until the text is at most `charactersMax` long. */
 export function packRows(
@@ -69,11 +72,12 @@ type Line = [WorkKind, string, WorkLabels, WorkCell]
 
 function markOf(row: WorkRow): string {
   if (isRoute(row)) return ROUTE_MARK
+  if (isOfStatement(row)) return STATEMENT_MARK
   return isOriginalWork(row.kind, row.labels.operation) ? '' : INDENT
 }
 
 function unmarked(line: string): string {
-  return line.startsWith(INDENT) || line.startsWith(ROUTE_MARK) ? line.slice(1) : line
+  return MARKS.has(line.charAt(0)) ? line.slice(1) : line
 }
 
 /** Drops the digits of sums that are only noise, because they do not compress. */

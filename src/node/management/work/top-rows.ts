@@ -2,14 +2,19 @@
 import { groupRows } from '../../../core/telemetry/index.ts'
 import {
   OTHER_WORK,
+  STATEMENT,
   type WorkCell,
   type WorkLabels,
   type WorkRow,
 } from '../../../core/wire/index.ts'
 
 /** The labels whose values applications choose, so that there can be any number of them. */
-const OPEN_LABELS = ['program', 'caller', 'entry', 'key'] as const
+const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
 export const ROW_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
+
+export function isOfStatement({ labels }: WorkRow): boolean {
+  return labels.operation === STATEMENT
+}
 
 export function lostOf({ losses = {} }: WorkCell): number {
   return Object.values(losses).reduce((sum, count) => sum + count, 0)
@@ -46,10 +51,26 @@ export function topKeys<K>(groups: ReadonlyMap<K, readonly WorkRow[]>, max: numb
 
 /**
  * Returns at most `max` rows, plus one "other" row for each kind, operation and node. It first
- * folds the lesser storage operations. If that is not enough, the lesser rows lose the labels that
- * applications choose, then their node if there are several, and last their names.
+ * folds the lesser statements and storage operations. If that is not enough, the lesser rows lose
+ * the labels that applications choose, then their node if there are several, and last their names.
  */
 export function topRows(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
+  if (rows.length <= max) return rows
+  const work = rows.filter((row) => !isOfStatement(row))
+  const room = Math.max(Math.floor(max / 8), max - work.length)
+  const statements = topStatements(rows.filter(isOfStatement), room)
+  return [...topWork(work, max - statements.length), ...statements]
+}
+
+/** The statements of a server must add up to its requests, so it keeps all of them or none. */
+function topStatements(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
+  if (rows.length <= max) return rows
+  const servers = Map.groupBy(rows, ({ labels, name }) => JSON.stringify([name, labels.node]))
+  const kept = [...topKeys(servers, Math.floor(max / 2))].map((key) => servers.get(key) ?? [])
+  return foldBeyond(kept.flat(), max - kept.length, (row) => without(['statement'], row))
+}
+
+function topWork(rows: readonly WorkRow[], max: number): readonly WorkRow[] {
   if (rows.length <= max) return rows
   const storage = rows.filter(({ kind }) => kind === 'storage')
   const work = rows.filter(({ kind }) => kind !== 'storage')

@@ -52,7 +52,9 @@ export class WorkHistory {
     this.#onPeriod = onPeriod
   }
 
-  add({ rows, seconds, start }: Pick<WorkInterval, 'rows' | 'seconds' | 'start'>): void {
+  add(interval: Omit<WorkInterval, 'resources'>): void {
+    const { seconds, start, statements = [] } = interval
+    const rows = [...interval.rows, ...statements]
     if (rows.length > 0) {
       // The interval exists already after a quick restart, or when the clock was set back.
       const earlier = this.#tiers[0]?.kept.get(start)

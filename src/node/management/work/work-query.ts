@@ -10,7 +10,7 @@ import {
 } from '../../../core/wire/index.ts'
 import type { WorkFilter } from '../../../observe/http-api/index.ts'
 import { unpackRows } from './packed-rows.ts'
-import { topKeys, topRows } from './top-rows.ts'
+import { isOfStatement, topKeys, topRows } from './top-rows.ts'
 import { floorTo, type Period } from './work-history.ts'
 
 export interface WorkQuery extends WorkFilter {
@@ -42,7 +42,7 @@ export async function totalsOf(
 ): Promise<readonly WorkRow[]> {
   const rows = await inBatches(periods, (batch) =>
     groupRows(
-      batch.flatMap((period) => rowsOf(period, query)),
+      batch.flatMap((period) => rowsOf(period, query, query.labels.includes('statement'))),
       query.labels,
     ),
   )
@@ -52,7 +52,10 @@ export async function totalsOf(
 /** Adds up the periods step by step, into one row for each operation and value of a label. */
 export async function stepsOf(periods: readonly Period[], query: SeriesQuery): Promise<Step[]> {
   const labelled = (period: Period): WorkRow[] =>
-    rowsOf(period, query).map((row) => ({ ...row, name: labelOf(row, query.by) ?? '' }))
+    rowsOf(period, query, query.by === 'statement').map((row) => ({
+      ...row,
+      name: labelOf(row, query.by) ?? '',
+    }))
   const steps = await inBatches(periods, (batch) =>
     [...Map.groupBy(batch, ({ start }) => floorTo(start, query.step))].map(
       ([start, same]): Step => [start, groupRows(same.flatMap(labelled), [])],
@@ -105,9 +108,10 @@ export function labelOf(
   return cell.level === undefined ? label : (label ?? labels.reason ?? labels.key ?? labels.program)
 }
 
-export function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
+export function rowsOf({ packed }: Period, filter: WorkFilter, isByStatement = false): WorkRow[] {
   const { all, kind, name, node, program, routes } = filter
-  return unpackRows(packed, kind, name)
+  const rows = unpackRows(packed, kind, name)
+  return (isByStatement ? withStatements(rows) : rows.filter((row) => !isOfStatement(row)))
     .filter((row) =>
       isRoute(row)
         ? routes === true
@@ -117,6 +121,25 @@ export function rowsOf({ packed }: Period, filter: WorkFilter): WorkRow[] {
     .filter(({ labels }) => node === undefined || labels.node === node)
     .filter((row) => program === undefined || programOf(row) === program)
     .map(withRequestsAsLosses)
+}
+
+/** Puts the statements of a server in the place of its requests, where a node has both. */
+function withStatements(rows: readonly WorkRow[]): WorkRow[] {
+  const serverOf = ({ labels, name }: WorkRow): string => JSON.stringify([name, labels.node])
+  const isRequest = ({ kind, labels, name }: WorkRow): boolean =>
+    kind === 'dependency' && labels.operation === undefined && name !== OTHER_WORK
+  const statements = Map.groupBy(rows.filter(isOfStatement), serverOf)
+  const split = [...Map.groupBy(rows.filter(isRequest), serverOf)].flatMap(([server, requests]) => {
+    const parts = statements.get(server) ?? []
+    // Some of the requests lack a statement if the node had other settings for a part of the time.
+    if (parts.length === 0 || countOf(parts) !== countOf(requests)) return requests
+    return parts.map(({ labels: { operation: _, ...labels }, ...row }) => ({ ...row, labels }))
+  })
+  return [...rows.filter((row) => !isRequest(row) && !isOfStatement(row)), ...split]
+}
+
+function countOf(rows: readonly WorkRow[]): number {
+  return rows.reduce((sum, { cell }) => sum + cell.count, 0)
 }
 
 function programOf({ kind, labels, name }: WorkRow): string | undefined {

@@ -8,6 +8,7 @@ import {
   WAIT_FOR_BUSY_POOL,
   WAIT_FOR_CONNECTION,
   WAIT_FOR_DEADLOCKED_POOL,
+  WAIT_FOR_EXIT,
   WAIT_FOR_LOOKUP,
   WAIT_FOR_POOL,
   WAIT_FOR_SOCKET,
@@ -158,6 +159,10 @@ const DUPLICATED = acceptable(
 const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
   [WAIT_FOR_SOCKET, UNSENT],
   [WAIT_FOR_LOOKUP, { code: 'work_stuck', remedy: 'Check the name servers of this machine.' }],
+  [
+    WAIT_FOR_EXIT,
+    acceptable('work_stuck', 'Find out why it does not exit, and give it a timeout.'),
+  ],
   [WAIT_FOR_POOL, acceptable('work_stuck', POOL_REMEDY)],
   [WAIT_FOR_DEADLOCKED_POOL, DEADLOCKED],
   [

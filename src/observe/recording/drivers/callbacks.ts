@@ -21,14 +21,17 @@ export function observedCallback(callback: unknown, { scope }: Caller, settle: S
  * Returns the promise to hand to the application. A handler beside the application's own would
  * hide an unhandled rejection, and would cut the asynchronous stack trace.
  */
-export function observedPromise(promise: unknown, settle: Settle): unknown {
+export function observedPromise(promise: unknown, { origin }: Caller, settle?: Settle): unknown {
+  origin?.expectPromise()
   return (promise as PromiseLike<unknown>).then(
     (result) => {
-      settle(undefined, result)
+      settle?.(undefined, result)
+      origin?.settled()
       return result
     },
     (error) => {
-      settle(error)
+      settle?.(error)
+      origin?.settled()
       throw error
     },
   )

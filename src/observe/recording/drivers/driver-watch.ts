@@ -2,8 +2,9 @@
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { type Cancel, currentScope, hostForUrl } from '../../../core/base/index.ts'
 import { WAIT_FOR_NEW_CONNECTION } from '../../../core/wire/index.ts'
+import type { CallOrigin } from '../calling-lines.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
-import { type Wrapper, wrapMethod } from '../wrap-method.ts'
+import { type Method, type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
 import { noteProduct, type ServerKind } from './server-products.ts'
 
@@ -19,6 +20,7 @@ export class DriverWatch {
   readonly #undo: Cancel[] = []
   readonly #servers = new Set<string>()
   #onSocketClaimed: ((socket: unknown) => void) | undefined
+  #continued: CallOrigin | undefined
   #isClosed = false
 
   constructor(wrappers: Readonly<Record<DriverClass, WrapClass>>) {
@@ -28,10 +30,33 @@ export class DriverWatch {
   /**
    * A request belongs to the node whose function or handler makes it, or else to the first node.
    */
-  caller(scope = currentScope()): Caller {
+  caller(scope = currentScope(), origin?: CallOrigin): Caller {
     const { nodes } = this
     const node = nodes.length > 1 ? nodes.find(({ env }) => env === scope?.site?.env) : undefined
-    return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope)
+    return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope, origin)
+  }
+
+  /** Like {@link caller}, for a request that a pool may be making on behalf of the application. */
+  callerBehindPool(): Caller {
+    return this.caller(currentScope(), this.#continued)
+  }
+
+  /**
+   * Returns a function whose queries get the calling line of this caller. A pool runs a waiting
+   * query on the stack of whichever code has released a connection.
+   */
+  continuing({ origin }: Caller, method: unknown): Method<unknown> {
+    if (origin === undefined) return method as Method<unknown>
+    const watch = this
+    return function (this: unknown, ...args: unknown[]): unknown {
+      const outer = watch.#continued
+      watch.#continued = origin
+      try {
+        return (method as Method<unknown>).apply(this, args)
+      } finally {
+        watch.#continued = outer
+      }
+    }
   }
 
   /** Notes that a measured client is about to connect to this server. */

@@ -8,7 +8,7 @@ import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, mysqlFailure } from './failures.ts'
-import { QuerySummaries } from './query-summary.ts'
+import { QueryDetails } from './query-details.ts'
 
 interface Config {
   readonly host?: string
@@ -43,18 +43,21 @@ const nameOf = namedOnce(({ host, port, socketPath }: Config) =>
 )
 
 export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void {
-  const summaries = new QuerySummaries('mysql')
+  const queries = new QueryDetails('mysql')
   const measure: Wrapper<Connection> = (connection, args, send) => {
     const command = args[0] as Command | undefined
     const isCommand = typeof command?.onResult === 'function'
     const at = args.findLastIndex((arg) => typeof arg === 'function')
     // Without a callback, the rows are streamed at the pace of the application.
     if (!isCommand && at < 1) return send.apply(connection, args)
-    const caller = watch.caller()
-    const summary = caller.wantsSummary
-      ? summaries.of(command?.sql ?? command?.statement?.query ?? command)
-      : undefined
-    const end = caller.begin(nameOf(connection.config), 'request', { connection, summary })
+    const caller = watch.callerBehindPool()
+    const sql = command?.sql ?? command?.statement?.query ?? command
+    const end = caller.begin(nameOf(connection.config), 'request', {
+      connection,
+      isQuery: true,
+      summary: queries.summary(caller, sql),
+      statement: queries.text(caller, sql),
+    })
     const settle: Settle = (error, result) =>
       error
         ? endWithError(end, error, mysqlFailure)
@@ -91,7 +94,8 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     let isOpening = false
     const waitsFor = () => (isOpening ? OPENED.reason : undefined)
     const end = caller.begin(name, 'acquire', { pool, waitsFor })
-    const callback = observedCallback(args[0], caller, (error, connection) => {
+    const given = watch.continuing(caller, args[0])
+    const callback = observedCallback(given, caller, (error, connection) => {
       end(error ? mysqlFailure(error) : undefined, isOpening ? OPENED : undefined)
       if (error) return
       // In a bundle, the class of the connections is found only through their pool.

@@ -5,7 +5,7 @@ import { pgAnswer } from './answers.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
-import { QuerySummaries } from './query-summary.ts'
+import { QueryDetails } from './query-details.ts'
 
 interface Client {
   readonly host?: string
@@ -28,7 +28,7 @@ interface QueryConfig {
 const nameOf = namedOnce(({ host, port }: Client) => driverServer(host, port, 'postgres'))
 
 export function wrapPgClient(watch: DriverWatch, prototype: object): void {
-  const summaries = new QuerySummaries('postgres')
+  const queries = new QueryDetails('postgres')
   watch.wrap<Client>(prototype, 'connect', (client, args, connect) => {
     if (!isOwnConnection(client)) watch.noteServer(nameOf(client))
     return connect.apply(client, args)
@@ -40,9 +40,14 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
     // The application sets the pace of a cursor or a stream, so its time is not the server's.
     if (!config || config.submit !== undefined || isOwnConnection(client))
       return query.apply(client, args)
-    const caller = watch.caller()
-    const summary = caller.wantsSummary ? summaries.of(config.text ?? config) : undefined
-    const end = caller.begin(nameOf(client), 'request', { connection: client, summary })
+    const caller = watch.callerBehindPool()
+    const sql = config.text ?? config
+    const end = caller.begin(nameOf(client), 'request', {
+      connection: client,
+      isQuery: true,
+      summary: queries.summary(caller, sql),
+      statement: queries.text(caller, sql),
+    })
     const settle: Settle = (error, result) =>
       error
         ? endWithError(end, error, postgresFailure)
@@ -53,7 +58,7 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
       args[0] = withCallback(config, observedCallback(config.callback, caller, settle))
     try {
       const result = query.apply(client, args)
-      return isThenable(result) ? observedPromise(result, settle) : result
+      return isThenable(result) ? observedPromise(result, caller, settle) : result
     } catch (error) {
       end(UNRECORDED)
       throw error
@@ -71,7 +76,7 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
 
   watch.wrap<Pool>(prototype, 'connect', (pool, args, connect) => {
     if (pool.ending) return connect.apply(pool, args)
-    const caller = watch.caller()
+    const caller = watch.callerBehindPool()
     let end: EndOperation | undefined
     const clients = pool._clients.length
     let isOpening = false
@@ -81,13 +86,22 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
       const connection = client as Client
       holds.set(connection, caller.begin(nameOf(connection), 'hold', { pool, connection }))
     }
-    if (typeof args[0] === 'function') args[0] = observedCallback(args[0], caller, settle)
+    if (typeof args[0] === 'function')
+      args[0] = observedCallback(watch.continuing(caller, args[0]), caller, settle)
     const result = connect.apply(pool, args)
     isOpening = pool._clients.length > clients
     // Only a client knows the server, and the pool has one from now on.
     const waitsFor = isOpening ? () => OPENED.reason : undefined
     end = caller.begin(poolName(pool), 'acquire', { pool, waitsFor })
-    return isThenable(result) ? observedPromise(result, settle) : result
+    return isThenable(result) ? observedPromise(result, caller, settle) : result
+  })
+
+  // The pool passes a callback to its client, so only this promise leads to the application.
+  watch.wrap<Pool>(prototype, 'query', (pool, args, query) => {
+    const caller = watch.caller()
+    if (caller.origin === undefined) return query.apply(pool, args)
+    const result = watch.continuing(caller, query).apply(pool, args)
+    return isThenable(result) ? observedPromise(result, caller) : result
   })
 
   watch.wrap<Pool>(prototype, '_release', (pool, args, release) => {

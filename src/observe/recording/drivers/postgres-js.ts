@@ -7,7 +7,7 @@ import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
-import { QuerySummaries } from './query-summary.ts'
+import { QueryDetails } from './query-details.ts'
 
 const MEASURED = Symbol('measured')
 const FIELD = Symbol('field')
@@ -27,7 +27,7 @@ const MISUSES: ReadonlySet<unknown> = new Set([
   'MAX_PARAMETERS_EXCEEDED',
 ])
 
-const summaries = new QuerySummaries('postgres')
+const queries = new QueryDetails('postgres')
 
 interface Operation {
   readonly query?: string | null
@@ -157,8 +157,13 @@ class MeasuredOperation {
     const { connection, query, sent } = this.#operation
     const { held } = this.#servers
     const name = this.#servers.learn(this.#operation)
-    const summary = this.#caller.wantsSummary ? summaries.of(query) : undefined
-    const details = { name, summary, agoMs: sent ? performance.now() - sent : 0 }
+    const details = {
+      name,
+      agoMs: sent ? performance.now() - sent : 0,
+      isQuery: !this.#isTransaction,
+      summary: queries.summary(this.#caller, query),
+      statement: queries.text(this.#caller, query),
+    }
     const isInTransaction = !this.#isTransaction && held.has(connection)
     this.#endWait(isInTransaction ? UNRECORDED : undefined, details)
     if (this.#isTransaction) held.add(connection)

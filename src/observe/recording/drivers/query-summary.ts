@@ -238,7 +238,7 @@ class StatementReader {
 }
 
 /** A table may be named after a customer's id or a day, as in `orders_1042`. */
-function withoutIds(name: string): string {
+export function withoutIds(name: string): string {
   if (!/^[\w$:\u00c0-\u1fff\u3040-\ud7a3]{1,64}$/.test(name)) return '?'
   if (!/\d/.test(name)) return name
   const isPlain = (part: string): boolean => /^(?:\D+(?:\d\D*)?)?$/.test(part)

@@ -45,8 +45,12 @@ export class RedisCommands {
     server: RedisServer,
   ): EndOperation {
     if (mayBlock(command)) return this.#block(connection, caller)
-    const summary = caller.wantsSummary ? redisSummary(command.name) : undefined
-    const end = caller.begin(server.name, 'request', { waitsFor: server.waitsFor, summary })
+    const summary = caller.node.describesRequests ? redisSummary(command.name) : undefined
+    const end = caller.begin(server.name, 'request', {
+      waitsFor: server.waitsFor,
+      summary,
+      isQuery: true,
+    })
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
     return blocker === undefined ? end : (failure, _, answer) => end(failure, blocker, answer)
   }

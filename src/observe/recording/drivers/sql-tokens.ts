@@ -19,10 +19,13 @@ const DOLLAR = 36
 export class SqlTokens {
   /** Whether it has reached the end without meeting a string, a comment or a long number. */
   isFreeOfValues = false
+  /** Whether it has reached the end of the statement, and has not given up before. */
+  hasReadAll = false
   readonly #sql: string
   readonly #isMysql: boolean
   readonly #isCut: boolean
   #hasMetValue = false
+  #previousEnd = 0
   #start = 0
   #at = 0
 
@@ -37,8 +40,14 @@ export class SqlTokens {
     return this.#sql.slice(this.#start, this.#at)
   }
 
+  /** Whether white space or a comment precedes the latest token. */
+  get followsGap(): boolean {
+    return this.#start > this.#previousEnd
+  }
+
   next(): SqlToken {
     const sql = this.#sql
+    this.#previousEnd = this.#at
     while (this.#at < sql.length) {
       this.#start = this.#at
       const code = sql.charCodeAt(this.#at++)
@@ -49,6 +58,7 @@ export class SqlTokens {
       if (token !== 'comment') return token
       this.#hasMetValue = true
     }
+    this.hasReadAll = !this.#isCut
     this.isFreeOfValues = !this.#hasMetValue && !this.#isCut
     return 'end'
   }

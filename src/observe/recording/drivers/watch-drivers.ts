@@ -1,8 +1,9 @@
 /**
- * Measures the database and Redis drivers of the whole process, and its other sockets, while any
- * node wants that. No value of a request or of its answer is recorded.
+ * Measures the database and Redis drivers of the whole process, its other sockets and its child
+ * processes, while any node wants that. No value of a request or of its answer is recorded.
  */
 import type { Cancel } from '../../../core/base/index.ts'
+import { watchChildProcesses } from '../child-processes.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
 import { watchSockets } from '../sockets/watch-sockets.ts'
 import { watchClientSpans } from './client-spans.ts'
@@ -49,5 +50,6 @@ function startWatch(): DriverWatch {
   watchPostgresJs(watch)
   watchClientSpans(watch)
   watchSockets(watch)
+  watchChildProcesses(watch)
   return watch
 }

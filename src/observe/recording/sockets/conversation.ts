@@ -10,6 +10,7 @@ import {
   WAIT_FOR_GREETING,
   WAIT_FOR_LOOKUP,
 } from '../../../core/wire/index.ts'
+import { PhaseTimer } from '../connection-phases.ts'
 import type { DriverWatch } from '../drivers/driver-watch.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
 import { AnswerTail, REST_MS_MIN } from './answer-tail.ts'
@@ -29,6 +30,7 @@ const WAITS_MAX = 1_000
 /** It takes this many plain exchanges to make up for one event that is out of turn. */
 const DOUBT_PER_EVENT = 3
 const DOUBT_MAX = 30
+const TIMED_PHASES = { lookup: 'lookup_ms', connecting: 'connect_ms', securing: 'tls_ms' } as const
 
 export interface ConversationDeps {
   readonly watch: DriverWatch
@@ -51,7 +53,8 @@ export class Conversation {
   /** Until the connection is open, all of these wait for that. */
   readonly #waits = new Map<WorkScope, SocketWait>()
   readonly #turns = new WeakMap<WorkScope, number>()
-  #phase: 'lookup' | 'connecting' | 'open' = 'open'
+  #phase: keyof typeof TIMED_PHASES | 'open' = 'open'
+  #timer: PhaseTimer | undefined
   /** The events of a socket run in the context of this work, whichever work uses it by then. */
   #opener: WorkScope | undefined
   #answered: AnswerTail | undefined
@@ -81,20 +84,28 @@ export class Conversation {
   }
 
   /** The application opens the connection, or begins TLS on it. */
-  opening(phase: 'lookup' | 'connecting'): void {
+  opening(phase: keyof typeof TIMED_PHASES): void {
     const scope = this.#writer() ?? this.#waits.keys().next().value
     if (this.isOpen) for (const wait of this.#takeAll()) wait.drop()
+    if (this.isOpen) this.#timer = new PhaseTimer(TIMED_PHASES[phase])
     this.#phase = phase
     if (scope !== undefined && this.#opener === undefined) this.#noteOpener(scope)
     if (scope !== undefined) this.#begin(scope)
   }
 
-  lookedUp(): void {
+  lookedUp(error: unknown): void {
+    this.#timer?.lookedUp(error)
     if (this.#phase === 'lookup') this.#phase = 'connecting'
+  }
+
+  connected(isSecure: boolean): void {
+    this.#timer?.connected(isSecure)
   }
 
   opened(): void {
     if (this.isOpen) return
+    this.#timer?.opened()
+    this.#timer = undefined
     this.#phase = 'open'
     for (const wait of this.#takeAll()) {
       wait.endSetup()
@@ -296,6 +307,7 @@ export class Conversation {
       topic: awaiting === 'greeting' ? awaiting : `${awaiting} ${scope.site.label}`,
       turn: this.#turns.get(scope) ?? 0,
       waitsFor: this.#waitsFor,
+      phases: this.#timer?.phases,
       setupTimes: this.#setupTimes,
       onNeedless: this.#needless,
     })

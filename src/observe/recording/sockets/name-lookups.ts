@@ -40,7 +40,7 @@ export function watchNameLookups(watch: DriverWatch): void {
     if (at > 0) args[at] = observedCallback(args[at], caller, settle)
     try {
       const result = asPartOfConnecting(() => lookUp.apply(self, args))
-      return isThenable(result) ? observedPromise(result, settle) : result
+      return isThenable(result) ? observedPromise(result, caller, settle) : result
     } catch (error) {
       end(UNRECORDED)
       throw error

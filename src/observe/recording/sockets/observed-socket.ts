@@ -51,7 +51,7 @@ export class ObservedSocket {
     this.#socket = secure
     this.#attach()
     this.observeWrites()
-    this.conversation.opening('connecting')
+    this.conversation.opening('securing')
   }
 
   /** Stops, and leaves later connections to the same peer alone too. */
@@ -97,7 +97,8 @@ export class ObservedSocket {
   }
 
   #emitted(event: unknown, detail: unknown): void {
-    if (event === 'lookup') this.conversation.lookedUp()
+    if (event === 'connect') this.conversation.connected('encrypted' in this.#socket)
+    if (event === 'lookup') this.conversation.lookedUp(detail)
     else if (event === 'error') this.#closed(detail)
     else if (event === 'end') {
       this.conversation.endedByPeer()

@@ -1,5 +1,5 @@
 /** One wait of some work on a socket: for the connection, for a greeting or for an answer. */
-import { NestedWork, type WorkScope } from '../../../core/base/index.ts'
+import { type ConnectionPhases, NestedWork, type WorkScope } from '../../../core/base/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { CANCELLED, type RequestWait } from '../outgoing-requests.ts'
 import type { Occasion } from './expectations.ts'
@@ -11,6 +11,8 @@ export type Awaiting = 'greeting' | 'answer' | 'rest'
 interface SocketWaitOptions extends Occasion {
   readonly awaiting: Awaiting
   readonly waitsFor: RequestWait
+  /** It is set if the wait is for the connection. */
+  readonly phases: ConnectionPhases | undefined
   readonly setupTimes: SetupTimes
   /** It is called if the work succeeds first, which shows that it has not been waiting. */
   readonly onNeedless: (wait: SocketWait) => void
@@ -53,9 +55,14 @@ export class SocketWait {
   /** Makes this an open request, as of the time at which it began. */
   confirm(): void {
     const { node } = this.caller
-    const { peer, waitsFor } = this.#options
-    if (!node.isWrapped(this.scope))
-      this.#end ??= node.open(this.caller, peer, 'request', { waitsFor, agoMs: this.ms })
+    const { peer, phases, waitsFor } = this.#options
+    if (node.isWrapped(this.scope)) return
+    this.#end ??= node.open(this.caller, peer, 'request', {
+      waitsFor,
+      agoMs: this.ms,
+      summary: phases && 'connect',
+      onStep: phases && ((step) => step.setConnection(phases)),
+    })
   }
 
   end(failure?: string): void {

@@ -8,6 +8,7 @@ import { type Cancel, isOpeningOwnSocket, isOwnConnection } from '../../../core/
 import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { type DriverWatch, serverName } from '../drivers/driver-watch.ts'
 import { followOpening } from '../http-connections.ts'
+import { undiciConnecting } from '../outgoing-requests.ts'
 import { Expectations } from './expectations.ts'
 import { asPartOfConnecting, watchNameLookups } from './name-lookups.ts'
 import { ObservedSocket, type ObservedSocketDeps } from './observed-socket.ts'
@@ -74,10 +75,12 @@ function optionsOf([first, host]: unknown[]): Fields {
 function followIfOfHttp(socket: Socket, options: Fields, announced?: Fields): Cancel | undefined {
   const isOfUndici = announced !== undefined && announced.hostname === options.host
   if (!isOfUndici && !('_agentKey' in options)) return undefined
-  return followOpening(socket, {
+  const stop = followOpening(socket, {
     host: isOfUndici ? String(announced.host) : undefined,
     needsLookup: !options.path && typeof options.host === 'string' && isIP(options.host) === 0,
   })
+  if (isOfUndici) undiciConnecting(String(announced.host), socket)
+  return stop
 }
 
 function observeConnect(socket: Socket, options: Fields, deps: ObservedSocketDeps) {

@@ -1,0 +1,58 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { STATEMENT, type WorkRow } from '../../../core/wire/index.ts'
+import { packRows } from './packed-rows.ts'
+import { isOfStatement, topRows } from './top-rows.ts'
+import { rowsOf } from './work-query.ts'
+
+/** Returns the rows of a server whose statements have these counts. */
+function rowsOfServer(counts: readonly number[], server: number, node = 'a'): WorkRow[] {
+  const row = (count: number, labels = {}): WorkRow => ({
+    ...{ kind: 'dependency', name: `db${server}` },
+    ...{ labels: { node, ...labels }, cell: { count } },
+  })
+  const statements = counts.map((count, n) =>
+    row(count, { operation: STATEMENT, statement: `s${n}` }),
+  )
+  return [row(counts.reduce((a, b) => a + b)), ...statements]
+}
+
+const countOf = (rows: readonly WorkRow[]) => rows.reduce((sum, { cell }) => sum + cell.count, 0)
+const periodOf = (rows: readonly WorkRow[], charactersMax = 10_000) => ({
+  ...{ start: 0, seconds: 10 },
+  packed: packRows(rows, charactersMax, 'plain'),
+})
+
+it('counts each request once, with or without the split, however little room there is', () => {
+  const servers = fc.array(fc.array(fc.integer({ min: 1, max: 99 }), { minLength: 1 }), {
+    minLength: 1,
+  })
+  fc.assert(
+    fc.property(servers, fc.nat(60), (all, max) => {
+      const rows = all.flatMap((counts, server) => rowsOfServer(counts, server))
+      const period = periodOf(rows, 200 * max)
+      const total = all.flat().reduce((a, b) => a + b)
+      expect(countOf(rowsOf(period, { all: true }))).toBe(total)
+      expect(countOf(rowsOf(period, { all: true }, true))).toBe(total)
+      const kept = topRows(rows, max)
+      expect(kept.length).toBeLessThanOrEqual(max + 1)
+      if (all.length <= max - Math.floor(max / 8))
+        expect(kept.filter((row) => !isOfStatement(row))).toHaveLength(all.length)
+    }),
+  )
+})
+
+it('leaves the requests of a node that has no statements without a label', () => {
+  const rows = [...rowsOfServer([1, 2], 0), ...rowsOfServer([5], 0, 'old').slice(0, 1)]
+  const split = rowsOf(periodOf(rows), { all: true }, true)
+  expect(split.map(({ cell, labels }) => [labels, cell.count])).toEqual([
+    [{ node: 'a', statement: 's0' }, 1],
+    [{ node: 'a', statement: 's1' }, 2],
+    [{ node: 'old' }, 5],
+  ])
+})
+
+it('hides statements from release 0.7.0, which reads lines after a blank or a tilde', () => {
+  const lines = periodOf(rowsOfServer([1, 2], 0)).packed.split('\n')
+  expect(lines.map((line) => /^[ ~]?\[/.test(line))).toEqual([true, false, false])
+})

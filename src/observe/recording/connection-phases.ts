@@ -1,0 +1,37 @@
+/** Times the name lookup, the TCP handshake and the TLS handshake of one connection. */
+import type { ConnectionPhases } from '../../core/base/index.ts'
+
+type Phase = keyof ConnectionPhases
+
+export class PhaseTimer {
+  /** The steps that wait for the connection share this object, so it is complete if they hang. */
+  readonly phases: ConnectionPhases = {}
+  #phase: Phase | undefined
+  #sinceMs = 0
+
+  constructor(first: Phase) {
+    this.#enter(first)
+  }
+
+  /** A socket reports each address of a name, and a name that it has not found. */
+  lookedUp(error: unknown): void {
+    if (this.#phase === 'lookup_ms' && !error) this.#enter('connect_ms')
+  }
+
+  connected(isSecure: boolean): void {
+    if (this.#phase !== 'tls_ms' && this.#phase !== undefined)
+      this.#enter(isSecure ? 'tls_ms' : undefined)
+  }
+
+  opened(): void {
+    this.#enter(undefined)
+  }
+
+  #enter(phase: Phase | undefined): void {
+    const nowMs = performance.now()
+    if (this.#phase !== undefined) this.phases[this.#phase] = nowMs - this.#sinceMs
+    if (phase !== undefined) this.phases[phase] = null
+    this.#phase = phase
+    this.#sinceMs = nowMs
+  }
+}
