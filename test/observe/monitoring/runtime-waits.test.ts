@@ -13,6 +13,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { WorkTable } from '../../../src/core/telemetry/index.ts'
+import { Waterfall } from '../../../src/node/management/calls/waterfall.ts'
 import { chainOf } from '../../../src/observe/diagnosis/index.ts'
 import { WaitGraph } from '../../../src/observe/diagnosis/waits/wait-graph.ts'
 import { waterfallText } from '../../../src/tools/cli/trace-jobs.ts'
@@ -89,6 +90,18 @@ describe('a connection', () => {
       expect(waterfallText(spans)).toMatch(/name lookup [\d.]+ ms, connecting/)
       expect(requests[0]?.line, String(work)).toMatch(HERE)
     }
+  })
+
+  it.each([
+    [50, { lookup_ms: 48, connect_ms: 2 }],
+    [null, { lookup_ms: 50 }],
+  ])('fits its phases into a request that has taken %s ms', (ms, shown) => {
+    const connection = { lookup_ms: 60, connect_ms: 2 }
+    const steps = [{ id: '', name: 'mail', offset_ms: 0, ms, error: '', connection }]
+    const span = { node_id: 'a', id: 'u', name: 'send', at: 0, ms: 50, error: '', steps }
+    const waterfall = new Waterfall([span], { nameOf: String })
+    waterfall.addSpans('u', 0)
+    expect(waterfall.bars[1]?.connection).toEqual(shown)
   })
 
   it('shows the lookup in which a request was given up, or is still waiting', async () => {

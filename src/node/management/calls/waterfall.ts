@@ -86,15 +86,16 @@ export class Waterfall {
     // For a call, its own span has more detail than the step. For a send, the spans are the
     // message's deliveries.
     if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth)
+    const duration_ms = ms ?? parent.ms - offset_ms
     this.#add(parent, {
       name,
       started_at: parent.at + offset_ms / 1000,
-      duration_ms: ms ?? parent.ms - offset_ms,
+      duration_ms,
       depth,
       error: ms === null ? 'not finished' : error,
       ...(summary !== undefined && { summary }),
       ...(answer !== undefined && { answer }),
-      ...(connection && { connection: phasesWithin(connection, ms ?? parent.ms - offset_ms) }),
+      ...(connection && { connection: phasesWithin(connection, duration_ms, ms !== null) }),
       ...(line !== undefined && { line }),
       ...(statement !== undefined && { statement }),
     })
@@ -118,14 +119,24 @@ function contains(delivery: PlacedSpan, attempt: PlacedSpan): boolean {
   return delivery.at <= end + 1e-3 && end <= delivery.at + delivery.ms / 1000 + 1e-3
 }
 
-/** A phase that has not ended takes the rest of its request's time. */
-function phasesWithin(phases: ConnectionPhases, ms: number): NonNullable<CallSpan['connection']> {
+/**
+ * A phase that has not ended takes the rest of its request's time. The first phase may have begun
+ * just before its request, and those of an unfinished request may have outlasted its work.
+ */
+function phasesWithin(
+  phases: ConnectionPhases,
+  ms: number,
+  hasEnded: boolean,
+): NonNullable<CallSpan['connection']> {
+  const reached = CONNECTION_PHASES.filter((phase) => phases[phase] !== undefined)
+  const totalMs = reached.reduce((sum, phase) => sum + (phases[phase] ?? 0), 0)
   const shown: Partial<Record<keyof ConnectionPhases, number>> = {}
-  let restMs = ms
-  for (const phase of CONNECTION_PHASES) {
-    if (phases[phase] === undefined || restMs <= 0) continue
-    shown[phase] = Math.min(restMs, phases[phase] ?? restMs)
-    restMs -= shown[phase]
+  let startMs = hasEnded ? Math.min(0, ms - totalMs) : 0
+  for (const phase of reached) {
+    if (!hasEnded && startMs >= ms) break
+    const endMs = Math.min(ms, startMs + (phases[phase] ?? ms))
+    shown[phase] = Math.max(0, endMs) - Math.max(0, startMs)
+    startMs = endMs
   }
   return shown
 }
