@@ -1,5 +1,9 @@
 /** Arranges the spans of a trace as the bars of a waterfall. */
-import type { NestedStep } from '../../../core/base/index.ts'
+import {
+  CONNECTION_PHASES,
+  type ConnectionPhases,
+  type NestedStep,
+} from '../../../core/base/index.ts'
 import { isSlow } from '../../../core/telemetry/index.ts'
 import type { CallSpan, KeptSpan, WorkSpan } from '../../../core/wire/index.ts'
 
@@ -81,19 +85,21 @@ export class Waterfall {
   }
 
   #addStep(parent: PlacedSpan, step: NestedStep, depth: number): void {
-    const { answer, error, id, line, ms, name, offset_ms, statement, summary } = step
+    const { answer, connection, error, id, line, ms, name, offset_ms, statement, summary } = step
     // For a call, its own span has more detail than the step. For a send, the spans are the
     // message's deliveries.
     const started_at = parent.at + offset_ms / 1000
     if (this.#spans.get(id)?.[0]?.name === name) return this.addSpans(id, depth, started_at)
+    const duration_ms = ms ?? parent.ms - offset_ms
     this.#add(parent, {
       name,
       started_at,
-      duration_ms: ms ?? parent.ms - offset_ms,
+      duration_ms,
       depth,
       error: ms === null ? 'not finished' : error,
       ...(summary !== undefined && { summary }),
       ...(answer !== undefined && { answer }),
+      ...(connection && { connection: phasesWithin(connection, duration_ms, ms !== null) }),
       ...(line !== undefined && { line }),
       ...(statement !== undefined && { statement }),
     })
@@ -123,6 +129,35 @@ function contains(delivery: PlacedSpan, attempt: PlacedSpan): boolean {
   return delivery.at <= end + 1e-3 && end <= delivery.at + delivery.ms / 1000 + 1e-3
 }
 
+/**
+ * A phase that has not ended takes the rest of its request's time. The first phase may have begun
+ * just before its request, and those of an unfinished request may have outlasted its work.
+ */
+function phasesWithin(
+  phases: ConnectionPhases,
+  ms: number,
+  hasEnded: boolean,
+): NonNullable<CallSpan['connection']> {
+  const reached = CONNECTION_PHASES.filter((phase) => phases[phase] !== undefined)
+  const totalMs = reached.reduce((sum, phase) => sum + (phases[phase] ?? 0), 0)
+  const shown: Partial<Record<keyof ConnectionPhases, number>> = {}
+  let startMs = hasEnded ? Math.min(0, ms - totalMs) : 0
+  for (const phase of reached) {
+    if (!hasEnded && startMs >= ms) break
+    const endMs = Math.min(ms, startMs + (phases[phase] ?? ms))
+    shown[phase] = Math.max(0, endMs) - Math.max(0, startMs)
+    startMs = endMs
+  }
+  return shown
+}
+
+function pausesOf({ at, pauses }: PlacedSpan): Pick<CallSpan, 'garbage_collection'> {
+  if (pauses === undefined) return {}
+  const { end_ms, offset_ms, ...totals } = pauses
+  const times = { started_at: at + offset_ms / 1000, duration_ms: end_ms - offset_ms }
+  return { garbage_collection: { ...totals, ...times } }
+}
+
 function detailsOf({ id }: PlacedSpan, own: PlacedSpan): Partial<CallSpan> {
   const { attributes, ms, release, stack, usual_ms } = own
   const values = Object.entries(attributes ?? {}).map(([name, value]) => [name, String(value)])
@@ -130,6 +165,7 @@ function detailsOf({ id }: PlacedSpan, own: PlacedSpan): Partial<CallSpan> {
     id,
     ...(release !== undefined && { release }),
     ...(usual_ms !== undefined && isSlow(ms, usual_ms) && { usual_ms }),
+    ...pausesOf(own),
     ...(stack !== undefined && { stack }),
     ...(attributes !== undefined && { attributes: Object.fromEntries(values) }),
   }
