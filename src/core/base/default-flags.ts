@@ -235,6 +235,13 @@ export const DEFAULT_FLAGS = {
     on: 'It is enumerable, so `console.error` and loggers print it.',
     off: 'It can be read, but is not enumerable.',
   },
+  storesEvidence: {
+    since: '0.8',
+    subject: 'The [kept traces and log lines](evidence.md) of a node with SQLite or PostgreSQL',
+    on: 'They are stored, so they can be read after the node has stopped or crashed.',
+    off: 'They end with the process.',
+    option: '`storeEvidence`',
+  },
   describesRunsToUsers: {
     since: '0.8',
     subject: 'The tags and the event key of a run that a [user follows](users.md#lists-of-runs)',

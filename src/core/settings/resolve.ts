@@ -84,8 +84,9 @@ export function resolveGiven(
 
 /** Converts settings to their file form for display, with secrets masked and functions omitted. */
 export function settingsDocument(settings: Settings): Record<string, unknown> {
-  const { mgmtShowProgress = false, withholdErrorMessages = null } = settings
-  return showFields(settingFields, { ...settings, mgmtShowProgress, withholdErrorMessages })
+  const { mgmtShowProgress = false, storeEvidence = null, withholdErrorMessages = null } = settings
+  const optional = { mgmtShowProgress, storeEvidence, withholdErrorMessages }
+  return showFields(settingFields, { ...settings, ...optional })
 }
 
 /** Applies the rules that involve several settings, and returns the final settings. */

@@ -847,6 +847,10 @@ const monitoring = {
     true,
     'Let local processes read and acknowledge without a token, if the monitoring service listens on a loopback address.',
   ),
+  storeEvidence: optional(
+    nullable(boolean()),
+    "Keep traces and log lines in SQLite or PostgreSQL, so that they outlive their node (see docs/reference/evidence.md). It is on by default with `defaults: '0.8'`.",
+  ),
   alertPreset: setting(
     oneOf(['default', 'production', 'development']),
     'default',
@@ -968,11 +972,15 @@ export const settingFields = {
 
 /** The settings that a node runs with. They are complete, validated and normalised. */
 export interface Settings
-  extends Resolved<Omit<typeof settingFields, 'mgmtShowProgress' | 'withholdErrorMessages'>> {
+  extends Resolved<
+    Omit<typeof settingFields, 'mgmtShowProgress' | 'storeEvidence' | 'withholdErrorMessages'>
+  > {
   /** A node always has this member. It is optional so that test doubles do not need it. */
   readonly withholdErrorMessages?: boolean | null | undefined
   /** A node always has this member too. */
   readonly mgmtShowProgress?: boolean | undefined
+  /** A node always has this member too. */
+  readonly storeEvidence?: boolean | null | undefined
 }
 
 /**

@@ -35,6 +35,7 @@ export {
   sealOf,
 } from './records/record-seal.ts'
 export { readRecords, type VerifiedRecords, verifyRecords } from './records/verify-records.ts'
+export { startThread } from './start-thread.ts'
 export { databaseIn, nodeDirectory, processDirectories, usualDatabases } from './state-directory.ts'
 export type {
   Journal,

@@ -94,6 +94,8 @@ export interface PostgresStorage extends StateStorage {
   readonly statistics: DatabaseStatistics
   /** The measurements of the cluster's workers that are no nodes. */
   readonly workerHistory?: SharedPairs | undefined
+  /** Returns a namespace that all nodes of the cluster change. */
+  readonly sharedPairs?: ((namespace: string) => SharedPairs) | undefined
   /** Sets the id by which other nodes know this node. */
   identify(nodeId: string): void
   /** Returns how many connections the node has needed in the last seconds. */

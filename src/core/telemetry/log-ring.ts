@@ -76,12 +76,14 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
   return {
     linesAfter,
 
-    keep(line: LogLine) {
+    /** Returns the line as it is kept. */
+    keep(line: LogLine): LogLine {
       written++
       const short = cut(line)
       characters += size(short)
       kept.push(short)
       while (characters > LOG_LINES_CHARACTERS_MAX) evict(kept.shift() as LogLine)
+      return short
     },
 
     /** Returns the matching lines, oldest first. */
@@ -92,7 +94,7 @@ export function createLogRing(scopes: Pick<LogScopes, 'selects'>) {
   }
 }
 
-function lineMatcher(
+export function lineMatcher(
   { ids = [], level = 'TRACE', scopes: wanted, text }: LogFilter,
   scopes: Pick<LogScopes, 'selects'>,
 ): (line: LogLine) => boolean {

@@ -21,6 +21,7 @@
  */
 
 import {
+  type Cancel,
   type Clock,
   describeThrown,
   type ErrorForms,
@@ -94,6 +95,8 @@ export interface Log {
   lines(query?: LogLinesQuery): readonly LogLine[]
   /** The kept lines after a position, which is 0 or the `end` of an earlier excerpt. */
   linesAfter(position: number, filter: LogFilter): LogExcerpt
+  /** Passes each line that is written to the observer, which replaces any earlier one. */
+  observe(observer: (line: LogLine) => void): Cancel
   /** Calls the listener for each record that the sink loses. */
   onLost(listener: () => void): void
   snapshot(): LogSnapshot
@@ -116,6 +119,7 @@ export function createLog(options: LogOptions): Log {
   let scopesOn = debugScopes
   let dropped = 0
   let lost: () => void = () => {}
+  let observer: ((line: LogLine) => void) | undefined
   const scopes = new Map<string, ComponentLog>()
   const ring = createLogRing(names)
 
@@ -138,7 +142,8 @@ export function createLog(options: LogOptions): Log {
         }),
         ...ids,
       }
-      ring.keep(line)
+      const kept = ring.keep(line)
+      observer?.(kept)
       if (deliver(output, line)) return
       dropped++
       lost()
@@ -178,6 +183,12 @@ export function createLog(options: LogOptions): Log {
     always: (recordLevel, scope, message) => core.write(recordLevel, scope, message),
     lines: ring.lines,
     linesAfter: ring.linesAfter,
+    observe(given) {
+      observer = given
+      return () => {
+        observer = undefined
+      }
+    },
     onLost(listener) {
       lost = listener
     },

@@ -171,6 +171,14 @@ describe('mpreg doctor compared with the dashboard', () => {
     expect(byEnvironment.stdout).toContain('  $ mpreg explain peer ws://b:1\n')
   })
 
+  it("prints the command that opens a problem's bad trace", async () => {
+    const traces = { bad: '4bf92f35'.repeat(4), good: '91c0aa17'.repeat(4) }
+    const problems = [{ ...problem('function_failing', 'critical', 'ws://b:1'), traces }]
+    const { url } = await startFabric({ problems })
+    const { stdout } = await mpreg(['doctor', '--url', url])
+    expect(stdout).toContain(`  $ mpreg trace show ${traces.bad} --url ${url}\n`)
+  })
+
   it('does not say "healthy" before the node has heard from the other nodes', async () => {
     const health = { ...HEALTH, nodes_pending: 1 }
     const old = await startFabric({ health })

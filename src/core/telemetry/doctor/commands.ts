@@ -25,6 +25,7 @@ export const commands = {
   workShow: ({ by, kind, name }: ProblemWork): string =>
     shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
   investigate: about('mpreg investigate'),
+  traceShow: about('mpreg trace show'),
   workList: 'mpreg work list',
   workOpen: 'mpreg work open',
   workResources: 'mpreg work resources',

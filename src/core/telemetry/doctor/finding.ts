@@ -4,6 +4,7 @@ import {
   DEGRADATION_CODES,
   isDegradation,
   isFigure,
+  type Problem,
   type ProblemWork,
   rankOf,
   type SEVERITIES,
@@ -53,6 +54,8 @@ export interface Finding {
   readonly wantsProfile?: 'cpu' | 'heap'
   /** Set if some cases of this work are bad, so that comparing them may show the cause. */
   readonly badCases?: (WorkSubject & { readonly symptom: 'failed' | 'slow' }) | undefined
+  /** The ids of a bad and a good trace of that work. */
+  readonly traces?: Problem['traces']
   /** Set if more of `work` arrives than before, so that its senders may show the cause. */
   readonly hasSurged?: boolean
   /** Set if this work may be stuck, so that following its waits may show the cause. */

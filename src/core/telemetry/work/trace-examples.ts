@@ -10,6 +10,7 @@
  */
 import {
   BoundedQueue,
+  type Cancel,
   type Clock,
   copiedText,
   type ErrorForms,
@@ -42,6 +43,9 @@ export interface ListedCall<Span = WorkSpan> {
   readonly traceKey?: string
 }
 
+/** Successful work has an empty `errorKind`. A span comes again when its whole trace is kept. */
+type SpanObserver = (span: KeptSpan, errorKind: string, isWhole: boolean) => void
+
 const LISTED_MAX = 1_000
 const SLOW_COMMANDS_MAX = 100
 const RECENT_MAX = 2_000
@@ -64,6 +68,8 @@ export class TraceExamples {
   keepElsewhere: ((nodeId: string, ids: readonly string[]) => void) | undefined
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
+  /** The spans that problems hold on to, by trace id. Whoever adds to it must bound it. */
+  readonly pinned = new Map<string, readonly KeptSpan[]>()
   readonly #clock: Clock
   readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
@@ -86,6 +92,7 @@ export class TraceExamples {
   readonly #rare: TokenBucket
   readonly #slow: TokenBucket
   readonly #good: TokenBucket
+  #observer: SpanObserver | undefined
   #minuteEndsMs = Number.NEGATIVE_INFINITY
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
@@ -182,7 +189,16 @@ export class TraceExamples {
   all(): KeptSpan[] {
     const stores = [this.#failed, this.#kept, this.#recent, this.#refused]
     const listed = Array.from(this.#listed, ({ span }) => span)
-    return [...new Set([...stores.flatMap((store) => store.all()), ...listed])]
+    const pinned = [...this.pinned.values()].flat()
+    return [...new Set([...stores.flatMap((store) => store.all()), ...listed, ...pinned])]
+  }
+
+  /** Passes each span that is kept for longer to the observer, which replaces any earlier one. */
+  observe(observer: SpanObserver): Cancel {
+    this.#observer = observer
+    return () => {
+      this.#observer = undefined
+    }
   }
 
   /** Removes the application's values from the errors of a span, and adds its usual duration. */
@@ -227,6 +243,7 @@ export class TraceExamples {
     for (const span of spans) {
       this.#whole.add(span)
       this.#store(span)
+      if (span.error === '') this.#observer?.(span, '', true)
       for (const { id } of span.steps) if (id !== '') this.#awaited.add(id)
     }
     const hops = spans.flatMap(({ forwarded }) => forwarded ?? [])
@@ -248,6 +265,7 @@ export class TraceExamples {
     const isFirst = seen.size < seen.add(kind).size
     if (error !== '') (is_refused ? this.#refused : this.#failed).push(`${name}\n${kind}`, span)
     else this.#kept.push(isSlow(ms, this.usual.of(subject)) ? `${name}\nslow` : name, span)
+    this.#observer?.(span, kind, false)
     return isFirst
   }
 

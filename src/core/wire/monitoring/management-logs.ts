@@ -1,4 +1,5 @@
 /** The log lines of all nodes, as the management API serves them under `/logs`. */
+import { missingEvidence } from './management-traces.ts'
 import {
   count,
   flag,
@@ -56,6 +57,8 @@ export const fabricLog = record({
   omitted: count,
   nodes: list(loggingNode),
   missing: list(missingLog),
+  /** The names of the ended processes whose lines were read from a storage, and what those lack. */
+  stored: optional(record({ nodes: list(text), missing: list(missingEvidence) })),
   /** The requested nodes that are not known. */
   unknown: list(text),
 })

@@ -59,17 +59,19 @@ export const tracedWork = record({
 export type TracedWork = ReadOnly<typeof tracedWork>
 
 /** A part of the evidence that an answer lacks, although the node may be running. */
-const missingEvidence = record({
+export const missingEvidence = record({
   node_id: text,
   node: text,
   /** `traces`, `details` (stacks, calling lines and attributes) or `lines` of the log. */
   what: text,
   /**
    * `dropped`, `down`, `no_answer`, `older_release`, `no_reports`, `other_cluster` or `forbidden`.
-   * Later releases may add others.
+   * Stored evidence adds `unsaved`, `not_stored` and `no_storage`. Later releases may add others.
    */
   reason: text,
-  /** For `dropped`, the node may lack what has happened up to this time. */
+  /** For `unsaved`, the time of the node's last write to its storage. */
+  since: optional(time),
+  /** For `dropped` and `unsaved`, the node may lack what has happened up to this time. */
   until: optional(time),
 })
 export type MissingEvidence = ReadOnly<typeof missingEvidence>

@@ -296,6 +296,8 @@ export const problem = record({
   related_work: optional(record({ kind: text, name: text })),
   /** The id of a profile that names the code at fault. Operators read it at `/profiles/{id}`. */
   profile: optional(text),
+  /** The ids of a bad and a good trace of the work, which `/timelines/{id}?whole=true` opens. */
+  traces: optional(record({ bad: optional(text), good: optional(text) })),
   /** What the stuck work waited for, and who held that. It is kept after the problem has ended. */
   waits: optional(waitChain),
   /** When the problem was first seen. */

@@ -19,6 +19,7 @@ const REASONS: Readonly<Record<string, string>> = {
   older_release: 'an older release',
   no_reports: 'a Python node, or one without monitoring',
   other_cluster: 'another cluster; ask one of its nodes',
+  not_stored: 'attributes end with their process',
 }
 const NEEDS_READER = 'pass a token of at least 32 characters that is valid there'
 const NEEDS_OPERATOR = "pass an operator's token of at least 32 characters that is valid there"
@@ -77,13 +78,19 @@ export function missingSentences(
       const until = Math.max(...some.map((one) => one.until ?? 0))
       return `${subject} are incomplete up to ${timeText(until)}, because a node keeps only a limited number.`
     }
+    if (reason === 'unsaved') {
+      const since = Math.min(...some.map((one) => one.since ?? 0))
+      return `${subject} after ${timeText(since)} may be missing, because a process has ended or is out of reach, and has stored none since then.`
+    }
+    if (reason === 'no_storage')
+      return `The stored evidence of ended processes is missing, because ${namesOf(some)} could not read the storage.`
     const remedy = what === 'details' ? NEEDS_OPERATOR : NEEDS_READER
     return `${subject} are missing (${reason === 'forbidden' ? remedy : (REASONS[reason] ?? reason)}).`
   })
 }
 
 function namesOf(some: readonly MissingEvidence[]): string {
-  const names = some.map(({ node }) => node).sort()
+  const names = [...new Set(some.map(({ node }) => node))].sort()
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
   return names.slice(0, NAMES_MAX).join(', ') + more
 }

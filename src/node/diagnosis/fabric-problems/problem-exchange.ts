@@ -187,6 +187,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         hasSurged: optional(flag),
         wantsProfile: optional(text),
         badCases: optional(record({ kind: text, name: text, symptom: text })),
+        traces: optional(record({ bad: optional(text), good: optional(text) })),
         stuck: optional(record({ kind: text, name: text })),
         waits: optional(
           record<WaitChain>({

@@ -112,6 +112,8 @@ export interface PeerExplanation {
 }
 
 export class Fabric {
+  /** It changes when the node restarts. */
+  readonly instanceId: string
   readonly nodeId: string
   readonly catalog: Catalog
   readonly membership: Membership
@@ -137,6 +139,7 @@ export class Fabric {
 
   constructor(deps: FabricDeps) {
     const { host, instanceId, nodeId, offers } = deps
+    this.instanceId = instanceId
     const { env, settings } = host
     const { clusterId, fabricCatalogTtlSeconds: ttlSeconds, gossipInterval } = settings
     const seeds = seedsOf(settings, nodeId)

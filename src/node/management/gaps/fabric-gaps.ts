@@ -51,10 +51,14 @@ export class FabricGaps {
     this.#deps = deps
   }
 
-  /** Returns the gaps of data that ends with its process, such as calls and traces. */
-  async ofMemory(scope: Scope, reach: Reach): Promise<Gaps> {
+  /**
+   * Returns the gaps of data that ends with its process, such as calls and traces.
+   * @param stored The instance ids of the processes whose data was read from a storage.
+   */
+  async ofMemory(scope: Scope, reach: Reach, stored: readonly string[] = []): Promise<Gaps> {
     const { absent } = await this.#survey(scope, reach)
-    return joinGaps({ gaps: absent.map(({ gap }) => gap) })
+    const unread = absent.filter(({ lifetime }) => !stored.includes(lifetime.instanceId))
+    return joinGaps({ gaps: unread.map(({ gap }) => gap) })
   }
 
   /** Returns the gaps of measurements and changes, which another process may have taken over. */

@@ -74,6 +74,13 @@ export class Lifetimes {
     return [...this.#ended.values(), ...this.#running.values()]
   }
 
+  /** Returns the latest time at which a process may have run, or undefined if it is not known. */
+  endOf(instanceId: string): number | undefined {
+    const isRunning = [...this.#running.values()].some((one) => one.instanceId === instanceId)
+    const end = this.#ended.get(instanceId)?.end
+    return isRunning || end?.how === 'unreachable' ? this.#deps.clock.wall() : end?.at
+  }
+
   /** Asks the oldest nodes of the cluster, once each, what ended before this node could see it. */
   async learnEarlier(isAnswering: (nodeId: string) => boolean = () => true): Promise<void> {
     const { clusterId, nodeId, table } = this.#deps

@@ -1,6 +1,6 @@
 /** Reads this node's log from a cursor, and renews the lease of the follower that asks. */
 import type { Env } from '../../../core/base/index.ts'
-import { componentOfChannel, type Log } from '../../../core/telemetry/index.ts'
+import { componentOfChannel, type Log, lineMatcher } from '../../../core/telemetry/index.ts'
 import type { LogCursor, LoggingNode, LogLine } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import type { LogsQuestion } from '../../../observe/http-api/index.ts'
@@ -25,6 +25,8 @@ export interface OwnLogDeps {
   monitoringUrl(): string | null
 }
 
+type LineFilter = Pick<PageQuestion, 'ids' | 'level' | 'scopes' | 'text'>
+
 interface Reader {
   readonly name: string
   readonly address: string
@@ -44,19 +46,13 @@ export class OwnLog {
 
   page(question: PageQuestion, reader: Reader, right: LogRight): LogPage {
     const { env, log, monitoringUrl } = this.#deps
-    const { after, ids, level, limit, scopes, text } = question
+    const { after, limit, scopes } = question
     this.#process ??= env.random.ulid()
     const warnings = scopes.map((scope) => log.scopes.warnings([scope])[0] ?? null)
     const known = scopes.filter((_, at) => warnings[at] === null)
     const lease = this.#lease({ ...question, scopes: known }, reader, right)
     const position = after?.process === this.#process ? after.line : 0
-    const shown = scopes.flatMap((scope) => [scope, componentOfChannel(scope) ?? scope])
-    const { droppedUntil, end, lines, lost } = log.linesAfter(position, {
-      ids,
-      level,
-      scopes: shown,
-      text,
-    })
+    const { droppedUntil, end, lines, lost } = log.linesAfter(position, filterOf(question))
     return {
       monitoring_url: monitoringUrl(),
       cursor: { process: this.#process, line: end },
@@ -68,6 +64,10 @@ export class OwnLog {
       omitted: Math.max(0, lines.length - limit),
       warnings,
     }
+  }
+
+  matcher(question: LineFilter): (line: LogLine) => boolean {
+    return lineMatcher(filterOf(question), this.#deps.log.scopes)
   }
 
   stop(): void {
@@ -86,4 +86,9 @@ export class OwnLog {
     }
     return lease
   }
+}
+
+function filterOf({ ids, level, scopes, text }: LineFilter) {
+  const shown = scopes.flatMap((scope) => [scope, componentOfChannel(scope) ?? scope])
+  return { ids, level, text, scopes: shown }
 }

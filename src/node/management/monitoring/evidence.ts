@@ -5,13 +5,15 @@ import type { Asking } from '../../host/index.ts'
 import type { NodeRecords, NodeRecordsDeps } from '../answers/node-records.ts'
 import type { SelfAnswers } from '../answers/own-answers.ts'
 import type { LogSwitches } from '../common/log-switches.ts'
+import { ProblemTraces } from '../evidence/problem-traces.ts'
+import { StoredEvidence } from '../evidence/stored-evidence.ts'
 import { FabricGaps } from '../gaps/fabric-gaps.ts'
 import { Lifetimes } from '../gaps/lifetimes.ts'
 import { FabricLogs } from '../logs/fabric-logs.ts'
 import { FabricTraces } from '../traces/fabric-traces.ts'
 
 export function createEvidence(
-  { log, running }: NodeRecordsDeps & { readonly log: LogSwitches },
+  { log, node, running }: NodeRecordsDeps & { readonly log: LogSwitches },
   { details, history, table }: NodeRecords,
   asking: Asking<SelfAnswers>,
 ) {
@@ -20,9 +22,16 @@ export function createEvidence(
   const { monitoringUrl, nameOf } = details
   const audit = systems.of(auditSystem).api as Audit
   const own = { clock: env.clock, nodeId, clusterId: settings.clusterId, asking }
-  const logs = new FabricLogs(running, table, { env, audit, log: log.log, monitoringUrl })
   const lifetimes = new Lifetimes({ ...own, fabric, table })
+  const endOf = (instanceId: string) => lifetimes.endOf(instanceId)
+  const stored = new StoredEvidence({ running, log: log.log, startedAt: node.startedAt, endOf })
+  const problemTraces = new ProblemTraces({
+    clock: env.clock,
+    examples: host.work.examples,
+    stored,
+  })
+  const logs = new FabricLogs(running, table, { env, audit, log: log.log, monitoringUrl }, stored)
   const gaps = new FabricGaps({ ...own, lifetimes, history })
-  const traces = new FabricTraces(running, { table, logs, gaps, nameOf })
-  return { gaps, lifetimes, logs, traces }
+  const traces = new FabricTraces(running, { table, logs, gaps, stored, nameOf })
+  return { gaps, lifetimes, logs, problemTraces, stored, traces }
 }

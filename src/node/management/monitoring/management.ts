@@ -40,6 +40,8 @@ import {
   createSharedAcknowledgements,
   type SharedAcknowledgements,
 } from '../common/shared-acknowledgements.ts'
+import type { ProblemTraces } from '../evidence/problem-traces.ts'
+import type { StoredEvidence } from '../evidence/stored-evidence.ts'
 import { clusterEdges, clusterRows } from '../fabric/clusters.ts'
 import { FabricChanges } from '../fabric/fabric-changes.ts'
 import { FabricClients } from '../fabric/fabric-clients.ts'
@@ -52,10 +54,10 @@ import { followNodes } from '../nodes/node-changes.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import { NodeProfiles } from '../profiles/node-profiles.ts'
 import { GoneQueues } from '../queues/unavailable-queues.ts'
-import { createEvidence } from './evidence.ts'
 import { ClusterWaits } from '../waits/cluster-waits.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import type { WorkTotals } from '../work/work-totals.ts'
+import { createEvidence } from './evidence.ts'
 
 /**
  * The timeout for orders. It is generous, because an order may have been executed even if its
@@ -78,6 +80,8 @@ export class NodeManagement {
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly profiles: NodeProfiles
   readonly waits: ClusterWaits
+  readonly stored: StoredEvidence
+  readonly problemTraces: ProblemTraces
   /** Serves the node's own questions, which have no reader to whom gaps could be named. */
   readonly work: FabricWork
   readonly scrapedNodes: () => Promise<ScrapedNode[]>
@@ -128,7 +132,9 @@ export class NodeManagement {
       records: async () => (await this.views.audit(0, clock.wall() + AHEAD_SECONDS)).rows,
     })
     const cluster = createClusterViews({ ...parts, others })
-    const { gaps, lifetimes, logs, traces } = createEvidence(deps, this.#records, asking)
+    const { gaps, lifetimes, logs, traces, ...kept } = createEvidence(deps, this.#records, asking)
+    this.stored = kept.stored
+    this.problemTraces = kept.problemTraces
     this.#logs = logs
     this.scrapedNodes = () => scrapedNodes({ clock, nodeId, lifetimes, asking, monitoringUrl })
     const orders = {

@@ -134,7 +134,12 @@ export class NodeMonitoring {
     this.#followed = new FollowedFindings(env, management.waits, problems)
     const { clusterId } = settings
     this.#surges = new SurgeFindings({ env, clusterId, work: management.work, problems })
-    const ofCases = { clock: env.clock, clusterId, history: management.history }
+    const ofCases = {
+      clock: env.clock,
+      clusterId,
+      history: management.history,
+      traces: management.problemTraces,
+    }
     this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
     this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
     this.views = () => nodeViews({ ...given, management })
@@ -152,6 +157,7 @@ export class NodeMonitoring {
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
     this.degradations.crash = crash
+    this.#management.stored.start()
     if (opened !== undefined) {
       await restore(() => keepAcknowledgements(env, this.telemetry.thresholds, opened.keys))
       await restore(() => keepIncidents(env, this.telemetry.notifier, opened.keys))
@@ -162,6 +168,7 @@ export class NodeMonitoring {
     }
     this.#stops = [
       this.problems.observeProblems((problem) => {
+        this.#management.problemTraces.keep(problem)
         const [cluster = lookup.ownCluster] = clustersOf(problem, lookup)
         this.telemetry.alerts.showProblem(problem, cluster)
       }),
@@ -202,6 +209,7 @@ export class NodeMonitoring {
     if (!this.#isStored) await this.#resolveIncidents()
     this.telemetry.stop()
     this.#log.stop()
+    await this.#management.stored.stop()
   }
 
   #findings(examine: SelfExamination): Finding[] {

@@ -17,18 +17,22 @@ import type {
 import {
   type LogsCaller,
   RequestRefusal,
+  type TimeRange,
   type TraceViews,
   type UnknownTrace,
   type WholeTrace,
 } from '../../../observe/http-api/index.ts'
 import { createAsking, type OwnAsking, type RunningFabric } from '../../host/index.ts'
 import { type PlacedSpan, Waterfall } from '../calls/waterfall.ts'
+import { isMissingIn } from '../evidence/earlier-processes.ts'
+import type { StoredEvidence } from '../evidence/stored-evidence.ts'
 import type { FabricGaps } from '../gaps/fabric-gaps.ts'
-import { type FabricLogs, isCalled } from '../logs/fabric-logs.ts'
+import { type FabricLogs, isAmong } from '../logs/fabric-logs.ts'
 import { LogRights, type RelayedCaller } from '../logs/log-rights.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 import { type NodeSpan, tracedWorkOf } from './node-span.ts'
 import { OwnTraces, type SpansQuestion } from './own-traces.ts'
+import { type StoredAnswers, storedAnswers } from './stored-traces.ts'
 import { membersOfTrace, rootsOf } from './trace-members.ts'
 import { TraceSurvey } from './trace-survey.ts'
 
@@ -36,6 +40,7 @@ export interface FabricTracesDeps {
   readonly table: Pick<NodeTable, 'row' | 'rows'>
   readonly logs: Pick<FabricLogs, 'read' | 'rights'>
   readonly gaps: Pick<FabricGaps, 'ofMemory'>
+  readonly stored: Pick<StoredEvidence, 'isRunning' | 'read' | 'readOwnDisk'>
   nameOf(nodeId: string): string
 }
 
@@ -43,6 +48,8 @@ export interface FabricTracesDeps {
 type Relayed<Question> = Question & { readonly caller?: RelayedCaller | undefined }
 type TraceAnswers = FabricTraces['answers']
 type Name = keyof TraceAnswers
+type Answer<K extends Name> = Awaited<ReturnType<TraceAnswers[K]>>
+type Question<K extends Name> = Omit<Parameters<TraceAnswers[K]>[0], 'caller'>
 
 const ALL: TraceFilter = {
   names: [],
@@ -66,10 +73,13 @@ export class FabricTraces implements TraceViews {
   readonly #own: OwnTraces
   readonly #asking: OwnAsking<TraceAnswers>
   readonly #questions = {
-    traceSpans: (question: SpansQuestion, showsDetails: boolean) =>
-      this.#own.spans(question, showsDetails),
-    traceList: ({ filter, limit }: { filter: TraceFilter; limit: number }, showsDetails: boolean) =>
-      this.#own.list(filter, limit, showsDetails),
+    traceSpans: (question: SpansQuestion, showsDetails: boolean, traces = this.#own) =>
+      traces.spans(question, showsDetails),
+    traceList: (
+      { filter, limit }: { filter: TraceFilter; limit: number },
+      showsDetails: boolean,
+      traces = this.#own,
+    ) => traces.list(filter, limit, showsDetails),
     traceTap: (
       { after, filter }: { filter: TraceFilter; after: TapCursor | undefined },
       showsDetails: boolean,
@@ -77,8 +87,8 @@ export class FabricTraces implements TraceViews {
   }
 
   readonly answers = {
-    traceSpans: this.#forOthers(this.#questions.traceSpans),
-    traceList: this.#forOthers(this.#questions.traceList),
+    traceSpans: this.#forOthers(this.#withDisk(this.#questions.traceSpans)),
+    traceList: this.#forOthers(this.#withDisk(this.#questions.traceList)),
     traceTap: this.#forOthers(this.#questions.traceTap),
   }
 
@@ -98,9 +108,9 @@ export class FabricTraces implements TraceViews {
 
   async list(filter: TraceFilter, limit: number, caller: LogsCaller): Promise<TraceList> {
     const survey = this.#survey(filter, caller)
-    const ask = await this.#asker(caller)
-    const answers = await survey.ask((row) => ask(row, 'traceList', { filter, limit }))
-    const rows = answers.flatMap(([, answer]) => answer.rows)
+    const search = await this.#searcher(survey, filter, caller)
+    const answers = await search('traceList', { filter, limit })
+    const rows = answers.flatMap((answer) => answer.rows)
     // Both ends of a hop have a span, and the node that ran the call knows more about it.
     const ids = new Set(rows.map(({ id }) => id))
     const all = rows
@@ -110,7 +120,7 @@ export class FabricTraces implements TraceViews {
     const { since = 0, until = this.#clock.wall() } = filter
     return {
       traces: all.slice(0, limit),
-      omitted: answers.reduce((sum, [, one]) => sum + one.omitted, all.slice(limit).length),
+      omitted: answers.reduce((sum, one) => sum + one.omitted, all.slice(limit).length),
       ...(await this.#lacks(survey, survey.missing(since), { since, until }, filter)),
     }
   }
@@ -148,11 +158,10 @@ export class FabricTraces implements TraceViews {
 
   async whole(id: string, caller: LogsCaller): Promise<WholeTrace | UnknownTrace> {
     const survey = this.#survey(ALL, caller)
-    const ask = await this.#asker(caller)
-    const { others, spans } = await membersOfTrace(id, async (question) => {
-      const answers = await survey.ask((row) => ask(row, 'traceSpans', question))
-      return answers.flatMap(([, answer]) => answer.spans)
-    })
+    const search = await this.#searcher(survey, ALL, caller)
+    const { others, spans } = await membersOfTrace(id, async (question) =>
+      (await search('traceSpans', question)).flatMap((answer) => answer.spans),
+    )
     const roots = rootsOf(spans)
     if (roots[0] === undefined) {
       const range = { since: this.#clock.wall() - RECENT_SECONDS, until: this.#clock.wall() }
@@ -168,7 +177,7 @@ export class FabricTraces implements TraceViews {
     const since = roots[0].at
     const until = Math.max(...spans.map(({ at, ms }) => at + ms / 1000))
     const [log, good] = await Promise.all([
-      this.#linesOf(spans, since, caller),
+      this.#linesOf(spans, { since, until }, caller),
       this.#goodBeside(work, caller),
     ])
     const missing = [...survey.missing(since, false), ...log.missing]
@@ -191,6 +200,48 @@ export class FabricTraces implements TraceViews {
     }
   }
 
+  /** Adds the answers of the earlier processes of this node, which no other node can read. */
+  #withDisk<Q, A>(answer: (question: Q, showsDetails: boolean, traces?: OwnTraces) => A) {
+    return async (
+      question: Q,
+      showsDetails: boolean,
+    ): Promise<A & { stored?: StoredAnswers<A> }> => {
+      const reading = await this.#deps.stored.readOwnDisk('traces')
+      const stored = storedAnswers(reading, this.#own, showsDetails, (traces, shows) =>
+        answer(question, shows, traces),
+      )
+      return { ...answer(question, showsDetails), stored }
+    }
+  }
+
+  /** Returns the function that asks all nodes, and the stored spans of those that cannot answer. */
+  async #searcher(survey: TraceSurvey, { clusters, nodes }: TraceFilter, caller: LogsCaller) {
+    const { logs, stored } = this.#deps
+    const ask = await this.#asker(caller)
+    const reading = stored.read('traces', caller)
+    const isHere = clusters.length === 0 || clusters.includes(this.#clusterId)
+    return async <K extends 'traceList' | 'traceSpans'>(name: K, question: Question<K>) => {
+      const answers = await survey.ask((row) => ask(row, name, question))
+      const { contents, missing } = await reading
+      const absent = contents
+        .filter(
+          ({ process }) => !survey.answered.has(process.node_id) || !stored.isRunning(process),
+        )
+        .filter(({ process }) => isHere && isAmong(process, nodes))
+      const own = storedAnswers(
+        { contents: absent, missing },
+        this.#own,
+        logs.rights.showsDetails(caller),
+        (traces, shows) => this.#questions[name](question as never, shows, traces),
+      )
+      const all = [own, ...answers.flatMap(([, answer]) => answer.stored ?? [])]
+      return [
+        ...answers.map(([, answer]) => answer),
+        ...all.flatMap((one) => survey.takeStored(one as StoredAnswers<Answer<K>>)),
+      ]
+    }
+  }
+
   /** Returns the function that asks one node, which may be this one, on behalf of a caller. */
   async #asker(caller: LogsCaller) {
     const { rights } = this.#deps.logs
@@ -198,8 +249,8 @@ export class FabricTraces implements TraceViews {
     return async <K extends Name>(
       { cluster_id, node_id: id }: NodeRow,
       name: K,
-      question: Omit<Parameters<TraceAnswers[K]>[0], 'caller'>,
-    ): Promise<ReturnType<TraceAnswers[K]> | undefined> => {
+      question: Question<K>,
+    ): Promise<Answer<K> | undefined> => {
       if (id === this.#nodeId)
         return this.#questions[name](question as never, rights.showsDetails(caller)) as never
       const isSibling = cluster_id === this.#clusterId
@@ -212,7 +263,7 @@ export class FabricTraces implements TraceViews {
     return this.#deps.table
       .rows()
       .filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
-      .filter((row) => nodes.length === 0 || nodes.some((name) => isCalled(row, name)))
+      .filter((row) => isAmong(row, nodes))
   }
 
   #survey(filter: TraceFilter, caller: LogsCaller): TraceSurvey {
@@ -225,20 +276,16 @@ export class FabricTraces implements TraceViews {
 
   async #lacks(
     survey: TraceSurvey,
-    missing: readonly MissingEvidence[],
+    ofRunning: readonly MissingEvidence[],
     range: { readonly since: number; readonly until: number },
-    { clusters, nodes }: TraceFilter = ALL,
+    { attributes, clusters, nodes }: TraceFilter = ALL,
   ): Promise<UnknownTrace> {
-    const found: Gaps = await this.#deps.gaps.ofMemory(range, {
-      answered: survey.accounted,
-      skipped: [],
-    })
+    const missing = [...ofRunning, ...survey.missingOfStored(range, attributes.length > 0)]
+    const reach = { answered: survey.accounted, skipped: [] }
+    const found: Gaps = await this.#deps.gaps.ofMemory(range, reach, [...survey.stored.keys()])
     const gaps = found.gaps
       ?.filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
-      .filter(
-        ({ node, node_id }) =>
-          nodes.length === 0 || nodes.some((name) => isCalled({ name: node, node_id }, name)),
-      )
+      .filter(({ node, node_id }) => isAmong({ name: node, node_id }, nodes))
     return { ...(missing.length > 0 && { missing }), ...(gaps?.length && { ...found, gaps }) }
   }
 
@@ -263,7 +310,7 @@ export class FabricTraces implements TraceViews {
     }
   }
 
-  async #linesOf(spans: readonly NodeSpan[], since: number, caller: LogsCaller) {
+  async #linesOf(spans: readonly NodeSpan[], range: TimeRange, caller: LogsCaller) {
     const ids = [...new Set(spans.map(({ trace }) => traceIdOf(trace)))]
     const question = { scopes: [], nodes: [], level: undefined, text: undefined, ids }
     const log = await this.#deps.logs.read(
@@ -276,7 +323,7 @@ export class FabricTraces implements TraceViews {
     const missing: MissingEvidence[] = [
       ...log.missing,
       ...log.nodes
-        .filter(({ dropped_until: until = 0 }) => until >= since)
+        .filter(({ dropped_until: until = 0 }) => until >= range.since)
         .map(({ dropped_until: until = 0, name, node_id }) => ({
           name,
           node_id,
@@ -286,7 +333,10 @@ export class FabricTraces implements TraceViews {
     ]
       .filter(({ node_id }) => involved.has(node_id))
       .map(({ name, ...one }) => ({ ...one, node: name, what: 'lines' }))
-    return { lines: log.lines, missing }
+    const ofStored = (log.stored?.missing ?? []).filter(
+      (one) => involved.has(one.node_id) && isMissingIn(one, range),
+    )
+    return { lines: log.lines, missing: [...missing, ...ofStored] }
   }
 
   async #goodBeside(bad: TracedWork, caller: LogsCaller): Promise<TracedWork | undefined> {

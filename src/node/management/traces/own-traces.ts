@@ -45,22 +45,31 @@ export interface TapAnswer extends NodeAnswer {
   readonly lost: number
 }
 
+type Spans = Pick<TraceExamples, 'all' | 'droppedUntil' | 'shown' | 'tap'>
+
 /** An endless chain of messages is one trace, of which the latest part is shown. */
 const TRACE_SPANS_MAX = 200
 /** The slowest work that may lack a span. That is a message, whose handler reports nothing. */
 const ORDINARY_MS_MAX = 1_000
 
 export class OwnTraces {
-  readonly #examples: TraceExamples
+  readonly #examples: Spans
   readonly #random: Env['random']
   readonly #place: () => SpanPlace
   /** It is drawn on first use, so that a simulation without watchers draws nothing. */
   #process: string | undefined
 
-  constructor(examples: TraceExamples, random: Env['random'], place: () => SpanPlace) {
+  constructor(examples: Spans, random: Env['random'], place: () => SpanPlace) {
     this.#examples = examples
     this.#random = random
     this.#place = place
+  }
+
+  /** Answers the same questions about the stored spans of an earlier process. */
+  over(spans: readonly KeptSpan[], place: Omit<SpanPlace, 'cluster_id'>): OwnTraces {
+    const { tap } = this.#examples
+    const stored: Spans = { all: () => [...spans], shown: (span) => span, droppedUntil: 0, tap }
+    return new OwnTraces(stored, this.#random, () => ({ ...this.#place(), ...place }))
   }
 
   spans(question: SpansQuestion, showsDetails: boolean): SpansAnswer {

@@ -1,14 +1,20 @@
 /** Asks the nodes of the fabric for one reader, and remembers what their answers lack. */
 import type { MissingEvidence, NodeRow } from '../../../core/wire/index.ts'
+import type { TimeRange } from '../../../observe/http-api/index.ts'
 import { ASKED_AT_ONCE_MAX } from '../../host/index.ts'
+import { type EarlierProcess, isMissingIn } from '../evidence/earlier-processes.ts'
 import { OLDER_RELEASE } from '../logs/fabric-logs.ts'
 import type { ListAnswer } from './own-traces.ts'
+import type { StoredAnswers } from './stored-traces.ts'
 
 type NodeAnswer = Pick<ListAnswer, 'droppedUntil' | 'isWithheld'>
 
 export class TraceSurvey {
   /** The ids of the nodes that have answered every question so far. */
   readonly answered: Set<string>
+  /** The processes whose spans have come from a storage, by instance id. */
+  readonly stored = new Map<string, EarlierProcess>()
+  readonly #storedLacks = new Map<string, MissingEvidence>()
   readonly #rows: readonly NodeRow[]
   readonly #clusterId: string
   /** The nodes that cannot answer such questions, with the reason. */
@@ -44,6 +50,27 @@ export class TraceSurvey {
     for (let at = 0; at < rows.length; at += ASKED_AT_ONCE_MAX)
       await Promise.all(rows.slice(at, at + ASKED_AT_ONCE_MAX).map(read))
     return answers
+  }
+
+  /** Notes what the stored answers lack, and returns them. */
+  takeStored<A extends NodeAnswer>({ missing, processes }: StoredAnswers<A>): A[] {
+    const note = (one: MissingEvidence) =>
+      this.#storedLacks.set(JSON.stringify([one.node, one.what, one.reason, one.since]), one)
+    for (const { answer, ...process } of processes) {
+      const of = { node_id: process.node_id, node: process.name }
+      this.stored.set(process.instance_id, process)
+      if (answer.isWithheld) note({ ...of, what: 'details', reason: 'forbidden' })
+    }
+    for (const one of missing) note(one)
+    return processes.map(({ answer }) => answer)
+  }
+
+  /** @param needsAttributes Whether the question has a filter by attribute. */
+  missingOfStored(range: TimeRange, needsAttributes: boolean): MissingEvidence[] {
+    const ofProcesses = [...this.stored.values()].flatMap(({ missing, name: node, node_id }) =>
+      needsAttributes ? [{ node_id, node, what: 'details', reason: 'not_stored' }] : missing,
+    )
+    return [...this.#storedLacks.values(), ...ofProcesses].filter((one) => isMissingIn(one, range))
   }
 
   /** Says why the trace does not go on at a node that has sent no span for it. */

@@ -1,6 +1,6 @@
 /** Prepares this node's cases for the nodes of its cluster whose findings need them. */
 
-import { factsOf } from '../../../core/telemetry/index.ts'
+import { type Finding, factsOf } from '../../../core/telemetry/index.ts'
 import type { CaseSupplier } from '../../diagnosis/index.ts'
 import { type CaseQuery, type CaseReport, compacted } from './case-reports.ts'
 import type { OwnWork } from './own-work.ts'
@@ -10,19 +10,31 @@ export interface CaseRequest {
   readonly id: string
   readonly query: CaseQuery
   readonly charactersMax: number
+  /** Set while the finding lacks a bad or a good trace. */
+  readonly wantsTraces?: boolean | undefined
+}
+
+/** Chooses a bad and a good trace of some work on this node, where `known` lacks them. */
+export interface TraceOffers {
+  offer(query: Omit<CaseQuery, 'until'>, known?: Finding['traces']): Finding['traces']
 }
 
 export interface CaseDelivery {
   readonly nodeId: string
   /** The sender's clock when the poll left, in Unix seconds. */
   readonly sentAt: number
-  readonly reports: readonly { readonly id: string; readonly report: CaseReport }[]
+  readonly reports: readonly {
+    readonly id: string
+    readonly report: CaseReport
+    readonly traces?: Finding['traces']
+  }[]
 }
 
 export interface CaseDeliveriesDeps {
   readonly nodeId: string
   readonly clusterId: string
   readonly history: Pick<OwnWork, 'answers'>
+  readonly traces?: TraceOffers
   readonly clock: { wall(): number }
 }
 
@@ -36,9 +48,11 @@ export const REQUESTS_MAX = 10
 export const REPORT_CHARACTERS_MAX = 64_000
 const RECEIVERS_MAX = 64
 
-const { listOf, number, optional, record, text, time } = factsOf
+const { flag, listOf, number, optional, record, text, time } = factsOf
 const query = record({ kind: text, name: text, since: time, until: time, symptom: optional(text) })
-const requests = listOf(record<CaseRequest>({ id: text, query, charactersMax: number }))
+const requests = listOf(
+  record<CaseRequest>({ id: text, query, charactersMax: number, wantsTraces: optional(flag) }),
+)
 
 export class CaseDeliveries implements CaseSupplier {
   readonly #deps: CaseDeliveriesDeps
@@ -61,12 +75,17 @@ export class CaseDeliveries implements CaseSupplier {
     const { asked } = receiver
     const listed = (wanted as readonly CaseRequest[]).slice(0, REQUESTS_MAX)
     receiver.asked = new Set(listed.map(({ id }) => id))
-    for (const { charactersMax, id, query } of listed.filter((one) => !asked.has(one.id)))
+    for (const { charactersMax, id, query, wantsTraces } of listed.filter(
+      (one) => !asked.has(one.id),
+    ))
       history.answers
         .workCases(query, clusterId)
         .then((whole) => {
           const report = compacted(whole, Math.min(charactersMax, REPORT_CHARACTERS_MAX))
-          receiver.reports = [...receiver.reports, { id, report }].slice(-REQUESTS_MAX)
+          const traces = wantsTraces ? this.#deps.traces?.offer(query) : undefined
+          receiver.reports = [...receiver.reports, { id, report, ...(traces && { traces }) }].slice(
+            -REQUESTS_MAX,
+          )
         })
         // The other node then compares without these cases.
         .catch(() => {})

@@ -2,7 +2,7 @@
  * Adds a sentence to each finding whose bad cases clearly differ from the good ones. Findings reach
  * all readers and the alert channels, so they name an attribute of the application, but not its
  * value. The cases of the cluster's other nodes arrive with their polls for findings, so that a
- * fault adds no requests between nodes.
+ * fault adds no requests between nodes. The ids of a bad and a good trace arrive in the same way.
  */
 import type { Clock } from '../../../core/base/index.ts'
 import { type Finding, factsOf, findingKey } from '../../../core/telemetry/index.ts'
@@ -13,6 +13,7 @@ import {
   type CaseRequest,
   REPORT_CHARACTERS_MAX,
   REQUESTS_MAX,
+  type TraceOffers,
 } from './case-deliveries.ts'
 import { atOwnTime, type CaseReport, compareReports, isCaseReport } from './case-reports.ts'
 import type { OwnWork } from './own-work.ts'
@@ -21,6 +22,7 @@ export interface CaseFindingsDeps {
   readonly clock: Clock
   readonly clusterId: string
   readonly history: Pick<OwnWork, 'answers'>
+  readonly traces?: TraceOffers
   /** Returns the number of the cluster's other nodes that may have cases. */
   siblingCount(): number
 }
@@ -38,6 +40,7 @@ interface Inquiry {
   nextAtMs: number
   round?: Round | undefined
   sentence?: string | undefined
+  traces?: Finding['traces']
 }
 
 /** A young problem has few cases. The pause before the next comparison grows by this each time. */
@@ -51,11 +54,13 @@ const REPORTS_MAX = 50
 /** A finding that does not know its onset is about this much time. */
 const RECENT_SECONDS = 300
 
-const { listOf, record, text, time } = factsOf
+const { listOf, optional, record, text, time } = factsOf
 const delivery = record<CaseDelivery>({
   nodeId: text,
   sentAt: time,
-  reports: listOf(record({ id: text })),
+  reports: listOf(
+    record({ id: text, traces: optional(record({ bad: optional(text), good: optional(text) })) }),
+  ),
 })
 
 export class CaseFindings implements CaseCollector {
@@ -80,11 +85,12 @@ export class CaseFindings implements CaseCollector {
       const key = findingKey(finding)
       const inquiry = known.get(key) ?? { attempts: 0, nextAtMs: nowMs }
       this.#inquiries.set(key, inquiry)
-      if (nowMs >= inquiry.nextAtMs) inquiry.round ??= this.#begin(badCases, finding.since)
+      if (nowMs >= inquiry.nextAtMs) inquiry.round ??= this.#begin(badCases, finding.since, inquiry)
       const { round } = inquiry
       if (round !== undefined && this.#isOver(round)) this.#compare(round, finding.summary, inquiry)
-      if (inquiry.sentence === undefined) return finding
-      const { detail = '', unexplained: _, ...rest } = finding
+      const traced = inquiry.traces ? { ...finding, traces: inquiry.traces } : finding
+      if (inquiry.sentence === undefined) return traced
+      const { detail = '', unexplained: _, ...rest } = traced
       return { ...rest, detail: `${detail} ${inquiry.sentence}`.trim() }
     })
   }
@@ -97,8 +103,11 @@ export class CaseFindings implements CaseCollector {
     const { clock, clusterId } = this.#deps
     if (fromCluster !== clusterId || delivery(given) !== undefined) return
     const { nodeId, reports: delivered, sentAt } = given as CaseDelivery
-    for (const { reports, request } of this.#rounds()) {
-      const report = delivered.find(({ id }) => id === request.id)?.report
+    for (const inquiry of this.#inquiries.values()) {
+      if (inquiry.round === undefined) continue
+      const { reports, request } = inquiry.round
+      const { report, traces } = delivered.find(({ id }) => id === request.id) ?? {}
+      if (traces !== undefined) inquiry.traces = { ...traces, ...inquiry.traces }
       if (reports.size >= REPORTS_MAX || !isCaseReport(report)) continue
       // The report has waited for the poll, so its own time would overstate the clocks' difference.
       if (JSON.stringify(report).length <= request.charactersMax)
@@ -114,14 +123,22 @@ export class CaseFindings implements CaseCollector {
     return Math.min(REPORTS_MAX, this.#deps.siblingCount())
   }
 
-  #begin(subject: NonNullable<Finding['badCases']>, since: number | undefined): Round {
-    const { clock } = this.#deps
+  #begin(
+    subject: NonNullable<Finding['badCases']>,
+    since: number | undefined,
+    inquiry: Inquiry,
+  ): Round {
+    const { clock, traces } = this.#deps
     const until = clock.wall()
     const share = Math.floor(ROUND_CHARACTERS_MAX / Math.max(1, this.#awaitedCount()))
+    const query = { ...subject, since: since ?? until - RECENT_SECONDS, until }
+    const lacksTraces = () => inquiry.traces?.bad === undefined || inquiry.traces.good === undefined
+    if (lacksTraces()) inquiry.traces = traces?.offer(query, inquiry.traces)
     const request = {
       id: `${until}.${++this.#roundCount}`,
-      query: { ...subject, since: since ?? until - RECENT_SECONDS, until },
+      query,
       charactersMax: Math.min(REPORT_CHARACTERS_MAX, share),
+      wantsTraces: lacksTraces(),
     }
     return { request, endMs: clock.monotonic() + ROUND_MS, reports: new Map() }
   }

@@ -108,7 +108,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
     settings: new SettingTable(query, cluster, epochs),
     statistics: new DatabaseStatistics(database, new IntervalClaims(query, 'statistics', cluster)),
-    workerHistory: new SharedPairs(query, `${clusterHome(cluster)}worker_history`),
+    ...sharedPairsIn(clusterHome(cluster), query),
     identify(id) {
       nodeId = id
     },
@@ -179,6 +179,11 @@ function namedHome({ cluster, node }: PostgresOptions): string {
 function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['cluster']> {
   const [keys, logs] = [createPairTables(query, home), createLogTables(query, home)]
   return { keys, logs, isDurable: true }
+}
+
+function sharedPairsIn(home: string, query: Query) {
+  const sharedPairs = (namespace: string) => new SharedPairs(query, home + namespace)
+  return { sharedPairs, workerHistory: sharedPairs('worker_history') }
 }
 
 function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {

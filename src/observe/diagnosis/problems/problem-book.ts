@@ -135,7 +135,18 @@ export class ProblemBook {
         this.#present.get(idPrefix) ??
         this.#explained.get(idPrefix)?.entry ??
         this.#reopened(idPrefix, now, root.finding.since)
-      seen.set(idPrefix, entryOf(root, members, entry, now))
+      // A cause takes over the traces of a problem that it explains, whose id now leads to it.
+      const inherited = root.consequences.map((one) => this.#present.get(findingId(one))?.problem)
+      const traces = tracesAmong([
+        entry?.problem,
+        ...inherited,
+        root.finding,
+        ...members,
+        ...root.consequences,
+      ])
+      const updated = entryOf(root, members, entry, now)
+      if (traces !== undefined) updated.problem = { ...updated.problem, traces }
+      seen.set(idPrefix, updated)
       for (const other of [...members, ...root.consequences]) causes.set(findingId(other), idPrefix)
     }
     const gone = [...this.#present].filter(([idPrefix]) => !seen.has(idPrefix))
@@ -522,6 +533,7 @@ function stateOf({
   profile,
   severity,
   silenced,
+  traces,
   until,
   waits,
 }: Problem): string {
@@ -532,6 +544,7 @@ function stateOf({
     silenced,
     nodes_count,
     profile,
+    traces,
     waits && [waits.subject, waits.is_cause],
     consequences.map(({ code, subjects }) => [code, subjects]),
   ])
@@ -547,6 +560,15 @@ function relatedWorkAmong(findings: readonly Finding[]): Pick<Problem, 'related_
   return {
     related_work: { kind: copiedText(work.kind, TEXT_MAX), name: copiedText(work.name, TEXT_MAX) },
   }
+}
+
+/** Prefers the first, so that a problem keeps the traces that the nodes already hold for it. */
+function tracesAmong(all: readonly (Pick<Finding, 'traces'> | undefined)[]): Problem['traces'] {
+  const pairs = all.flatMap((one) => (one?.traces?.bad === undefined ? [] : [one.traces]))
+  const [bad, good] = [pairs[0]?.bad, pairs.find((pair) => pair.good !== undefined)?.good]
+  if (bad === undefined) return undefined
+  const idOf = (id: string): string => copiedText(id, TEXT_MAX)
+  return { bad: idOf(bad), ...(good !== undefined && { good: idOf(good) }) }
 }
 
 function asConsequence(finding: Finding): Problem['consequences'][0] {

@@ -35,7 +35,7 @@ import { knownProblems } from './known-problems.ts'
 import { withSilences } from './known-silences.ts'
 import { nodeNames } from './node-names.ts'
 import { pastProblems } from './past-problems.ts'
-import { isHealthy, printReport } from './report.ts'
+import { isHealthy, printReport, traceCommands } from './report.ts'
 
 export interface WalkFlags extends SeveralMonitoringFlags {
   readonly shareToken?: boolean
@@ -80,10 +80,11 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       })
       const others = await withSilences(compared.others, named.client, walk)
       const findings = [...compared.known, ...others]
+      const problems = known?.problems ?? []
       printReport({
         walk,
         compared: { ...compared, others },
-        problems: known?.problems ?? [],
+        problems,
         over: flags.since === undefined ? [] : await pastProblems(named.client, flags.since),
         pending: isWhole ? 0 : known?.pending,
         format: flags.format ?? 'table',
@@ -93,7 +94,10 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
             ? askAnother(flags)
             : await nextCommands(
                 withCommand,
-                findings.flatMap((one) => [one.command, one.investigate_command ?? '']),
+                [
+                  ...findings.flatMap((one) => [one.command, one.investigate_command ?? '']),
+                  ...problems.flatMap(traceCommands),
+                ],
                 givenOptions(command, flags),
                 named.nodeId,
               ),

@@ -3,7 +3,7 @@
  * its evidence, a remedy, and the command to run next.
  */
 
-import type { ListedFinding } from '../../../core/telemetry/index.ts'
+import { commands, type ListedFinding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { headlineOf, specificCommand } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
@@ -79,12 +79,16 @@ export function printReport({
   notice(examinedLine(walk, pending), ...runtimeLines(walk))
   const isCompact = format === 'compact'
   const verdict = isHealthy(findings) ? [unsaid ?? healthyText(findings)] : []
+  const withTrace = (finding: ListedFinding, problem: Problem | undefined): string =>
+    [
+      findingText(finding, named, problem),
+      ...traceCommands(problem).map((one) => `  $ ${printable(completed(one))}`),
+    ].join('\n')
   const textOf = (finding: ListedFinding): string =>
     isCompact
       ? bodyText(JSON.stringify({ finding: [finding] }), 'compact')
-      : findingText(
+      : withTrace(
           finding,
-          named,
           problems.find(({ id }) => id === finding.id),
         )
   const separator = isCompact ? '\n' : '\n\n'
@@ -179,6 +183,12 @@ function healthyText(findings: readonly ListedFinding[]): string {
   return planned.length === 0
     ? 'healthy'
     : `healthy, apart from planned work: ${planned.length} silenced`
+}
+
+/** Returns the command that opens the bad trace of a problem, if it has one. */
+export function traceCommands(problem: Problem | undefined): string[] {
+  const id = problem?.traces?.bad
+  return id === undefined ? [] : [commands.traceShow(id)]
 }
 
 /** Formats a finding as several lines of text. */

@@ -23,7 +23,7 @@ import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { keepPolling } from '../terminal/keep-polling.ts'
 import { type LogsQuery, statusOf } from './ask-logs.ts'
-import { droppedNotices, linesText, stateNotices } from './log-notices.ts'
+import { droppedNotices, linesText, stateNotices, storedNotices } from './log-notices.ts'
 import { LogPosition } from './log-position.ts'
 import { LogSource } from './log-source.ts'
 import { preciseTime } from './precise-time.ts'
@@ -74,9 +74,10 @@ export function declareLogsCommand(command: Command): void {
 
 async function readOnce(source: LogSource, query: LogsQuery): Promise<void> {
   const reading = await source.read(query, new AbortController().signal)
-  const { lines, nodes, omitted, remarks } = reading
-  const notices = [...stateNotices(reading), ...remarks]
-  if (nodes.length === 0) throw new CommandFailure(['Error: No log could be read.', ...notices])
+  const { lines, nodes, omitted, remarks, stored } = reading
+  const notices = [...stateNotices(reading), ...storedNotices(reading), ...remarks]
+  if (nodes.length === 0 && !stored?.nodes.length)
+    throw new CommandFailure(['Error: No log could be read.', ...notices])
   printLines(reading)
   if (lines.length === 0) notices.unshift('None of the lines that the nodes keep matches.')
   if (query.ids !== undefined) notices.push(...droppedNotices(reading))
@@ -93,7 +94,7 @@ async function follow(source: LogSource, filter: LogsQuery, seconds?: number): P
         const limit = query.limit ?? LINES_BEFORE_FOLLOWING
         const first = await source.read({ ...query, limit }, signal)
         printLines(first)
-        tell(position.advance(first))
+        tell([...position.advance(first), ...storedNotices(first)])
       },
       poll: (signal) => poll(source, query, position, signal),
     })
@@ -134,7 +135,8 @@ async function poll(
 }
 
 function printLines({ lines, nodes }: FabricLog): void {
-  const width = Math.min(NAME_WIDTH_MAX, Math.max(...nodes.map(({ name }) => name.length)))
+  const names = [...nodes.map(({ name }) => name), ...lines.map(({ node }) => node)]
+  const width = Math.min(NAME_WIDTH_MAX, Math.max(...names.map(({ length }) => length)))
   const texts = lines.map((line) =>
     isJsonMode()
       ? JSON.stringify(line)

@@ -40,6 +40,13 @@ export function stateNotices({ missing, nodes, unknown }: FabricLog): string[] {
   ]
 }
 
+/** Says what the stored lines of ended processes lack, within the time that the answer covers. */
+export function storedNotices({ lines, omitted, stored }: FabricLog): string[] {
+  const since = omitted > 0 ? (lines[0]?.timestamp ?? 0) : 0
+  const missing = stored?.missing.filter(({ until = since }) => until >= since)
+  return missingSentences(missing, localTime)
+}
+
 /** A search by id must not suggest that some work has logged nothing else. */
 export function droppedNotices({ lines, nodes }: FabricLog): string[] {
   const since = lines[0]?.timestamp ?? 0

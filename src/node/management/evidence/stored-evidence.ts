@@ -1,0 +1,204 @@
+/**
+ * Keeps this process's traces and log lines in the node's storage, and reads those of other
+ * processes from there. docs/reference/evidence.md describes what is stored, and its bounds.
+ */
+import type { NodeTokens } from '../../../cluster/tokens/index.ts'
+import { tokensSystem } from '../../../cluster/tokens/system.ts'
+import { type Cancel, defaultFlagsOf, withTimeLimit } from '../../../core/base/index.ts'
+import type { NodeStorage } from '../../../core/storage/index.ts'
+import { createLog, errorFingerprint, type Log, nodeName } from '../../../core/telemetry/index.ts'
+import type { KeptSpan, MissingEvidence } from '../../../core/wire/index.ts'
+import type { LogsCaller } from '../../../observe/http-api/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
+import { BucketStore } from './bucket-store.ts'
+import { BucketWriter } from './bucket-writer.ts'
+import type { Bucket, Source } from './buckets.ts'
+import {
+  contentsOf,
+  type EarlierProcess,
+  type EvidenceKind,
+  type ProcessContents,
+  SHELVES_OF,
+} from './earlier-processes.ts'
+import { EvidenceRecorder } from './evidence-recorder.ts'
+import { writeBeforeExit } from './exit-thread.ts'
+import { leaveWrites, takeWrites, watchExit } from './last-writes.ts'
+import { type StoredRight, StoredRights } from './stored-rights.ts'
+
+export interface StoredEvidenceDeps {
+  readonly running: RunningFabric
+  readonly log: Log
+  /** When this process began to measure, in Unix seconds. */
+  readonly startedAt: number
+  /** Returns when a process has ended, now if it may still run, or undefined if it is not known. */
+  endOf(instanceId: string): number | undefined
+}
+
+export interface StoredReading {
+  readonly contents: readonly (ProcessContents & { readonly right: StoredRight })[]
+  /** It names this node if its storage could not be read. */
+  readonly missing: readonly MissingEvidence[]
+}
+
+interface Parts {
+  readonly store: BucketStore
+  readonly writer: BucketWriter
+  readonly recorder: EvidenceRecorder
+}
+
+const NOTHING: StoredReading = { contents: [], missing: [] }
+const READING_MS = 5_000
+/** Another node waits only briefly for an answer, which must still have the running process. */
+const RELAYED_READING_MS = 1_000
+const STOPPING_MS = 2_000
+/** The first sweep comes early, because a process may not live long. */
+const FIRST_SWEEP_MS = 600_000
+const SWEEP_MS = 6 * 3_600_000
+
+export class StoredEvidence {
+  readonly #deps: StoredEvidenceDeps
+  readonly #rights: StoredRights
+  readonly #stops: Cancel[] = []
+  /** It is undefined unless the node stores evidence. */
+  #parts: Parts | undefined
+
+  constructor(deps: StoredEvidenceDeps) {
+    const { host, nodeId } = deps.running
+    const tokens = host.systems.of(tokensSystem).api as NodeTokens
+    this.#deps = deps
+    this.#rights = new StoredRights(host.settings, tokens, nodeId)
+  }
+
+  start(): void {
+    const { log, running, startedAt: since } = this.#deps
+    const { fabric, host, nodeId: node_id } = running
+    const { env, settings, work } = host
+    const storage = host.storage.open()
+    const isOn = settings.storeEvidence ?? defaultFlagsOf(settings.defaults).storesEvidence
+    if (!isOn || storage === undefined || !(storage.cluster ?? storage).isDurable) return
+    const store = new BucketStore(storage, env.clock)
+    const source: Source = {
+      ...{ instance_id: fabric.instanceId, node_id, name: nodeName(settings.name, node_id), since },
+      access: store.isShared ? this.#rights.ownAccess() : undefined,
+    }
+    const { examples } = work
+    const writer = new BucketWriter(env, store)
+    const recorder = new EvidenceRecorder({ env, source, examples, writer })
+    const parts = { store, writer, recorder }
+    this.#parts = parts
+    // The monitoring may have been loaded after the first work.
+    for (const line of log.lines()) recorder.addLine(line)
+    for (const span of examples.all()) recorder.addSpan(span, errorFingerprint(span.error), false)
+    // The next sweep makes up for one that fails.
+    const sweep = () =>
+      void store.expired().then(
+        (writes) => writer.add(writes),
+        () => {},
+      )
+    this.#stops.push(
+      log.observe((line) => recorder.addLine(line)),
+      examples.observe((span, kind, isWhole) => recorder.addSpan(span, kind, isWhole)),
+      env.timers.after(FIRST_SWEEP_MS, sweep),
+      env.timers.every(SWEEP_MS, sweep),
+    )
+    if (host.machine === undefined) this.#watchExit(storage, parts)
+  }
+
+  /** Never rejects, and does not wait long for a storage that fails. */
+  async stop(): Promise<void> {
+    for (const stop of this.#stops.splice(0)) stop()
+    if (this.#parts === undefined) return
+    const { recorder, writer } = this.#parts
+    this.#parts = undefined
+    const finish = async (): Promise<void> => {
+      recorder.flush()
+      if (!(await writer.drain())) return
+      recorder.addStop()
+      recorder.flush()
+      await writer.drain()
+    }
+    const { timers } = this.#deps.running.host.env
+    await withTimeLimit(timers, STOPPING_MS, finish, () => new Error('late')).catch(() => {})
+    writer.giveUp()
+  }
+
+  keepProblemTrace(traceId: string, spans: readonly KeptSpan[], expires: number): void {
+    this.#parts?.recorder.addProblemTrace(traceId, spans, expires)
+  }
+
+  /** Reads for a caller of this node. The result also has the other processes that still run. */
+  async read(what: EvidenceKind, caller: LogsCaller): Promise<StoredReading> {
+    if (!this.#parts?.store.isShared) return this.#read(what, READING_MS, () => 'details')
+    if (caller.hasLocalToken) return NOTHING
+    return this.#read(what, READING_MS, await this.#rights.of(caller))
+  }
+
+  /** Reads for another node, which reads a shared storage by itself. */
+  async readOwnDisk(what: EvidenceKind): Promise<StoredReading> {
+    if (this.#parts?.store.isShared) return NOTHING
+    return this.#read(what, RELAYED_READING_MS, () => 'details')
+  }
+
+  /** Whether the node that runs at this address now is the process itself. */
+  isRunning({ instance_id, node_id }: EarlierProcess): boolean {
+    const { fabric, nodeId } = this.#deps.running
+    return node_id !== nodeId && (fabric.catalog.instanceOf(node_id) ?? instance_id) === instance_id
+  }
+
+  async #read(
+    what: EvidenceKind,
+    limitMs: number,
+    rightOf: (source: Source) => StoredRight,
+  ): Promise<StoredReading> {
+    const store = this.#parts?.store
+    if (store === undefined) return NOTHING
+    const { endOf, running, startedAt } = this.#deps
+    const { fabric, host, nodeId } = running
+    const { clock, timers } = host.env
+    const readAll = async () => {
+      const shelves: Bucket[][] = []
+      // One statement at a time leaves the other connections to the application's work.
+      for (const shelf of SHELVES_OF[what]) shelves.push([...(await store.read(shelf)).values()])
+      // A process of which no node knows had ended when this one started.
+      return contentsOf(what, shelves, clock.wall(), (one) => endOf(one.instance_id) ?? startedAt)
+    }
+    try {
+      const all = await withTimeLimit(timers, limitMs, readAll, () => new Error('late'))
+      const others = all.filter(({ source }) => source.instance_id !== fabric.instanceId)
+      return {
+        contents: others.map((one) => ({ ...one, right: rightOf(one.source) })),
+        missing: [],
+      }
+    } catch {
+      const node = nodeName(host.settings.name, nodeId)
+      return { contents: [], missing: [{ node_id: nodeId, node, what, reason: 'no_storage' }] }
+    }
+  }
+
+  #watchExit(storage: NodeStorage, { recorder, writer }: Parts): void {
+    const { env, settings, work } = this.#deps.running.host
+    const { clock } = env
+    const path = 'path' in storage ? storage.path : undefined
+    if (path !== undefined) writer.add(takeWrites(path))
+    // Node.js prints an uncaught error by itself, so this log has no output.
+    const unprinted = createLog({
+      ...{ clock, level: 'INFO', debugScopes: [] },
+      ...{ errors: work.errors, sink: () => {} },
+    })
+    unprinted.observe((line) => recorder.addLine(line))
+    const { clusterId: cluster, name: node, persistenceConfig } = settings
+    const url = persistenceConfig?.postgresUrl ?? ''
+    const stop = watchExit({
+      uncaught: (error) => unprinted.root.scope('server').critical('uncaught exception', error),
+      exit() {
+        recorder.flush()
+        const writes = writer.unsaved()
+        if (path !== undefined && writes.length > 0) leaveWrites(path, writes)
+        // Samples alone are not worth a delay.
+        else if (writes.some(({ shelf }) => shelf !== 'samples'))
+          writeBeforeExit({ url, cluster, node, writes, now: clock.wall() })
+      },
+    })
+    this.#stops.push(stop)
+  }
+}
