@@ -851,6 +851,10 @@ const monitoring = {
     true,
     'Let local processes read and acknowledge without a token, if the monitoring service listens on a loopback address.',
   ),
+  storeEvidence: optional(
+    nullable(boolean()),
+    "Keep traces and log lines in SQLite or PostgreSQL, so that they outlive their node (see docs/reference/evidence.md). It is on by default with `defaults: '0.8'`.",
+  ),
   alertPreset: setting(
     oneOf(['default', 'production', 'development']),
     'default',
@@ -973,12 +977,14 @@ export const settingFields = {
 /** The settings that a node runs with. They are complete, validated and normalised. */
 export interface Settings
   extends Resolved<
-    Omit<typeof settingFields, 'mgmtShowProgress' | 'traceStatements' | 'withholdErrorMessages'>
+    Omit<typeof settingFields, 'mgmtShowProgress' | 'storeEvidence' | 'traceStatements' | 'withholdErrorMessages'>
   > {
   /** A node always has this member. It is optional so that test doubles do not need it. */
   readonly withholdErrorMessages?: boolean | null | undefined
   /** A node always has this member too. */
   readonly mgmtShowProgress?: boolean | undefined
+  /** A node always has this member too. */
+  readonly storeEvidence?: boolean | null | undefined
   /** A node always has this member too. */
   readonly traceStatements?: boolean | undefined
 }

@@ -10,6 +10,7 @@
  */
 import {
   BoundedQueue,
+  type Cancel,
   type Clock,
   copiedText,
   type ErrorForms,
@@ -43,6 +44,9 @@ export interface ListedCall<Span = WorkSpan> {
   readonly traceKey?: string
 }
 
+/** Successful work has an empty `errorKind`. A span comes again when its whole trace is kept. */
+type SpanObserver = (span: KeptSpan, errorKind: string, isWhole: boolean) => void
+
 const LISTED_MAX = 1_000
 const SLOW_COMMANDS_MAX = 100
 const RECENT_MAX = 2_000
@@ -66,6 +70,8 @@ export class TraceExamples {
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
   readonly pauses = new CollectionPauses()
+  /** The spans that problems hold on to, by trace id. Whoever adds to it must bound it. */
+  readonly pinned = new Map<string, readonly KeptSpan[]>()
   readonly #clock: Clock
   readonly #errors: ErrorForms
   readonly #recent = new SpanRing(RECENT_MAX)
@@ -88,6 +94,7 @@ export class TraceExamples {
   readonly #rare: TokenBucket
   readonly #slow: TokenBucket
   readonly #good: TokenBucket
+  #observer: SpanObserver | undefined
   #minuteEndsMs = Number.NEGATIVE_INFINITY
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
@@ -185,7 +192,16 @@ export class TraceExamples {
   all(): KeptSpan[] {
     const stores = [this.#failed, this.#kept, this.#recent, this.#refused]
     const listed = Array.from(this.#listed, ({ span }) => span)
-    return [...new Set([...stores.flatMap((store) => store.all()), ...listed])]
+    const pinned = [...this.pinned.values()].flat()
+    return [...new Set([...stores.flatMap((store) => store.all()), ...listed, ...pinned])]
+  }
+
+  /** Passes each span that is kept for longer to the observer, which replaces any earlier one. */
+  observe(observer: SpanObserver): Cancel {
+    this.#observer = observer
+    return () => {
+      this.#observer = undefined
+    }
   }
 
   /** Removes the application's values from the errors of a span, and adds its usual duration. */
@@ -231,6 +247,7 @@ export class TraceExamples {
     for (const span of spans) {
       this.#whole.add(span)
       this.#store(span)
+      if (span.error === '') this.#observer?.(span, '', true)
       for (const { id } of span.steps) if (id !== '') this.#awaited.add(id)
     }
     const hops = spans.flatMap(({ forwarded }) => forwarded ?? [])
@@ -252,6 +269,7 @@ export class TraceExamples {
     const isFirst = seen.size < seen.add(kind).size
     if (error !== '') (is_refused ? this.#refused : this.#failed).push(`${name}\n${kind}`, span)
     else this.#kept.push(isSlow(ms, this.usual.of(subject)) ? `${name}\nslow` : name, span)
+    this.#observer?.(span, kind, false)
     return isFirst
   }
 
