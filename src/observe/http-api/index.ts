@@ -13,6 +13,7 @@ export { LOCAL_ACTOR } from './access.ts'
 
 export { RequestRefusal } from './errors.ts'
 export type { FindHolder, FoundHolder, ShownCredentials } from './holders.ts'
+export type { TokenProof } from './management/actor.ts'
 export type {
   InvestigationQuestion,
   InvestigationViews,

@@ -11,6 +11,7 @@ import {
   type LogsCaller,
   type LogsQuestion,
   RequestRefusal,
+  type TokenProof,
 } from '../../../observe/http-api/index.ts'
 import {
   ASKED_AT_ONCE_MAX,
@@ -19,7 +20,7 @@ import {
   type RunningFabric,
 } from '../../host/index.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
-import { LogRights, type RelayedCaller, type TokenProof } from './log-rights.ts'
+import { LogRights, type RelayedCaller } from './log-rights.ts'
 import { type LogPage, OwnLog, type OwnLogDeps, type PageQuestion } from './own-log.ts'
 
 type Outcome = LogPage | MissingLog['reason']
@@ -90,6 +91,10 @@ export class FabricLogs implements FabricLogViews {
     if (after === undefined) refuseUnknownScopes(asked)
     const unknown = nodes.filter((name) => !rows.some((row) => isCalled(row, name)))
     return { through: this.#nodeId, ...merged(asked, filter.limit), unknown }
+  }
+
+  proofOfToken(token: string): Promise<TokenProof> {
+    return this.rights.proofOfToken(token)
   }
 
   stop(): void {

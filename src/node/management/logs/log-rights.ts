@@ -4,21 +4,15 @@
  *
  * The relay never passes a token on, because a peer could keep it. It sends a digest of the token
  * that the caller has shown, or of its own keys if the token is signed, and this node looks for the
- * same secrets among its own. A caller for whom there is no such proof counts as anonymous.
+ * same secrets among its own. A caller for whom there is no such proof counts as anonymous. A
+ * session keeps the proof of its token, and this node judges it anew for each request.
  */
 import { createHmac } from 'node:crypto'
 import type { NodeTokens } from '../../../cluster/tokens/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { ManagementRole } from '../../../core/wire/index.ts'
-import type { LogsCaller } from '../../../observe/http-api/index.ts'
+import type { LogsCaller, TokenProof } from '../../../observe/http-api/index.ts'
 import { hostOf, isOpenTo } from '../nodes/node-logs.ts'
-
-type Signed = Extract<Awaited<ReturnType<NodeTokens['read']>>, { readonly id: string }>
-
-export type TokenProof =
-  | { readonly kind: 'none' }
-  | { readonly kind: 'static'; readonly digest: string }
-  | { readonly kind: 'signed'; readonly claims: Signed; readonly keys: readonly string[] }
 
 export interface RelayedCaller extends Pick<LogsCaller, 'address' | 'isLocal' | 'name'> {
   /** The id of the relay. */
@@ -74,8 +68,12 @@ export class LogRights {
     return { name, address, isLocal: isLocal && hostOf(to) === hostOf(through), proof, through }
   }
 
-  async proofOf({ role, token = '' }: LogsCaller): Promise<TokenProof> {
-    if (role === null || token.length < TOKEN_CHARACTERS_MIN) return { kind: 'none' }
+  async proofOf({ proof, role, token = '' }: LogsCaller): Promise<TokenProof> {
+    return role === null ? { kind: 'none' } : (proof ?? this.proofOfToken(token))
+  }
+
+  async proofOfToken(token: string): Promise<TokenProof> {
+    if (token.length < TOKEN_CHARACTERS_MIN) return { kind: 'none' }
     const claims = await this.#tokens.read(token)
     return claims === undefined || 'refusal' in claims
       ? { kind: 'static', digest: digestOf(token) }

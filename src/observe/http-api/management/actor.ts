@@ -20,6 +20,25 @@ export interface Actor {
    * absent if the actor has no token.
    */
   readonly isValid?: (() => boolean) | undefined
+  /** A session has this in place of its token, which later requests do not contain. */
+  readonly proof?: TokenProof | undefined
+}
+
+/**
+ * Lets another node find out which role a caller's token has there. It contains no token, and no
+ * node accepts it in an HTTP request.
+ */
+export type TokenProof =
+  | { readonly kind: 'none' }
+  | { readonly kind: 'static'; readonly digest: string }
+  | { readonly kind: 'signed'; readonly claims: TokenClaims; readonly keys: readonly string[] }
+
+interface TokenClaims {
+  readonly id: string
+  readonly name: string
+  readonly role: ManagementRole
+  /** In Unix seconds. */
+  readonly expiresAt: number
 }
 
 /** The parts of a request that identify the caller. */

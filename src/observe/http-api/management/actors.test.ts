@@ -134,3 +134,34 @@ it.each([
   }
   expect(atHeartbeats).toEqual([true, isValid])
 })
+
+describe('the proof of the token of a session', () => {
+  const visitor = { address: '10.0.0.1', host: 'localhost', prefix: '' } as Credentials
+  const provingAs = (node: string) => async (token: string) =>
+    ({ kind: 'static', digest: `${node} ${token.length}` }) as const
+
+  it('is made by each replica itself, and is not stored', async () => {
+    const records = new Map<string, SharedSession>()
+    const sharedSessions = {
+      put: async (secret: string, session: SharedSession) => records.set(secret, session).size > 0,
+      get: async (secret: string) => records.get(secret),
+      remove: async () => false,
+    }
+    const first = actors({ sharedSessions, proofOfToken: provingAs('first') })
+    const second = actors({ sharedSessions, proofOfToken: provingAs('second') })
+    const { actor, cookie } = await first.signIn('secret', visitor)
+    await second.followSession({ ...visitor, cookie })
+
+    expect(actor.proof).toMatchObject({ digest: 'first 6' })
+    expect(second.identify({ ...visitor, cookie }).proof).toMatchObject({ digest: 'second 6' })
+    expect(JSON.stringify([...records])).not.toContain('first')
+    expect(JSON.stringify(actor)).not.toContain('secret')
+  })
+
+  it('leaves out the spaces that would make a short token look long', async () => {
+    const ada = { name: 'ada', role: 'admin', isValid: () => true } as const
+    const all = actors({ findHolder: async () => ada, proofOfToken: provingAs('first') })
+    const { actor } = await all.signIn('short'.padEnd(40), visitor)
+    expect(actor.proof).toMatchObject({ digest: 'first 5' })
+  })
+})

@@ -14,7 +14,7 @@ import { isAllowedOrigin, LOCAL_ACTOR, refuseForeignPage, whyNotLocal } from '..
 import { RequestRefusal } from '../errors.ts'
 import { type FindHolder, type FoundHolder, hasRole, type TokenHolder } from '../holders.ts'
 import { bearerOf, type Secret, secretOf } from '../secret.ts'
-import type { Actor, Credentials } from './actor.ts'
+import type { Actor, Credentials, TokenProof } from './actor.ts'
 import { TooManyRequests } from './rates.ts'
 import { createSessions, type SessionDeps, type Sessions } from './sessions.ts'
 import { createSignInCodes, type SignInCodes } from './sign-in-codes.ts'
@@ -32,6 +32,8 @@ export interface ActorOptions extends SessionDeps {
   readonly trustsLocal?: boolean
   /** Looks up named credentials. It is absent if the node has none. */
   readonly findHolder?: FindHolder | undefined
+  /** Makes the proof with which a session reads other nodes. */
+  readonly proofOfToken?: ((token: string) => Promise<TokenProof> | undefined) | undefined
   /**
    * The permissions that the node's settings give operators, in addition to acknowledging. If the
    * list contains {@link ADMINISTER}, only admins get that permission.
@@ -66,6 +68,7 @@ export class Actors {
   readonly #localAccess: boolean
   readonly #trustsLocal: boolean
   readonly #findHolder: FindHolder | undefined
+  readonly #proofOfToken: ActorOptions['proofOfToken']
   readonly #operators: Secret
   readonly #readers: Secret
   readonly #sessions: Sessions
@@ -88,6 +91,7 @@ export class Actors {
     this.#localAccess = options.localAccess !== false
     this.#trustsLocal = options.trustsLocal === true
     this.#findHolder = findHolder
+    this.#proofOfToken = options.proofOfToken
     this.canSignIn = token !== null || readToken !== null || findHolder !== undefined
     this.#operators = secretOf(token)
     this.#readers = secretOf(readToken)
@@ -168,11 +172,8 @@ export class Actors {
     this.#refuseUntrustedOrigin(credentials)
     this.#refuseWithoutToken()
     const holder = await this.#findHolder?.({ authorization: `Bearer ${shown}` })
-    return this.#sessions.open(
-      this.#holderOf(shown, { ...credentials, holder }),
-      credentials,
-      shown,
-    )
+    const actor = await this.#withProof(this.#holderOf(shown, { ...credentials, holder }), shown)
+    return this.#sessions.open(actor, credentials, shown)
   }
 
   /**
@@ -186,7 +187,18 @@ export class Actors {
   async #ofSharedToken(token: string, { address }: Credentials): Promise<Actor | undefined> {
     const found = await this.#findHolder?.({ authorization: `Bearer ${token}` })
     const holder = this.#matching(token, found)
-    return hasRole(holder, 'reader') ? this.#actorOf(holder, address) : undefined
+    if (!hasRole(holder, 'reader')) return undefined
+    return this.#withProof(this.#actorOf(holder, address), token)
+  }
+
+  /**
+   * The proof is made while the token is at hand, and by the process that has verified it. So it
+   * never names a key of another replica, or one that this node has been given later.
+   */
+  async #withProof(actor: Actor, shown = ''): Promise<Actor> {
+    // Spaces around a short token must not make it pass for one that cannot be guessed.
+    const token = bearerOf(`Bearer ${shown}`)
+    return token === undefined ? actor : { ...actor, proof: await this.#proofOfToken?.(token) }
   }
 
   /**
@@ -196,7 +208,8 @@ export class Actors {
   async codeFor(credentials: Credentials): ReturnType<SignInCodes['issue']> {
     this.#refuseWithoutToken()
     const token = bearerOf(credentials.authorization)
-    const holder = this.#holderOf(token, credentials)
+    const actor = this.#holderOf(token, credentials)
+    const holder = await this.#withProof(actor, token ?? credentials.apiKey)
     // Another replica sees only the token, and not a key or a certificate that came with it.
     const ofToken = token === undefined ? undefined : await this.#ofSharedToken(token, credentials)
     return this.#codes.issue(holder, ofToken?.name === holder.name ? token : undefined)

@@ -1,10 +1,13 @@
 /** What `/logs` needs from a node. */
 import type { LogLevel } from '../../../core/base/index.ts'
 import type { FabricLog, LogCursor, ManagementRole } from '../../../core/wire/index.ts'
+import type { TokenProof } from './actor.ts'
 
 export interface FabricLogViews {
   /** Rejects with `RequestRefusal` if a first request has a scope that no node knows. */
   read(question: LogsQuestion, caller: LogsCaller): Promise<FabricLog>
+  /** @param token One that this node has accepted. */
+  proofOfToken(token: string): Promise<TokenProof>
 }
 
 export interface LogsQuestion {
@@ -30,6 +33,8 @@ export interface LogsCaller {
   readonly role: ManagementRole | null
   /** The token or API key in the request. It must not leave the node. */
   readonly token: string | undefined
+  /** It is set for a session, and describes the token that has opened it. */
+  readonly proof?: TokenProof | undefined
   /** Whether the caller is known to run on the node's host. */
   readonly isLocal: boolean
   /** Whether the serving node treats the caller as an operator even without a token. */

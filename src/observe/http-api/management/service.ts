@@ -62,7 +62,8 @@ import { traceRoutes } from './routes/traces.ts'
 import { workRoutes } from './routes/work.ts'
 import type { ManagementViews } from './views.ts'
 
-export interface ManagementOptions extends Omit<ActorOptions, 'clock' | 'operatorPermissions'> {
+export interface ManagementOptions
+  extends Omit<ActorOptions, 'clock' | 'operatorPermissions' | 'proofOfToken'> {
   readonly env: Env
   readonly views: ManagementViews
   readonly pageFolder: PageFolder
@@ -131,6 +132,7 @@ class ManagementService {
     this.#actors = new Actors({
       ...options,
       clock,
+      proofOfToken: (token) => views.logs?.proofOfToken(token),
       operatorPermissions: [
         ...(changesEnabled ? CHANGE_PERMISSIONS : []),
         ...(options.showsProgress ? ['read_progress'] : []),

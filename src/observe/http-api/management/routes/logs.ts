@@ -83,6 +83,7 @@ export function callerOf({ actor, credentials }: ManagementRequest, host: string
     // An actor without a token has the role of an operator only in name.
     role: actor?.isValid === undefined ? null : actor.role,
     token: bearerOf(credentials.authorization) ?? credentials.apiKey,
+    proof: actor?.proof,
     isLocal: whyNotLocal(credentials, host) === undefined,
     mayOperate: actor?.permissions.includes('operate') === true,
     hasLocalToken: actor === LOCAL_TOKEN_HOLDER,
