@@ -1,7 +1,9 @@
 /** Sends one request for the logs of all nodes. */
+import { TRACE_ID_PREFIX } from '../../../core/base/index.ts'
 import type { FabricLog, LogCursor } from '../../../core/wire/index.ts'
-import { AnswerFailure, answerFailure, queryOf } from '../monitoring/answers.ts'
+import { AnswerFailure, answerFailure, bodyIfAny, queryOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
+import { textAt } from '../output/json-value.ts'
 import { CommandFailure } from '../output/outcome.ts'
 
 export interface LogsQuery {
@@ -33,6 +35,23 @@ export async function askLogs(client: MonitorClient, asked: LogsQuery): Promise<
   if (['lines', 'nodes', 'missing', 'unknown'].every((name) => Array.isArray(answer.body[name])))
     return answer.body as FabricLog
   throw new CommandFailure(`Error: ${client.url} sent no log. Is it a node's monitoring service?`)
+}
+
+/** The id of a nested request is in few lines, so the nodes are asked for that of its trace. */
+export async function idsOfTrace(
+  id: string,
+  findNode: () => Promise<MonitorClient>,
+): Promise<string[]> {
+  if (TRACE_ID_PREFIX.test(id)) return [id]
+  try {
+    const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}?whole=true`
+    const traceId = textAt(await bodyIfAny(await findNode(), path), 'trace_id')
+    return traceId === undefined ? [id] : [id, traceId]
+  } catch (error) {
+    // The local token reads only logs. Any other failure recurs with the request for the lines.
+    if (error instanceof CommandFailure) return [id]
+    throw error
+  }
 }
 
 /** Returns the HTTP status with which a node has refused a request, or 0 for any other error. */

@@ -5,10 +5,8 @@
 
 import { randomUUID } from 'node:crypto'
 import type { Command } from 'commander'
-import { TRACE_ID_PREFIX } from '../../../core/base/index.ts'
 import { logLevels } from '../../../core/telemetry/index.ts'
 import type { FabricLog } from '../../../core/wire/index.ts'
-import { bodyIfAny } from '../monitoring/answers.ts'
 import { lineText } from '../monitoring/log.ts'
 import {
   findMonitorClient,
@@ -17,12 +15,11 @@ import {
 } from '../options/monitoring-options.ts'
 import { anyCase, collectNames, positiveInteger, timeSpan } from '../options/option-values.ts'
 import { isJsonMode } from '../output/json-mode.ts'
-import { textAt } from '../output/json-value.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { keepPolling } from '../terminal/keep-polling.ts'
-import { type LogsQuery, statusOf } from './ask-logs.ts'
+import { idsOfTrace, type LogsQuery, statusOf } from './ask-logs.ts'
 import { droppedNotices, linesText, stateNotices } from './log-notices.ts'
 import { LogPosition } from './log-position.ts'
 import { LogSource } from './log-source.ts'
@@ -65,7 +62,8 @@ export function declareLogsCommand(command: Command): void {
       if (level === 'DEBUG' && scopes === undefined)
         notice('--level only filters. To switch DEBUG lines on, add --follow and --scope.')
       const source = new LogSource(flags)
-      const ids = flags.id === undefined ? undefined : await idsOfTrace(flags.id, flags)
+      const findNode = () => findMonitorClient(flags)
+      const ids = flags.id === undefined ? undefined : await idsOfTrace(flags.id, findNode)
       const query = { scopes, nodes, level, text, ids, limit }
       if (flags.follow || seconds !== undefined) await follow(source, query, seconds)
       else await readOnce(source, query)
@@ -99,20 +97,6 @@ async function follow(source: LogSource, filter: LogsQuery, seconds?: number): P
     })
   } finally {
     if (query.follower !== undefined) await source.release(query)
-  }
-}
-
-/** The id of a nested request is in few lines, so the nodes are asked for that of its trace. */
-async function idsOfTrace(id: string, flags: MonitoringFlags): Promise<string[]> {
-  if (TRACE_ID_PREFIX.test(id)) return [id]
-  try {
-    const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}?whole=true`
-    const traceId = textAt(await bodyIfAny(await findMonitorClient(flags), path), 'trace_id')
-    return traceId === undefined ? [id] : [id, traceId]
-  } catch (error) {
-    // The local token reads only logs. Any other failure recurs with the request for the lines.
-    if (error instanceof CommandFailure) return [id]
-    throw error
   }
 }
 

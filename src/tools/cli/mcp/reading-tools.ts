@@ -1,32 +1,24 @@
 /** The tools that read from the management API, with the rights of the server's token. */
 import * as z from 'zod/v4'
-import { memberAt } from '../../../core/base/index.ts'
 import { LOG_LINES_MAX, logLevels } from '../../../core/telemetry/index.ts'
-import {
-  type CallSpan,
-  traceRows,
-  WORK_KINDS,
-  WORK_SPLITS,
-  workflowQueue,
-} from '../../../core/wire/index.ts'
+import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index.ts'
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
-import { askLogs, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
-import { answerFailure, bodyIfAny, queryOf } from '../monitoring/answers.ts'
-import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
+import { askLogs, idsOfTrace, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
+import { droppedNotices } from '../logs/log-notices.ts'
+import { bodyIfAny } from '../monitoring/answers.ts'
+import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
 import { WorkQuestions } from '../work/work-questions.ts'
 import type { Reply } from './bounded-text.ts'
 import { ToolFailure } from './failure-text.ts'
+import { cursor, paged, ROWS, read, withoutEnvelope } from './management-reads.ts'
 import { readingTool, type Tool, textInput } from './tool.ts'
+import { trace } from './trace-tool.ts'
 
-type Query = Parameters<typeof queryOf>[0]
-
-const ROWS = 20
 const LOG_LINES = 50
 const CHANGES_SECONDS = 3_600
 
-const cursor = textInput('The next_cursor of the previous answer').optional()
 const kind = z.enum(WORK_KINDS).optional()
 const KINDS =
   'call is a function, route an HTTP route, message a queue, run a workflow, step WORKFLOW/STEP, and dependency a host:port that the application uses'
@@ -176,19 +168,6 @@ const job = readingTool({
   },
 })
 
-const trace = readingTool({
-  name: 'trace',
-  title: 'Show a trace',
-  description:
-    'Shows where one slow or failed request spent its time, with its nested calls, messages and queries on all nodes. Take the id from an example in another answer. Without an id, it lists the latest calls that failed, were refused or were slow. Nodes keep only a few traces.',
-  input: { id: textInput('The id of a request, message or trace').optional(), cursor },
-  ask: async (client, { cursor, id }) => {
-    if (id === undefined) return paged(await read(client, '/calls', { cursor, limit: ROWS }))
-    const story = await read(client, `/timelines/${encodeURIComponent(id)}`)
-    return { data: { ...story, spans: traceRows(listAt(story, 'spans') as CallSpan[]) } }
-  },
-})
-
 const logs = readingTool({
   name: 'logs',
   title: 'Read a log',
@@ -197,15 +176,24 @@ const logs = readingTool({
   input: {
     node: textInput('The name or URL of a node; default: the node that is asked').optional(),
     all_nodes: z.boolean().optional().describe('Read all nodes, and name those that are missing'),
+    id: textInput(
+      'Only the lines of the trace with this id, or with this request, job or run in it. Without node, it reads all nodes',
+    ).optional(),
     scope: textInput('Only lines of this component, such as fabric.router').optional(),
     level: z.enum(logLevels).optional().describe('Only lines of at least this level'),
     contains: textInput('Only lines that contain this text, in any case').optional(),
     limit: z.int().min(1).max(LOG_LINES_MAX).optional().describe(`Default ${LOG_LINES}`),
   },
-  async ask(client, { all_nodes, contains = '', level, limit = LOG_LINES, node, scope }) {
+  async ask(
+    client,
+    { all_nodes, contains = '', id: workId, level, limit = LOG_LINES, node, scope },
+  ) {
     if (all_nodes && node !== undefined) throw new ToolFailure('Pass either node or all_nodes.')
-    if (all_nodes)
-      return logsOfAll(client, { level, limit, scopes: scope ? [scope] : [], text: contains })
+    if (all_nodes || workId !== undefined) {
+      const ids = workId === undefined ? undefined : await idsOfTrace(workId, async () => client)
+      const lists = { ids, nodes: node ? [node] : [], scopes: scope ? [scope] : [] }
+      return logsOfAll(client, { ...lists, level, limit, text: contains })
+    }
     const nodes = listAt(await read(client, '/nodes', { limit: 1_000 }), 'nodes')
     const id =
       node === undefined
@@ -240,15 +228,24 @@ export const READING_TOOLS: readonly Tool[] = [
 ]
 
 async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply> {
-  const { lines, missing, nodes, omitted } = await askLogs(client, query).catch(
-    (cause: unknown) => {
-      if (statusOf(cause) !== 404) throw cause
-      throw new ToolFailure('The node runs an older release. Call again without all_nodes.')
-    },
-  )
+  const log = await askLogs(client, query).catch((cause: unknown) => {
+    if (statusOf(cause) !== 404) throw cause
+    const names = query.ids === undefined ? 'all_nodes' : 'id and all_nodes'
+    throw new ToolFailure(`The node runs an older release. Call again without ${names}.`)
+  })
+  const { lines, missing, nodes, omitted, unknown } = log
+  if (unknown.length > 0) throw new ToolFailure('No node has this name. Call again without node.')
+  const lacks = query.ids === undefined ? [] : droppedNotices(log)
   return {
-    data: { missing, nodes: nodes.map(({ name }) => name), omitted, lines: lines.toReversed() },
+    data: {
+      ...(lacks.length > 0 && { lacks }),
+      missing,
+      nodes: nodes.map(({ name }) => name),
+      omitted,
+      lines: lines.toReversed(),
+    },
     notes: [
+      lacks.length > 0 && 'Some nodes have dropped older lines, as "lacks" says.',
       missing.length > 0 && 'The logs of the nodes in "missing" could not be read.',
       omitted > 0 && 'Older lines also match. To read them, raise "limit".',
       nodes.some(({ scopes_on }) => !scopes_on) &&
@@ -263,37 +260,10 @@ function mentions(line: unknown, text: string): boolean {
   )
 }
 
-/** @param path A path under `/mgmt/v1`. */
-async function read(client: MonitorClient, path: string, query: Query = {}) {
-  const answer = await client.getJson(`/mgmt/v1${path}?${queryOf(query)}`)
-  if (answer.status === 200) return withoutEnvelope(answer.body)
-  if (!isUnknownPath(answer)) throw answerFailure(answer)
-  throw new ToolFailure(
-    'The node runs an older release, which cannot answer this tool. Go on with the other tools, or ask the user to name an upgraded node.',
-    { cause: answerFailure(answer) },
-  )
-}
-
-/** Released nodes have the same code for an unknown path as for an unknown id. */
-function isUnknownPath({ body, status }: JsonAnswer): boolean {
-  const message = textAt(body, 'error', 'message')
-  return status === 404 && (message === undefined || message.startsWith('no path /'))
-}
-
-function withoutEnvelope({ request_id: _id, ...body }: JsonAnswer['body']): JsonAnswer['body'] {
-  return body
-}
-
 /** Most rows lack most measures, and would be twice as long with them. */
 function withoutBlanks(row: object): object {
   const isBlank = (value: unknown) => ['null', '""', '[]', '{}'].includes(JSON.stringify(value))
   return Object.fromEntries(Object.entries(row).filter(([, value]) => !isBlank(value)))
-}
-
-function paged(data: unknown, ...notes: (string | false)[]): Reply {
-  const hasMore = typeof memberAt(data, 'page', 'next_cursor') === 'string'
-  const more = 'The list goes on. For the next page, pass page.next_cursor as "cursor".'
-  return { data, notes: [...notes, hasMore && more] }
 }
 
 async function pathOfJobs(

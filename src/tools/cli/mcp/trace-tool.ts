@@ -1,0 +1,138 @@
+/** The tool that searches the kept traces, and opens one. */
+import * as z from 'zod/v4'
+import {
+  type CallSpan,
+  type MissingEvidence,
+  missingSentences,
+  TRACE_OUTCOMES,
+  traceRows,
+} from '../../../core/wire/index.ts'
+import { statusOf } from '../logs/ask-logs.ts'
+import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
+import { listAt, numberAt } from '../output/json-value.ts'
+import { filterQuery } from '../traces/filter-options.ts'
+import type { Reply } from './bounded-text.ts'
+import { ToolFailure } from './failure-text.ts'
+import { cursor, paged, ROWS, read } from './management-reads.ts'
+import { readingTool, textInput } from './tool.ts'
+
+type Body = JsonAnswer['body']
+type Filter = z.output<z.ZodObject<typeof FILTER>>
+
+const ROWS_MAX = 200
+
+const texts = (description: string) => z.array(z.string().min(1)).optional().describe(description)
+
+const FILTER = {
+  names: texts('Functions, routes, queues, workflows or steps; * stands for any text'),
+  outcomes: z
+    .array(z.enum(TRACE_OUTCOMES))
+    .optional()
+    .describe('slow took three times as long as that work usually does'),
+  error: textInput('Only work whose error contains this text, in any case').optional(),
+  slower_than_ms: z.number().min(0).optional(),
+  nodes: texts('Names or URLs'),
+  clusters: texts('Ids of clusters'),
+  releases: texts('Names of releases'),
+  attributes: texts("NAME=VALUE, as the application has set it; needs an operator's token"),
+  last_seconds: z.int().min(1).optional().describe('The period of a search; default 3600'),
+  since: z.number().optional().describe('In place of last_seconds, in Unix seconds'),
+  until: z.number().optional().describe('In Unix seconds'),
+  limit: z.int().min(1).max(ROWS_MAX).optional().describe(`Rows of a search; default ${ROWS}`),
+}
+
+export const trace = readingTool({
+  name: 'trace',
+  title: 'Search or show traces',
+  description:
+    "With an id, shows a whole trace: its nested calls, messages and queries on all nodes, its routing decisions, errors and log lines, and a good trace of the same work. An operator's token adds stacks, calling lines and attributes. With any filter instead, searches the kept traces of all nodes, newest first. Without arguments, lists the latest calls that failed, were refused or were slow. Nodes keep only a sample of the work that is fast and succeeds.",
+  input: {
+    id: textInput(
+      'The id of a trace, its first eight digits, or the id of any request, job or run in it',
+    ).optional(),
+    cursor,
+    ...FILTER,
+  },
+  async ask(client, { cursor, id, ...filter }) {
+    const query = queryOfFilter(filter)
+    if (query.size > 0 && (id ?? cursor) !== undefined)
+      throw new ToolFailure('Pass a filter without id and cursor.')
+    if (id !== undefined) return open(client, id)
+    if (query.size > 0) return search(client, query)
+    return paged(await read(client, '/calls', { cursor, limit: ROWS }))
+  },
+})
+
+function queryOfFilter(filter: Filter): URLSearchParams {
+  const { last_seconds: last, limit, names = [], since: from, until: to } = filter
+  const query = filterQuery(names, {
+    outcome: filter.outcomes,
+    error: filter.error,
+    slowerThan: filter.slower_than_ms,
+    node: filter.nodes,
+    cluster: filter.clusters,
+    release: filter.releases,
+    attribute: filter.attributes,
+  })
+  for (const [name, value] of Object.entries({ last, from, to, limit }))
+    if (value !== undefined) query.set(name, String(value))
+  return query
+}
+
+async function search(client: MonitorClient, query: URLSearchParams): Promise<Reply> {
+  const found = await read(client, '/traces', query)
+  return replyOf(
+    found,
+    found,
+    (numberAt(found, 'omitted') ?? 0) > 0 && 'More match. Raise "limit", or narrow the search.',
+    listAt(found, 'traces').length > 0
+      ? 'To open one, pass its trace_id as "id".'
+      : 'No kept trace matches, but nodes keep only a sample of the work that is fast and succeeds.',
+  )
+}
+
+/** `call` and `spans` describe the work that the id names, even if that is only a part. */
+async function open(client: MonitorClient, id: string): Promise<Reply> {
+  const path = `/timelines/${encodeURIComponent(id)}`
+  const part = await read(client, path).catch((error: unknown) => {
+    if (statusOf(error) !== 404) throw error
+    return undefined
+  })
+  const whole = part?.work === undefined ? await wholeOf(client, path, part) : part
+  if (part === undefined || whole.work === undefined) return replyOf(folded(whole), whole)
+  if (part === whole || spansOf(whole)[0]?.id === id)
+    return replyOf({ ...folded(whole), call: part.call }, whole)
+  const note = 'The id names a part of a trace. "whole" has all of it, with the stacks and lines.'
+  return replyOf({ ...folded(part), whole: folded(whole) }, whole, note)
+}
+
+function wholeOf(client: MonitorClient, path: string, part: Body | undefined): Promise<Body> {
+  return read(client, path, { whole: 'true' }).catch((error: unknown) => {
+    // An older release refuses the parameter.
+    if (statusOf(error) !== 400) throw error
+    return part ?? read(client, path)
+  })
+}
+
+function spansOf(body: Body): CallSpan[] {
+  return listAt(body, 'spans') as CallSpan[]
+}
+
+function folded(body: Body): Body {
+  return { ...body, spans: traceRows(spansOf(body)) }
+}
+
+/** The sentences about what is missing quote the names of nodes, so they are part of the data. */
+function replyOf(data: Body, source: Body, ...notes: (string | false)[]): Reply {
+  const missing = listAt(source, 'missing') as MissingEvidence[]
+  const lacks = missingSentences(missing, (at) => String(Math.round(at)))
+  const { gaps, more_gaps } = source
+  return {
+    data: { ...(lacks.length > 0 && { lacks }), ...data, ...(gaps ? { gaps, more_gaps } : {}) },
+    notes: [
+      ...notes,
+      lacks.length > 0 &&
+        'The answer is incomplete, as "lacks" says. Do not conclude that nothing happened there.',
+    ],
+  }
+}
