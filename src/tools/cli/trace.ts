@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import type { RpcError, TracedCall } from '../../client.ts'
 import { type CallSpan, type ManagementAnswer, traceRows } from '../../core/wire/index.ts'
 import { type CallFlags, callable, callOptions, value, withClient } from './client.ts'
+import { statusOf } from './logs/ask-logs.ts'
 import { bodyOf } from './monitoring/answers.ts'
 import {
   type MonitoringFlags,
@@ -64,8 +65,13 @@ export function declareTraceCommands(trace: Command): void {
 
 async function showTrace(id: string, flags: ShowFlags): Promise<void> {
   const { format = 'table', whole = format === 'table' } = flags
-  const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}${whole ? '?whole=true' : ''}`
-  const body = await bodyOf(monitorClient(flags), path)
+  const client = monitorClient(flags)
+  const path = `/mgmt/v1/timelines/${encodeURIComponent(id)}`
+  const body = await bodyOf(client, whole ? `${path}?whole=true` : path).catch((error: unknown) => {
+    // An older release refuses the parameter, and shows the part that the id names.
+    if (!whole || statusOf(error) !== 400) throw error
+    return bodyOf(client, path)
+  })
   const trace = body as ManagementAnswer<'/timelines/{id}'>
   if (format === 'json') printJson(body)
   else
