@@ -67,7 +67,7 @@ export const ENTRIES: readonly Entry[] = [
   { path: '/nodes', title: 'Nodes', key: 'n' },
   { path: '/clusters', title: 'Clusters', key: 'c', signs: {} },
   { path: '/clients', title: 'Clients', signs: { kinds: ['connection'], lists: ['clients'] } },
-  { path: '/calls', title: 'Calls', signs: { kinds: ['call'], lists: ['functions'] } },
+  { path: '/traces', title: 'Traces and logs' },
   { path: '/call-map', title: 'Call map' },
   { path: '/changes', title: 'Changes' },
 ]
@@ -200,7 +200,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
       <div>
         <header class="top">
           <button type="button" class="find" onClick={openSearch}>
-            <span>Find anything by name, or a call by id</span>
+            <span>Find anything by name or id</span>
             <kbd>/</kbd>
           </button>
           <Ranges />
@@ -236,6 +236,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
 /** The runs of a workflow have the addresses of its queue's jobs. */
 function entryPathOf([kind = '', first, name = '', part]: readonly string[]): string {
   if (kind === 'work') return entryPathOfWork(first)
+  if (kind === 'calls' || kind === 'logs') return '/traces'
   return kind === 'queues' && part === 'jobs' && hasRuns({ name }) ? '/workflows' : `/${kind}`
 }
 

@@ -18,6 +18,7 @@ import './style/actions.css'
 import './style/map.css'
 import './style/jobs.css'
 import './style/investigation.css'
+import './style/traces.css'
 import './style/touch.css'
 
 applyPreferences()

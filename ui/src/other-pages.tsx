@@ -14,6 +14,7 @@ import { Dependencies } from './pages/dependencies.tsx'
 import { Events } from './pages/events.tsx'
 import { Functions } from './pages/functions.tsx'
 import { Jobs } from './pages/jobs.tsx'
+import { Logs } from './pages/logs.tsx'
 import { Missing } from './pages/missing.tsx'
 import { Nodes } from './pages/nodes.tsx'
 import { OneCall } from './pages/one-call.tsx'
@@ -33,6 +34,7 @@ import { Settings } from './pages/settings.tsx'
 import { SystemPages } from './pages/system.tsx'
 import { Tokens } from './pages/tokens.tsx'
 import { Topics } from './pages/topics.tsx'
+import { Traces } from './pages/traces.tsx'
 import { Workflows } from './pages/workflows.tsx'
 import { KeptProfile } from './parts/profile.tsx'
 
@@ -50,6 +52,8 @@ const LISTS: ReadonlyMap<string, FunctionComponent> = new Map([
   ['events', Events],
   ['cache', Caches],
   ['clients', Clients],
+  ['traces', Traces],
+  ['logs', Logs],
   ['calls', Calls],
   ['call-map', CallMap],
   ['changes', Changes],

@@ -155,16 +155,18 @@ function hits(): Hit[] {
     const known = name.toLowerCase().includes(wanted) ? name : node_id
     add(found('node', node_id, reason || cluster_id, known), isWell(status) ? 0 : 1)
   }
-  if (/^[\w-]{8,}$/.test(wanted)) {
-    all.push({
-      kind: 'call',
-      name: text.value.trim(),
-      about: 'by request or trace id',
-      href: pageOf('call', text.value.trim()),
-      rank: 9,
-    })
-  }
-  return all.sort((a, b) => a.rank - b.rank).slice(0, HITS_MAX)
+  // Applications choose the ids of jobs and runs, so any text may be one.
+  const id = text.value.trim()
+  return [
+    ...all.sort((a, b) => a.rank - b.rank).slice(0, HITS_MAX - 1),
+    {
+      kind: 'trace',
+      name: id,
+      about: 'by trace, request, job or run id',
+      href: pageOf('call', id),
+      rank: HITS_MAX,
+    },
+  ]
 }
 
 export function Search() {
@@ -205,7 +207,7 @@ export function Search() {
         aria-expanded={shown.length > 0}
         aria-controls="found"
         aria-activedescendant={shown.length > 0 ? idOf(at) : undefined}
-        placeholder="Search by name or call id"
+        placeholder="Search by name or id"
         autocomplete="off"
         spellcheck={false}
         value={text}
@@ -242,7 +244,6 @@ export function Search() {
 }
 
 function noResultsText(): string {
-  if (text.value.trim() !== '') return `Nothing has “${named(text.value)}” in its name.`
   return health.value === undefined ? 'Type a name.' : 'Nothing needs your attention. Type a name.'
 }
 

@@ -47,7 +47,7 @@ export class Silence extends Error {
 export interface Question {
   /** The values of the path's placeholders, such as `{ id: 'ws://10.0.0.1:7400' }`. */
   readonly parts?: Readonly<Record<string, string>>
-  readonly query?: Readonly<Record<string, string | number | null | undefined>>
+  readonly query?: Readonly<Record<string, string | number | readonly string[] | null | undefined>>
   readonly signal?: AbortSignal | undefined
   readonly patienceMs?: number
   readonly headers?: Readonly<Record<string, string>>
@@ -71,7 +71,7 @@ export function ask<P extends ManagementPath>(
 let csrfToken: string | null = null
 
 /**
- * Sends a POST request, which changes something on the node.
+ * Sends a POST request, which changes something on the node, or has cursors as its body.
  *
  * @throws {Refusal} If the node answers with an error.
  * @throws {Silence} If the node does not answer.
@@ -111,9 +111,10 @@ async function send(
       path.replace(/\{(\w+)\}/g, (_, name: string) => encodeURIComponent(parts[name] ?? '')),
     location.origin,
   )
-  for (const [name, value] of Object.entries(query))
-    if (value !== null && value !== undefined && value !== '')
-      url.searchParams.set(name, String(value))
+  for (const [name, given] of Object.entries(query)) {
+    for (const value of [given ?? []].flat())
+      if (value !== '') url.searchParams.append(name, String(value))
+  }
   const patience = AbortSignal.timeout(patienceMs)
   let response: Response
   let answer: unknown

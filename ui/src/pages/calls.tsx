@@ -8,6 +8,7 @@ import { Asked } from '../parts/asked.tsx'
 import { Filter, isFound, NothingFound } from '../parts/filter.tsx'
 import { Name, plainly, Sentence } from '../parts/links.tsx'
 import { Heads } from '../parts/listing.tsx'
+import { TraceTabs } from '../parts/trace-tabs.tsx'
 import { amount, capitalized, clock, counted, named, whole } from '../words.ts'
 
 const OUTCOMES = ['refused', 'failed', 'slow'] as const
@@ -19,10 +20,8 @@ export function Calls() {
   return (
     <>
       <h1>Calls</h1>
-      <p class="lead">
-        Calls that were refused, failed or were slow, newest first. To find another call, search for
-        its trace id.
-      </p>
+      <TraceTabs current="calls" />
+      <p class="lead">Calls that were refused, failed or were slow, with their callers.</p>
       <div class="filters">
         {[undefined, ...OUTCOMES].map((one) => (
           <a

@@ -6,7 +6,7 @@ import { link } from '../address.ts'
 import { named } from '../words.ts'
 
 interface MissingProps {
-  readonly what: 'page' | 'node' | 'function' | 'queue' | 'problem' | 'call'
+  readonly what: 'page' | 'node' | 'function' | 'queue' | 'problem'
   readonly name: string
   /** The existing items to choose suggestions from. Each `href` is relative to `/ui`. */
   readonly known?: readonly { readonly name: string; readonly href: string }[]
@@ -32,11 +32,6 @@ const WHY: Readonly<
     'It was resolved more than 30 days ago, or this node has restarted since.',
     '/problems',
     'All problems',
-  ],
-  call: [
-    'Only the latest calls are kept, and only some nodes were searched.',
-    '/calls',
-    'The latest calls',
   ],
 }
 

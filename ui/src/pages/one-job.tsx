@@ -1,4 +1,5 @@
 /** What happened to one job: who worked on it, why did it fail, and what depends on it? */
+import { traceIdOf, traceKeyOfMessage } from '../../../src/core/base/call-graph/trace-ids.ts'
 import type {
   JobDetail,
   JobLink,
@@ -122,7 +123,9 @@ function sentenceOf({
 }
 
 function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
-  const { ended_at: ended, key, releases = [], submitted_at: submitted, trace_id: trace } = job
+  const { ended_at: ended, key, releases = [], submitted_at: submitted } = job
+  // The id of the job would not do, because another queue may have the same one.
+  const trace = job.trace_id ?? traceIdOf(traceKeyOfMessage(queue.name, job.job_id))
   return (
     <Facts>
       {[
@@ -150,7 +153,7 @@ function JobFacts({ job, queue }: JobProps & { readonly queue: QueueProps }) {
           'Tags',
           <TagLinks key="" cluster={queue.cluster} tags={job.tags} />,
         ],
-        trace !== null && ['Trace', <Name key="" kind="call" id={trace} />],
+        ['Trace', <Name key="" kind="call" id={trace} />],
       ]}
     </Facts>
   )

@@ -9,7 +9,7 @@ import { link } from '../address.ts'
 import { now } from '../data/fabric.ts'
 import { clock, named, visible } from '../words.ts'
 import { AccountBars } from './account-bars.tsx'
-import { queuePath } from './links.tsx'
+import { queuePath, tracePairPage } from './links.tsx'
 import { Waits } from './wait-chain.tsx'
 import { workPage } from './work-table.tsx'
 
@@ -166,6 +166,11 @@ function Cases({ cases }: { readonly cases: CaseComparison }) {
       {cases.differences.map(({ summary }) => (
         <p key={summary}>{visible(summary)}</p>
       ))}
+      {cases.bad_case?.id && (
+        <p>
+          <a href={tracePairPage(cases.bad_case.id, cases.good_case?.id)}>Compare the traces</a>
+        </p>
+      )}
       <table>
         <thead>
           <tr>

@@ -37,6 +37,11 @@ export function pageOf(kind: Subject['kind'], id: string): string {
   return PAGES[kind](id)
 }
 
+/** Returns the page that shows a trace beside a good one. Without `good`, the node chooses that. */
+export function tracePairPage(bad: string, good?: string): string {
+  return link(`/calls/${encodeURIComponent(bad)}`, { good: good ?? null })
+}
+
 export function problemPage(id: string): string {
   return link(`/problems/${encodeURIComponent(id)}`)
 }

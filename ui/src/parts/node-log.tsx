@@ -3,23 +3,17 @@ import { useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { NodeDetail } from '../../../src/core/wire/monitoring/management.ts'
 import type { OfferedAction } from '../../../src/core/wire/monitoring/management-actions.ts'
-import type { NodeLog as Log, LogLine } from '../../../src/core/wire/monitoring/monitoring-tools.ts'
+import type { NodeLog as Log } from '../../../src/core/wire/monitoring/monitoring-tools.ts'
 import { done } from '../data/actions.ts'
 import { useAnswer } from '../data/answer.ts'
 import { now } from '../data/fabric.ts'
 import { clock, visible } from '../words.ts'
 import { Actions, type Preset } from './actions.tsx'
 import { Asked } from './asked.tsx'
-import { Heads } from './listing.tsx'
+import { LEVELS, LogLines } from './log-lines.tsx'
 
 const CHANGE = 'log'
 const RESTORE = 'restore-log'
-const LEVELS = ['DEBUG', 'INFO', 'WARNING', 'ERROR'] as const satisfies readonly LogLine['level'][]
-const MARKS: Readonly<Partial<Record<LogLine['level'], string>>> = {
-  WARNING: 'warn',
-  ERROR: 'crit',
-  CRITICAL: 'crit',
-}
 
 /**
  * Selects the actions for the top of the node's page. `restore-log` is left out, because only the
@@ -95,7 +89,7 @@ function LiveLog({ node }: { readonly node: NodeDetail }) {
                 name === CHANGE || (name === RESTORE && log.until !== null) ? {} : undefined
               }
             />
-            <Lines lines={log.lines} />
+            <LogLines lines={log.lines.toReversed()} />
           </>
         )}
       </Asked>
@@ -107,35 +101,4 @@ function settingOf({ debug_scopes: scopes, level, until }: Log): string {
   const more = scopes.length === 0 ? '' : `, and DEBUG lines of ${scopes.map(visible).join(', ')}`
   const end = until === null ? '' : ` until ${clock(until, now.value)}, then as before`
   return `The node logs lines from ${level} on${more}${end}.`
-}
-
-/** Shows the newest line first, so that new lines appear where the user is looking. */
-function Lines({ lines }: Pick<Log, 'lines'>) {
-  if (lines.length === 0) return <p class="quiet">There are no such lines.</p>
-  return (
-    <table>
-      <Heads>
-        {[['Time', 'w-number'], ['Level', 'w-number'], ['Scope', 'w-name p2'], ['Message']]}
-      </Heads>
-      <tbody>
-        {lines.toReversed().map(({ error, level, message, scope, timestamp }, at) => (
-          <tr key={`${timestamp} ${lines.length - at}`}>
-            <td>{clock(timestamp, now.value, true)}</td>
-            <td class={MARKS[level]}>{level}</td>
-            <td class="p2">{visible(scope)}</td>
-            <td class="wrap">
-              {visible(message)}
-              {error !== undefined && (
-                <details>
-                  <summary>Stack</summary>
-                  <pre>{error.split('\n').map(visible).join('\n')}</pre>
-                </details>
-              )}
-              <div class="below">{visible(scope)}</div>
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  )
 }

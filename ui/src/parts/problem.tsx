@@ -18,6 +18,7 @@ import { Actions } from './actions.tsx'
 import { Command } from './command.tsx'
 import { Glyph } from './glyph.tsx'
 import { Name, plainly, problemPage, queuePath, Sentence } from './links.tsx'
+import { ProblemTraces } from './problem-traces.tsx'
 import { ProfiledPlace } from './profile.tsx'
 import { Silenced, Silencing } from './silences.tsx'
 import { useStill } from './still.ts'
@@ -100,6 +101,7 @@ function ProblemItem({ detail = 'normal', isOpen = false, problem }: ProblemProp
               </a>
             </>
           )}
+          <ProblemTraces problem={problem} />
         </p>
         {detail !== 'brief' && (
           <>

@@ -2,8 +2,13 @@
  * The sentences about a kept trace, for the command line, MCP and the dashboard. They quote the
  * names of nodes and of work, so the caller must escape them.
  */
-import type { CallSpan } from './management-history.ts'
 import type { MissingEvidence, TracedWork } from './management-traces.ts'
+import type { TraceRow } from './trace-rows.ts'
+
+export interface TraceDetail {
+  readonly kind: 'sentence' | 'statement' | 'error' | 'frame'
+  readonly text: string
+}
 
 type TimeText = (seconds: number) => string
 
@@ -47,8 +52,36 @@ export function traceDuration(ms: number): string {
   return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
 }
 
+/**
+ * Returns the lines that explain a row. An error that the row has only passed on is left out.
+ * @param later The rows after this one, of which the first ones are nested in it.
+ */
+export function traceDetails(row: TraceRow, later: readonly TraceRow[]): TraceDetail[] {
+  const { attributes = {}, depth, error, line, stack = [], statement, usual_ms } = row
+  const end = later.findIndex((one) => one.depth <= depth)
+  const nested = end < 0 ? later : later.slice(0, end)
+  const isPassedOn = nested.some((one) => one.error !== '' && error.includes(one.error))
+  const values = Object.entries(attributes).map(([name, value]) => `${name}=${value}`)
+  const of = (kind: TraceDetail['kind'], texts: readonly (string | false | undefined)[]) =>
+    texts.flatMap((text) => (text ? { kind, text } : []))
+  return [
+    ...of('sentence', [
+      ...routingSentences(row),
+      usual_ms !== undefined && depth > 0 && `It usually takes ${traceDuration(usual_ms)}.`,
+      values.length > 0 && `Attributes: ${values.join(', ')}`,
+    ]),
+    ...of('statement', [statement]),
+    ...of('sentence', [line && `Called at ${line}`]),
+    ...of('error', [(!isPassedOn || stack.length > 0) && error]),
+    ...of(
+      'frame',
+      stack.map((frame) => `at ${frame}`),
+    ),
+  ]
+}
+
 /** Says how a call has reached its node, and why the view does not go on from there. */
-export function routingSentences(span: Omit<CallSpan, 'unlisted'>): string[] {
+function routingSentences(span: TraceRow): string[] {
   const { end_of_view: end, other_cluster: cluster, passed_over = [], through = [] } = span
   const way = [
     cluster !== undefined && `in cluster ${cluster}`,

@@ -5,9 +5,9 @@ import {
   type ManagementAnswer,
   type MissingEvidence,
   missingSentences,
-  routingSentences,
   type TracedWork,
   type TraceRow,
+  traceDetails,
   traceDuration,
   traceHeadline,
   traceRows,
@@ -82,27 +82,13 @@ export function traceText({ good, lines = [], others = [], spans, work }: Trace)
     .join('\n\n')
 }
 
-/** @param later The rows after this one, of which the first ones are nested in it. */
 function detailLines(row: TraceRow, later: readonly TraceRow[]): string[] {
-  const { attributes = {}, depth, error, line, node_name, stack = [], statement, usual_ms } = row
-  const end = later.findIndex((one) => one.depth <= depth)
-  const nested = end < 0 ? later : later.slice(0, end)
-  const isPassedOn = nested.some((one) => one.error !== '' && error.includes(one.error))
-  const values = Object.entries(attributes).map(([name, value]) => `${name}=${value}`)
-  const lines = [
-    ...routingSentences(row),
-    ...(usual_ms === undefined || depth === 0
-      ? []
-      : [`It usually takes ${traceDuration(usual_ms)}.`]),
-    ...(values.length === 0 ? [] : [`Attributes: ${values.join(', ')}`]),
-    ...(statement === undefined ? [] : [statement]),
-    ...(line === undefined ? [] : [`Called at ${line}`]),
-    ...(error === '' || (isPassedOn && stack.length === 0) ? [] : [error]),
-    ...stack.map((frame) => `  at ${frame}`),
-  ]
-  if (lines.length === 0) return []
-  const title = colors.bold(`${traceRowTitle(row)} on ${node_name}:`)
-  return [title, ...lines.map((one) => `  ${printable(one)}`)]
+  const lines = traceDetails(row, later).map(
+    ({ kind, text }) => `${kind === 'frame' ? '    ' : '  '}${printable(text)}`,
+  )
+  return lines.length === 0
+    ? []
+    : [colors.bold(`${traceRowTitle(row)} on ${row.node_name}:`), ...lines]
 }
 
 function logLines(lines: readonly FabricLogLine[], work: TracedWork): string[] {
