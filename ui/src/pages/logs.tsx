@@ -36,7 +36,7 @@ export function Logs() {
       </p>
       <div class="ask query">
         <QueryField name="text" label="Text" isWide />
-        <QueryField name="id" label="Id" hint="any id in a trace" />
+        <QueryField name="id" label="Id" hint="any id" />
         <QueryChoice name="level" label="Level" titles={LEVEL_TITLES} />
         <QueryField name="node" label="Node" />
         <QueryField name="scope" label="Scope" hint="fabric.router" />
