@@ -1,6 +1,7 @@
 /** A trace says that its view ends at a node of the last release, and still shows that node's own. */
-import { expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../src/index.ts'
+import { connectAgent } from '../support/mcp-client.ts'
 import { mpreg } from '../support/run-mpreg.ts'
 import { startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
@@ -40,5 +41,23 @@ it('marks a node of 0.7.0 as the end of the view', async () => {
   expect(await mpreg(['tap'], { MPREG_URL: older.url })).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('older release'),
+  })
+}, 300_000)
+
+it('shows a failed call of a node of release 0.7.0, which has no whole traces', async () => {
+  const released: typeof present = await import(buildRelease('0.7.0').module('index.js'))
+  const node = await startNode(released, { monitoringEnabled: true })
+  node.register('charge', () => Promise.reject(new Error('the bank is down')))
+  await expect(node.call('charge')).rejects.toThrow('the bank is down')
+  const agent = await connectAgent(['--url', node.url])
+  onTestFinished(() => agent.client.close())
+  const [{ id }] = (await agent.call('trace')).data.answer.calls
+
+  expect((await agent.call('trace', { id })).data.answer.call).toMatchObject({ id })
+  expect((await agent.call('trace', { id: 'other' })).advice).toContain('does not know this')
+  expect((await agent.call('trace', { names: ['charge'] })).advice).toContain('older release')
+  expect(await mpreg(['trace', 'show', id], { MPREG_URL: node.url })).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('charge'),
   })
 }, 300_000)

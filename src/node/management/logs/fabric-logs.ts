@@ -11,6 +11,7 @@ import {
   type LogsCaller,
   type LogsQuestion,
   RequestRefusal,
+  type TokenProof,
 } from '../../../observe/http-api/index.ts'
 import {
   ASKED_AT_ONCE_MAX,
@@ -20,7 +21,7 @@ import {
 } from '../../host/index.ts'
 import type { StoredEvidence } from '../evidence/stored-evidence.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
-import { LogRights, type RelayedCaller, type TokenProof } from './log-rights.ts'
+import { LogRights, type RelayedCaller } from './log-rights.ts'
 import { type LogPage, OwnLog, type OwnLogDeps, type PageQuestion } from './own-log.ts'
 import { type StoredPage, type StoredPages, storedPages } from './stored-lines.ts'
 
@@ -126,6 +127,10 @@ export class FabricLogs implements FabricLogViews {
       ...storedSummary(stored),
       unknown,
     }
+  }
+
+  proofOfToken(token: string): Promise<TokenProof> {
+    return this.rights.proofOfToken(token)
   }
 
   stop(): void {
