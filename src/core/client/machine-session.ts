@@ -174,7 +174,13 @@ export function withRepetition(error: Error, pending: Pending): Error {
 function repetitionOf({ kind, receipt, traceKey, u }: Pending): Repetition | undefined {
   if (receipt?.stream.ticket === undefined || receipt.isRepeated) return undefined
   const { seq, stream, text } = receipt
-  return { traceKey, u, kind, frame: machineRepeat(u, receipt.stream.ticket, seq, text), urls: stream.urls }
+  return {
+    traceKey,
+    u,
+    kind,
+    frame: machineRepeat(u, receipt.stream.ticket, seq, text),
+    urls: stream.urls,
+  }
 }
 
 function newStream(): CallStream {

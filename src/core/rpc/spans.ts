@@ -33,7 +33,9 @@ export function requestSpan(
   outerTraceKey: string | undefined,
 ): TraceSpan | undefined {
   const { trace, u } = request
-  const isOutermost = (trace ?? outerTraceKey ?? request.trace_key) === undefined && u.length >= UNIQUE_ID_CHARACTERS_MIN
+  const isOutermost =
+    (trace ?? outerTraceKey ?? request.trace_key) === undefined &&
+    u.length >= UNIQUE_ID_CHARACTERS_MIN
   // The collector then knows the trace by the id that the caller's error has.
   const traceId = isOutermost ? traceIdOf(u) : undefined
   return tracer.start(trace, { ...requestInit(request), traceId })

@@ -977,7 +977,10 @@ export const settingFields = {
 /** The settings that a node runs with. They are complete, validated and normalised. */
 export interface Settings
   extends Resolved<
-    Omit<typeof settingFields, 'mgmtShowProgress' | 'storeEvidence' | 'traceStatements' | 'withholdErrorMessages'>
+    Omit<
+      typeof settingFields,
+      'mgmtShowProgress' | 'storeEvidence' | 'traceStatements' | 'withholdErrorMessages'
+    >
   > {
   /** A node always has this member. It is optional so that test doubles do not need it. */
   readonly withholdErrorMessages?: boolean | null | undefined

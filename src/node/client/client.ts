@@ -417,7 +417,11 @@ export class NodeClient extends ClientBase {
   /**
    * Resends a call that another `NodeClient` had sent to a different process on the same machine.
    */
-  repeat<T>({ frame, kind, traceKey, u }: Repetition, timeoutMs: number, signal?: AbortSignal): Promise<T> {
+  repeat<T>(
+    { frame, kind, traceKey, u }: Repetition,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<T> {
     return this.#ask(u, frame, kind, timeoutMs, signal, undefined, traceKey)
   }
 

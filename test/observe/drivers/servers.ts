@@ -34,6 +34,8 @@ export async function startServers() {
     `--datadir=${join(folder, 'mysql')}`,
     `--user=${userInfo().username}`,
     '--innodb-log-file-size=4M',
+    // A server that starts deletes the temporary tables of all others in this folder.
+    `--tmpdir=${folder}`,
   ]
   await promisify(execFile)('mariadb-install-db', [
     ...data,

@@ -149,7 +149,8 @@ it('keeps two requests apart that have submitted a job with one id', async () =>
   const first = await fabric.settle(failure(client(0).call('checkout')))
   const second = await fabric.settle(failure(client(0).call('checkout')))
   await fabric.advance(10_000)
-  const names = async ({ traceId = '' }: MpregError) => (await trace(1, traceId)).spans.map(({ name }) => name)
+  const names = async ({ traceId = '' }: MpregError) =>
+    (await trace(1, traceId)).spans.map(({ name }) => name)
   expect(await names(first)).toEqual(['checkout', 'send to queue mails', 'handle mails'])
   expect(await names(second)).toEqual(['checkout', 'send to queue mails'])
   expect((await trace(1, failed[0]?.traceId ?? '')).trace_id).toBe(first.traceId)

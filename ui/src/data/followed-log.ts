@@ -1,5 +1,4 @@
 /** Follows the logs of all nodes, as `mpreg logs --follow` does. */
-import { TRACE_ID_PREFIX } from '../../../src/core/base/call-graph/trace-ids.ts'
 import type {
   FabricLog,
   FabricLogLine,
@@ -59,7 +58,6 @@ export function followedLog(
 /** The id of a nested request is in few lines, so the nodes are asked for that of its trace. */
 async function idsOfTrace(id: string | undefined, signal: AbortSignal): Promise<string[]> {
   if (id === undefined) return []
-  if (TRACE_ID_PREFIX.test(id)) return [id]
   try {
     const found = await ask('/timelines/{id}', { parts: { id }, query: { whole: 'true' }, signal })
     return found.trace_id === null ? [id] : [id, found.trace_id]
@@ -89,7 +87,7 @@ function noticesOf({ missing, nodes, unknown }: FabricLog): string[] {
 }
 
 /** A search by id must not suggest that some work has logged nothing else. */
-function pastLosses({ lines, nodes, omitted }: FabricLog, { id }: LogFilter): string[] {
+function pastLosses({ lines, nodes, omitted, stored }: FabricLog, { id }: LogFilter): string[] {
   const since = lines[0]?.timestamp ?? 0
   const dropped = nodes.flatMap(({ dropped_until: until, name: node, node_id }) =>
     id === undefined || until === undefined || until < since
@@ -97,7 +95,9 @@ function pastLosses({ lines, nodes, omitted }: FabricLog, { id }: LogFilter): st
       : { node, node_id, until, what: 'lines', reason: 'dropped' },
   )
   const older = `The page leaves out ${counted(omitted, 'line')} before ${timeText(since)}. Narrow the filter to see more.`
-  return [...missingSentences(dropped, timeText), ...(omitted > 0 ? [older] : [])]
+  const unsaved = stored?.missing.filter(({ until = since }) => omitted === 0 || until >= since)
+  const missing = [...dropped, ...(unsaved ?? [])]
+  return [...missingSentences(missing, timeText), ...(omitted > 0 ? [older] : [])]
 }
 
 function lossesSince(

@@ -54,7 +54,7 @@ const KINDS: Readonly<Record<WorkKind, readonly [title: string, ...splits: WorkS
   storage: ['Storage', 'node'],
   step: ['Workflow steps', 'program', 'release', 'node'],
   run: ['Workflow runs', 'reason', 'release'],
-  dependency: ['Dependencies', 'caller', 'node', 'release'],
+  dependency: ['Dependencies', 'caller', 'statement', 'node', 'release'],
   route: ['Routes', 'node', 'release'],
   admission: ['Admission', 'reason', 'program', 'node'],
   database: ['Database', 'program', 'node'],

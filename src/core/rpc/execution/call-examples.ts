@@ -54,7 +54,7 @@ export interface NotableRequest {
 }
 
 /** How a call has ended. */
-export interface CallEnding {
+export interface CallVerdict {
   readonly ms: number
   readonly nowMs: number
   /** The text of the error, which is empty if the call succeeded. */
@@ -102,7 +102,7 @@ export class CallExamples {
     return cmds.some(({ fun }) => this.#waitingFunctions.has(fun))
   }
 
-  add(call: RunningCall, ending: CallEnding): void {
+  add(call: RunningCall, ending: CallVerdict): void {
     const { error, failure, isAnswered, isCase, isRefused, ms, nowMs } = ending
     const { forwardedAs, forwardedTo, fun, meter, nested, requestId, startedMs } = call
     const name = meter?.name ?? copiedText(fun, TEXT_CHARACTERS_MAX)
@@ -171,7 +171,9 @@ function routeOf({ passedOver = [], path = [] }: RunningCall, isAnswered: boolea
     .slice(0, RELAYS_MAX)
     .map((id) => copiedText(id, TEXT_CHARACTERS_MAX))
   // A reason may quote the caller's selector.
-  const passed_over = passedOver.slice(0, RELAYS_MAX).map((one) => ({ ...one, why: copiedText(one.why, TEXT_CHARACTERS_MAX) }))
+  const passed_over = passedOver
+    .slice(0, RELAYS_MAX)
+    .map((one) => ({ ...one, why: copiedText(one.why, TEXT_CHARACTERS_MAX) }))
   return { through, passed_over, is_answered: isAnswered }
 }
 

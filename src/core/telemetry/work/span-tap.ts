@@ -35,7 +35,9 @@ export class SpanTap {
   watch(watch: Watch): void {
     // The names may come from a peer, and the end of all work reads them.
     if (watch.names.length > NAMES_MAX || !watch.names.every(isPattern))
-      throw new TypeError(`a tap takes up to ${NAMES_MAX} names of ${NAME_CHARACTERS_MAX} characters`)
+      throw new TypeError(
+        `a tap takes up to ${NAMES_MAX} names of ${NAME_CHARACTERS_MAX} characters`,
+      )
     const key = JSON.stringify(watch)
     this.untilMs = this.#clock.monotonic() + WATCH_MS
     this.#watches.delete(key)

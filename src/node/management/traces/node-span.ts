@@ -1,5 +1,10 @@
 /** A kept span together with its node, and the links between such spans. */
-import { traceIdOf, UNIQUE_ID_CHARACTERS_MIN, isTraceId, traceKeyOfMessage } from '../../../core/base/index.ts'
+import {
+  traceIdOf,
+  UNIQUE_ID_CHARACTERS_MIN,
+  isTraceId,
+  traceKeyOfMessage,
+} from '../../../core/base/index.ts'
 import { outcomeOfSpan, shownSubject } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TracedWork } from '../../../core/wire/index.ts'
 

@@ -8,7 +8,14 @@ import {
   withoutDetails,
 } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TapCursor, TracedWork, TraceFilter } from '../../../core/wire/index.ts'
-import { linkAbove, linksBelow, type NodeSpan, type SpanPlace, tracedWorkOf, hasTraceId } from './node-span.ts'
+import {
+  linkAbove,
+  linksBelow,
+  type NodeSpan,
+  type SpanPlace,
+  tracedWorkOf,
+  hasTraceId,
+} from './node-span.ts'
 
 /** A span is wanted if any of these lists selects it. */
 export interface SpansQuestion {

@@ -3,7 +3,14 @@
  * such as a message whose sender has not passed the id on.
  */
 import { TRACE_ID_PREFIX, traceIdOf } from '../../../core/base/index.ts'
-import { linkAbove, linkOf, linksBelow, type NodeSpan, hasTraceId, mayBeParent } from './node-span.ts'
+import {
+  linkAbove,
+  linkOf,
+  linksBelow,
+  type NodeSpan,
+  hasTraceId,
+  mayBeParent,
+} from './node-span.ts'
 import type { SpansQuestion } from './own-traces.ts'
 
 export interface TraceMembers {

@@ -5,7 +5,7 @@ import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
 import { askLogs, idsOfTrace, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
-import { droppedNotices } from '../logs/log-notices.ts'
+import { droppedNotices, storedNotices } from '../logs/log-notices.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
@@ -235,7 +235,7 @@ async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply
   })
   const { lines, missing, nodes, omitted, unknown } = log
   if (unknown.length > 0) throw new ToolFailure('No node has this name. Call again without node.')
-  const lacks = query.ids === undefined ? [] : droppedNotices(log)
+  const lacks = [...(query.ids === undefined ? [] : droppedNotices(log)), ...storedNotices(log)]
   return {
     data: {
       ...(lacks.length > 0 && { lacks }),
@@ -245,7 +245,7 @@ async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply
       lines: lines.toReversed(),
     },
     notes: [
-      lacks.length > 0 && 'Some nodes have dropped older lines, as "lacks" says.',
+      lacks.length > 0 && 'Some lines are missing, as "lacks" says.',
       missing.length > 0 && 'The logs of the nodes in "missing" could not be read.',
       omitted > 0 && 'Older lines also match. To read them, raise "limit".',
       nodes.some(({ scopes_on }) => !scopes_on) &&

@@ -8,7 +8,19 @@ import {
   type Connection,
   SHUTDOWN_REASON,
 } from '../../../../core/transport/index.ts'
-import { decodeRpcRequest, encodeRpcError, type Frame, MACHINE_LEAVING, machineWelcome, markedAsMachine, NODE_STOPPING, parseFrame, RPC_CODES, type RpcRequest, withTraceKey } from '../../../../core/wire/index.ts'
+import {
+  decodeRpcRequest,
+  encodeRpcError,
+  type Frame,
+  MACHINE_LEAVING,
+  machineWelcome,
+  markedAsMachine,
+  NODE_STOPPING,
+  parseFrame,
+  RPC_CODES,
+  type RpcRequest,
+  withTraceKey,
+} from '../../../../core/wire/index.ts'
 import type { CallScheduler } from './call-scheduler.ts'
 import type { CallJournal, CallStream } from './journal.ts'
 import {
