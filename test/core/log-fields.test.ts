@@ -5,7 +5,14 @@ import { inspect } from 'node:util'
 import pino from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import winston from 'winston'
-import { connect, createNode, type MpregError, pinoMixin, winstonFormat } from '../../src/index.ts'
+import {
+  type ApplicationLogger,
+  connect,
+  createNode,
+  type MpregError,
+  pinoMixin,
+  winstonFormat,
+} from '../../src/index.ts'
 
 const SETTINGS = { name: 'web-1', port: 0, monitoringPort: 0, enableDefaultQueue: true } as const
 
@@ -33,7 +40,7 @@ it.each(['Pino', 'Winston'] as const)(
   'gives the records of %s the id of the error',
   async (name) => {
     const { records, stream } = collector()
-    const logger = LOGGERS[name](stream)
+    const logger: ApplicationLogger & { info(text: string): void } = LOGGERS[name](stream)
     const node = await createNode({ ...SETTINGS, defaults: '0.8' }, { logger })
     onTestFinished(() => node.stop())
     node.workflow('order', (run) =>

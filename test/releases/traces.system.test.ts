@@ -21,7 +21,9 @@ it('marks a node of 0.7.0 as the end of the view', async () => {
   older.register('reserve', reserve, { withCall: true })
   // This client's nested call has the member that 0.7.0 does not know.
   await using client = await present.connect({ url: older.url })
-  newer.register('checkout', (isDirect: boolean) => (isDirect ? client : newer).call('reserve'))
+  newer.register('checkout', (isDirect: boolean) =>
+    isDirect ? client.call('reserve') : newer.call('reserve'),
+  )
   const failure = (isDirect: boolean) =>
     newer.call('checkout', isDirect).catch((error) => error) as Promise<present.MpregError>
   expect((await failure(true)).message).toContain('sold out')

@@ -143,7 +143,7 @@ it('keeps two requests apart that have submitted a job with one id', async () =>
   const onFailed = ({ error }: { error: Error }) => void failed.push(error as MpregError)
   host.consume('mails', () => Promise.reject(new Error('bounced')), { onError() {}, onFailed })
   fabric.register(0, 'checkout', async () => {
-    await host.submit('mails', 1, { id: 'receipt-7' })
+    await host.submit('mails', 1, { messageId: 'receipt-7' })
     throw new Error('declined')
   })
   const first = await fabric.settle(failure(client(0).call('checkout')))

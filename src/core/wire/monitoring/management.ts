@@ -300,8 +300,6 @@ export const problem = record({
   traces: optional(record({ bad: optional(text), good: optional(text) })),
   /** What the stuck work waited for, and who held that. It is kept after the problem has ended. */
   waits: optional(waitChain),
-  /** The ids of a bad and a good trace, for `/timelines/{id}`. */
-  traces: optional(record({ bad: optional(text), good: optional(text) })),
   /** When the problem was first seen. */
   since: time,
   /** When the problem was last confirmed. */

@@ -275,7 +275,7 @@ export class FabricTraces implements TraceViews {
   #unknownNodes({ nodes }: TraceFilter, found: readonly TracedWork[]): MissingEvidence[] {
     const known = [...this.#deps.table.rows(), ...found.map((one) => ({ ...one, name: one.node }))]
     return nodes
-      .filter((node) => !known.some((one) => isCalled(one, node)))
+      .filter((node) => !known.some((one) => isAmong(one, [node])))
       .map((node) => ({ node_id: '', node, what: 'traces', reason: 'unknown' }))
   }
 
