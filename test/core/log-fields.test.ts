@@ -5,14 +5,7 @@ import { inspect } from 'node:util'
 import pino from 'pino'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import winston from 'winston'
-import {
-  type ApplicationLogger,
-  connect,
-  createNode,
-  type MpregError,
-  pinoMixin,
-  winstonFormat,
-} from '../../src/index.ts'
+import { connect, createNode, type MpregError, pinoMixin, winstonFormat } from '../../src/index.ts'
 
 const SETTINGS = { name: 'web-1', port: 0, monitoringPort: 0, enableDefaultQueue: true } as const
 
@@ -40,7 +33,8 @@ it.each(['Pino', 'Winston'] as const)(
   'gives the records of %s the id of the error',
   async (name) => {
     const { records, stream } = collector()
-    const logger: ApplicationLogger & { info(text: string): void } = LOGGERS[name](stream)
+    const logger = LOGGERS[name](stream)
+    const info = (text: string) => (logger as { info(text: string): void }).info(text)
     const node = await createNode({ ...SETTINGS, defaults: '0.8' }, { logger })
     onTestFinished(() => node.stop())
     node.workflow('order', (run) =>
@@ -48,7 +42,7 @@ it.each(['Pino', 'Winston'] as const)(
         'charge',
         async () => {
           await sleep(1)
-          logger.info('charging')
+          info('charging')
           throw new Error('declined')
         },
         { retries: 0 },
@@ -56,11 +50,11 @@ it.each(['Pino', 'Winston'] as const)(
     )
     node.register('checkout', async () => {
       await sleep(1)
-      logger.info('checking out')
+      info('checking out')
       await (await node.workflows.start('order', 1, { id: 'o-17' })).result()
     })
     await node.start()
-    logger.info('ready')
+    info('ready')
     const client = await connect({ url: node.url, defaults: '0.8' })
     onTestFinished(() => client.close())
     const error = (await client.call('checkout').catch((thrown) => thrown)) as MpregError

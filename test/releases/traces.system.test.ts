@@ -1,4 +1,4 @@
-/** A trace says that its view ends at a node of the last release, and still shows that node's own. */
+/** The view of a trace ends at a node of the last release, whose own traces can still be read. */
 import { expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { connectAgent } from '../support/mcp-client.ts'

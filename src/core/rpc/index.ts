@@ -23,13 +23,13 @@ export {
   type ExecutorOptions,
   type ExecutorSnapshot,
 } from './execution/executor.ts'
+export { FailedElsewhere } from './execution/failed-elsewhere.ts'
 export * from './execution/following.ts'
 export * from './execution/local-response.ts'
 export type { CallMiddleware } from './execution/middleware.ts'
 export { PartialResultSender, type Progress } from './execution/partial-results.ts'
 export type { OpenCall } from './execution/run.ts'
 export {
-  FailedElsewhere,
   type RequestObserver,
   type RequestSource,
   traceKeyOfRequest,

@@ -155,7 +155,7 @@ function captureStack(): CapturedStack {
 function lineIn(captured: CapturedStack): string | undefined {
   try {
     const { stack } = captured
-    return typeof stack === 'string' ? callingLine(stack.split('\n')) : undefined
+    return typeof stack === 'string' ? callingLine(stack.split('\n').slice(1)) : undefined
   } catch {
     // The application's `prepareStackTrace` has thrown.
     return undefined

@@ -13,6 +13,8 @@ import { shadowMethod } from './wrap-method.ts'
 
 /** Further children are not measured. */
 const CHILDREN_MAX = 10_000
+/** `sha256sum` is a name, but more digits are probably an id. */
+const NAME_DIGITS_MAX = 3
 const PROGRAM = /(?:^|[\\/])([\w.+-]{1,64})$/
 
 export function watchChildProcesses(watch: DriverWatch): void {
@@ -22,6 +24,8 @@ export function watchChildProcesses(watch: DriverWatch): void {
   })
   // The channel is published by the constructor, before the child knows its program.
   watch.listen<{ process: ChildProcess }>('child_process', ({ process: child }) => {
+    // Asking for the scope may switch on the tracking of all promises.
+    if (!watch.nodes.some((node) => node.describesRequests)) return
     const scope = currentScope()
     if (scope === undefined || running.size >= CHILDREN_MAX) return
     const caller = watch.caller(scope)
@@ -76,5 +80,7 @@ function observe(child: ChildProcess, caller: Caller, running: Set<Cancel>): voi
 /** A whole command that was passed as the program by mistake ends in an argument. */
 function programOf({ pid, spawnfile }: ChildProcess): string {
   const mayBeCommand = pid === undefined && /\s/.test(spawnfile)
-  return (!mayBeCommand && PROGRAM.exec(spawnfile)?.[1]) || '?'
+  const name = (!mayBeCommand && PROGRAM.exec(spawnfile)?.[1]) || '?'
+  if (name.replaceAll(/\D/g, '').length <= NAME_DIGITS_MAX) return name
+  return name.replaceAll(/[^._-]+/g, (part) => (/\d/.test(part) ? '?' : part))
 }

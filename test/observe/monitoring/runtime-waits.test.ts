@@ -134,6 +134,7 @@ describe('a child process', () => {
       await run('sh', ['-c', 'kill -KILL $$', 'secret']).catch(ignore)
       await run('/secret/no-such-program').catch(ignore)
       await run('convert /files/secret.png').catch(ignore)
+      await run('/secret/export-48213.sh').catch(ignore)
       spawn('sh', ['\0'])
     })
     expect(requests).toMatchObject([
@@ -142,6 +143,7 @@ describe('a child process', () => {
       { summary: 'run sh', error: 'signal SIGKILL' },
       { summary: 'run no-such-program', error: 'Error ENOENT' },
       { summary: 'run ?', error: 'Error ENOENT' },
+      { summary: 'run export-?.sh' },
     ])
     expect(JSON.stringify(spans)).not.toContain('secret')
   })

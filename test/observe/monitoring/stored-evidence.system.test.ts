@@ -36,6 +36,13 @@ async function startNode(settings: SettingsInput) {
         (error: MpregError) => error.traceId as string,
       )
     },
+    /** Returns what a page of the dashboard gets after signing in. */
+    async askInSession(path: string) {
+      const body = JSON.stringify({ token: TOKEN })
+      const { headers } = await fetch(`${monitoringUrl}/mgmt/v1/session`, { method: 'POST', body })
+      const cookie = headers.get('set-cookie')?.split(';')[0] ?? ''
+      return (await fetch(`${monitoringUrl}/mgmt/v1${path}`, { headers: { cookie } })).text()
+    },
     ask: (words: readonly string[], token = TOKEN) =>
       mpreg([...words, '--url', monitoringUrl], { MPREG_MONITORING_TOKEN: token }),
   }
@@ -98,6 +105,9 @@ it.runIf(isPostgresNeeded)(
     const { stdout } = await reader.ask(['trace', 'show', id])
     expect(stdout).toMatch(/charge failed .* on killed/)
     expect(stdout).toContain('evidence-program.ts')
+    expect(await reader.askInSession(`/timelines/${id}?whole=true`)).toContain(
+      'evidence-program.ts',
+    )
     const logs = ['logs', '--node', 'killed']
     expect((await reader.ask(logs)).stdout).toContain('killed')
     for (const secret of [CUSTOMER, TOKEN]) expect(stored()).not.toContain(secret)

@@ -66,6 +66,36 @@ it('lacks nothing after an orderly stop', async () => {
   })
 })
 
+it('keeps the lines of the shutdown itself', async () => {
+  const { fabric, lines } = await setUp()
+  await fabric.stop(1)
+  await fabric.start(1)
+  await fabric.advance(20_000)
+  expect((await lines(0, { nodes: ['n1'], text: 'no longer listening' })).lines).not.toEqual([])
+})
+
+it('still links a job to its sender if they have different trace ids', async () => {
+  const { client, crashAndRestart, fabric, trace } = await setUp({
+    ...{ defaults: '0.7', storeEvidence: true },
+    enableDefaultQueue: true,
+  })
+  await fabric.settle(client(0).queues.create('mails', { maxRetries: 0 }))
+  const host = fabric.node(0)
+  host.consume('mails', () => Promise.reject(new Error('bounced')), { onError() {} })
+  fabric.register(0, 'checkout', async () => {
+    await host.submit('mails', 1)
+    throw new Error('declined')
+  })
+  const id = await fabric.settle(
+    client(0)
+      .call('checkout')
+      .catch((error) => error.traceId),
+  )
+  await fabric.advance(10_000)
+  await crashAndRestart(0)
+  expect((await trace(1, id as string)).spans.map(({ name }) => name)).toContain('handle mails')
+})
+
 it.each([{ defaults: '0.7' }, { defaults: '0.8', storeEvidence: false }] as const)(
   'stores nothing with %o',
   async (settings) => {

@@ -58,7 +58,7 @@ export function Waterfall({ axisMs, rows }: WaterfallProps) {
 export function RowName({ row }: { readonly row: TraceRow }) {
   return (
     <>
-      <bdi>{row.summary ? visible(traceRowTitle(row)) : named(row.name)}</bdi>
+      <bdi>{row.summary || row.repeats ? visible(traceRowTitle(row)) : named(row.name)}</bdi>
       <span class="faint">{` on ${named(row.node_name)}`}</span>
     </>
   )

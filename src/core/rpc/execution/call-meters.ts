@@ -34,7 +34,7 @@ import { knownIdentity } from '../forwarding/remote-caller.ts'
 import { NotAuthorized } from '../functions/authorize.ts'
 import type { RegisteredFunction } from '../functions/registry.ts'
 import { CallExamples } from './call-examples.ts'
-import { FailedElsewhere } from './run-deps.ts'
+import { FailedElsewhere } from './failed-elsewhere.ts'
 
 export interface CallMetersOptions {
   readonly env: Pick<Env, 'clock'>

@@ -6,8 +6,8 @@ import { errorFrom, LinkedList, loggedError, loggingFor } from '../../base/index
 import { errorLine } from '../../wire/index.ts'
 import type { CallEnd, CallLedger, RunningCall } from '../call.ts'
 import { isNotable } from './call-examples.ts'
+import { FailedElsewhere } from './failed-elsewhere.ts'
 import type { RunHost } from './run.ts'
-import { FailedElsewhere } from './run-deps.ts'
 
 type Open = Parameters<CallLedger['begin']>[0]
 

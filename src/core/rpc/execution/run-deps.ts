@@ -2,13 +2,7 @@
 
 import { type Env, type LinkedList, traceIdIn, UNIQUE_ID_CHARACTERS_MIN } from '../../base/index.ts'
 import type { WorkOrigin } from '../../telemetry/index.ts'
-import {
-  type Command,
-  messageWithCause,
-  RpcError,
-  type RpcErrorObject,
-  type RpcRequest,
-} from '../../wire/index.ts'
+import type { Command, RpcRequest } from '../../wire/index.ts'
 import type { Caller } from '../call.ts'
 import type { RemotePlacement } from '../forwarding/command-targets.ts'
 import type { RequestOutline } from './call-examples.ts'
@@ -61,16 +55,6 @@ export interface RequestObserver {
     error: unknown,
     failedFun?: string,
   ): void
-}
-
-/**
- * The error that `ended` receives if a function failed on another node. That node records the
- * failed call, because it has more details.
- */
-export class FailedElsewhere extends RpcError {
-  constructor(failure: RpcErrorObject) {
-    super(failure, messageWithCause(failure))
-  }
 }
 
 export interface RunDeps {

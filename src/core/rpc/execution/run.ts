@@ -2,6 +2,7 @@
  * The base class for running a request, from its first command to its single answer. Its subclasses
  * are in single-run.ts, graph-run.ts and followed-run.ts.
  */
+
 import {
   type DeadlineHandle,
   type DeadlineQueue,
@@ -38,12 +39,12 @@ import type { RegisteredFunction } from '../functions/registry.ts'
 import { watched } from '../spans.ts'
 import { isNotable, type NotableCall } from './call-examples.ts'
 import type { CallMeters } from './call-meters.ts'
+import { FailedElsewhere } from './failed-elsewhere.ts'
 import { failureObject, invitesRepeat, timeoutError, withCause } from './failure-object.ts'
 import { runHooked } from './middleware.ts'
 import type { Reporter } from './partial-results.ts'
 import type { RequestTimes } from './request-times.ts'
 import {
-  FailedElsewhere,
   type RequestObserver,
   type RequestSource,
   type RunDeps,

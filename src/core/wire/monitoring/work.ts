@@ -188,6 +188,8 @@ export interface WorkSpan {
 export interface KeptSpan extends WorkSpan {
   /** The key of its trace, which `traceIdOf` converts into the id. */
   readonly trace: string
+  /** Set if `trace` was replaced with the id computed from it, as in a stored span. */
+  readonly has_computed_trace?: boolean | undefined
   /** Set if the sender of a message has named that trace, so that no other trace contains it. */
   readonly has_sender_trace?: boolean | undefined
   /** The name under which the work is measured. For a message, that is its queue. */

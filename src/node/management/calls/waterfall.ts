@@ -60,7 +60,7 @@ export class Waterfall {
     // A forwarded call is one bar. It has the time that the caller saw, and the other node's steps.
     const runner = forwarded && this.#spans.get(forwarded.id)?.[0]
     const isWhole = span.trace !== undefined
-    const own = runner === undefined ? span : isWhole ? placedWithin(span, runner) : runner
+    const own = runner !== undefined && isWhole ? placedWithin(span, runner) : (runner ?? span)
     this.#add(runner ?? (forwarded ? { node_id: forwarded.node_id } : span), {
       name: span.name,
       started_at: span.at,

@@ -12,7 +12,7 @@ import type { LogsCaller } from '../../../observe/http-api/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { BucketStore } from './bucket-store.ts'
 import { BucketWriter } from './bucket-writer.ts'
-import type { Bucket, Source } from './buckets.ts'
+import type { Bucket, BucketWrite, Source } from './buckets.ts'
 import {
   contentsOf,
   type EarlierProcess,
@@ -61,6 +61,7 @@ export class StoredEvidence {
   readonly #stops: Cancel[] = []
   /** It is undefined unless the node stores evidence. */
   #parts: Parts | undefined
+  #stopWatchingExit: Cancel | undefined
 
   constructor(deps: StoredEvidenceDeps) {
     const { host, nodeId } = deps.running
@@ -75,8 +76,14 @@ export class StoredEvidence {
     const { env, settings, work } = host
     const storage = host.storage.open()
     const isOn = settings.storeEvidence ?? defaultFlagsOf(settings.defaults).storesEvidence
-    if (!isOn || storage === undefined || !(storage.cluster ?? storage).isDurable) return
+    if (storage === undefined || !(storage.cluster ?? storage).isDurable) return
     const store = new BucketStore(storage, env.clock)
+    // What was stored before the setting was switched off must still expire.
+    if (settings.storeEvidence === false)
+      this.#sweepRegularly(store, async (writes) => {
+        for (const write of writes) await store.add(write)
+      })
+    if (!isOn) return
     const source: Source = {
       ...{ instance_id: fabric.instanceId, node_id, name: nodeName(settings.name, node_id), since },
       access: store.isShared ? this.#rights.ownAccess() : undefined,
@@ -89,37 +96,20 @@ export class StoredEvidence {
     // The monitoring may have been loaded after the first work.
     for (const line of log.lines()) recorder.addLine(line)
     for (const span of examples.all()) recorder.addSpan(span, errorFingerprint(span.error), false)
-    // The next sweep makes up for one that fails.
-    const sweep = () =>
-      void store.expired().then(
-        (writes) => writer.add(writes),
-        () => {},
-      )
+    this.#sweepRegularly(store, (writes) => writer.add(writes))
     this.#stops.push(
       log.observe((line) => recorder.addLine(line)),
       examples.observe((span, kind, isWhole) => recorder.addSpan(span, kind, isWhole)),
-      env.timers.after(FIRST_SWEEP_MS, sweep),
-      env.timers.every(SWEEP_MS, sweep),
     )
     if (host.machine === undefined) this.#watchExit(storage, parts)
   }
 
   /** Never rejects, and does not wait long for a storage that fails. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> | undefined {
     for (const stop of this.#stops.splice(0)) stop()
-    if (this.#parts === undefined) return
-    const { recorder, writer } = this.#parts
+    const parts = this.#parts
     this.#parts = undefined
-    const finish = async (): Promise<void> => {
-      recorder.flush()
-      if (!(await writer.drain())) return
-      recorder.addStop()
-      recorder.flush()
-      await writer.drain()
-    }
-    const { timers } = this.#deps.running.host.env
-    await withTimeLimit(timers, STOPPING_MS, finish, () => new Error('late')).catch(() => {})
-    writer.giveUp()
+    return parts && this.#finish(parts)
   }
 
   keepProblemTrace(traceId: string, spans: readonly KeptSpan[], expires: number): void {
@@ -175,6 +165,31 @@ export class StoredEvidence {
     }
   }
 
+  /** The next sweep makes up for one that fails. */
+  #sweepRegularly(store: BucketStore, write: (writes: BucketWrite[]) => unknown): void {
+    const { timers } = this.#deps.running.host.env
+    const sweep = () =>
+      void store
+        .expired()
+        .then(write)
+        .catch(() => {})
+    this.#stops.push(timers.after(FIRST_SWEEP_MS, sweep), timers.every(SWEEP_MS, sweep))
+  }
+
+  async #finish({ recorder, writer }: Parts): Promise<void> {
+    const finish = async (): Promise<void> => {
+      recorder.flush()
+      if (!(await writer.drain())) return
+      recorder.addStop()
+      recorder.flush()
+      await writer.drain()
+    }
+    const { timers } = this.#deps.running.host.env
+    await withTimeLimit(timers, STOPPING_MS, finish, () => new Error('late')).catch(() => {})
+    this.#stopWatchingExit?.()
+    writer.giveUp()
+  }
+
   #watchExit(storage: NodeStorage, { recorder, writer }: Parts): void {
     const { env, settings, work } = this.#deps.running.host
     const { clock } = env
@@ -199,6 +214,14 @@ export class StoredEvidence {
           writeBeforeExit({ url, cluster, node, writes, now: clock.wall() })
       },
     })
-    this.#stops.push(stop)
+    this.#stopWatchingExit = () => {
+      stop()
+      const writes = writer.unsaved()
+      try {
+        if (path !== undefined && writes.length > 0) leaveWrites(path, writes)
+      } catch {
+        // The disk has failed. Readers learn of the loss, because the stop was not stored.
+      }
+    }
   }
 }

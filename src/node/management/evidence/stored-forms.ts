@@ -1,6 +1,6 @@
 /** The forms in which spans and log lines are stored. They hold no value of a customer. */
 import { hash } from 'node:crypto'
-import { type NestedStep, traceIdOf } from '../../../core/base/index.ts'
+import { isTraceId, type NestedStep, traceIdOf } from '../../../core/base/index.ts'
 import type { KeptSpan, LogLine } from '../../../core/wire/index.ts'
 import { ENTRY_BYTES_MAX, jsonBytes } from './buckets.ts'
 
@@ -17,7 +17,7 @@ const SEND = 'send to queue '
 export function storedSpans(shown: readonly KeptSpan[]): KeptSpan[] {
   const plain = shown.map(({ attributes: _, ...span }) => ({
     ...span,
-    trace: traceIdOf(span.trace),
+    ...(!isTraceId(span.trace) && { trace: traceIdOf(span.trace), has_computed_trace: true }),
   }))
   let stepsMax = Math.max(...plain.map(({ steps }) => steps.length))
   for (let count = plain.length; ; ) {

@@ -77,36 +77,43 @@ export class LogRights {
     const claims = await this.#tokens.read(token)
     return claims === undefined || 'refusal' in claims
       ? { kind: 'static', digest: digestOf(token) }
-      : { kind: 'signed', claims, keys: this.#keys() }
+      : { kind: 'signed', claims, keys: this.keys() }
+  }
+
+  /** Returns the digests of the tokens in the settings that can be proved, and their roles. */
+  staticRoles(): (readonly [digest: string, role: ManagementRole])[] {
+    const { apiKeys, authTokens, monitoringReadToken, monitoringToken, tokenRights } =
+      this.#settings
+    const named = [...Object.entries(authTokens), ...Object.entries(apiKeys)]
+    const all: (readonly [string | null, ManagementRole | null | undefined])[] = [
+      [monitoringToken, 'admin'],
+      [monitoringReadToken, 'reader'],
+      ...named.map(([name, token]) => [token, tokenRights[name]?.role] as const),
+    ]
+    return all.flatMap(([token, role]) =>
+      token && role && token.length >= TOKEN_CHARACTERS_MIN ? [[digestOf(token), role]] : [],
+    )
+  }
+
+  /** Returns the digests of the keys with which this node verifies signed tokens. */
+  keys(): readonly string[] {
+    const audience = JSON.stringify(this.#settings.tokenAudience)
+    return this.#tokens.keyDigests.map((key) => digestOf(key + audience))
   }
 
   #roleOf(proof: TokenProof): ManagementRole | null {
-    if (proof.kind === 'static') return this.#roleOfDigest(proof.digest)
+    if (proof.kind === 'static')
+      return this.staticRoles().find(([digest]) => digest === proof.digest)?.[1] ?? null
     if (proof.kind !== 'signed') return null
     // Any of the relay's keys may have signed the token, so this node must have them all.
-    const own = this.#keys()
+    const own = this.keys()
     const isTrusted = proof.keys.length > 0 && proof.keys.every((key) => own.includes(key))
     const isValid = isTrusted && this.#tokens.refusalOf(proof.claims) === undefined
     return isValid ? proof.claims.role : null
   }
-
-  #roleOfDigest(digest: string): ManagementRole | null {
-    const { apiKeys, authTokens, monitoringReadToken, monitoringToken } = this.#settings
-    const matches = (token: string | null): boolean => token !== null && digestOf(token) === digest
-    if (matches(monitoringToken)) return 'admin'
-    if (matches(monitoringReadToken)) return 'reader'
-    const named = [...Object.entries(authTokens), ...Object.entries(apiKeys)]
-    const [name] = named.find(([, token]) => matches(token)) ?? []
-    return name === undefined ? null : (this.#settings.tokenRights[name]?.role ?? null)
-  }
-
-  #keys(): readonly string[] {
-    const audience = JSON.stringify(this.#settings.tokenAudience)
-    return this.#tokens.keyDigests.map((key) => digestOf(key + audience))
-  }
 }
 
-function isOperator(role: ManagementRole | null): boolean {
+export function isOperator(role: ManagementRole | null): boolean {
   return role === 'operator' || role === 'admin'
 }
 

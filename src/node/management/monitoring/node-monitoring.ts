@@ -209,7 +209,11 @@ export class NodeMonitoring {
     if (!this.#isStored) await this.#resolveIncidents()
     this.telemetry.stop()
     this.#log.stop()
-    await this.#management.stored.stop()
+  }
+
+  /** Comes last, so that the lines of the shutdown are stored too. */
+  stopStoring(): Promise<void> | undefined {
+    return this.#management.stored.stop()
   }
 
   #findings(examine: SelfExamination): Finding[] {

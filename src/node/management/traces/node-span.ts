@@ -1,9 +1,9 @@
 /** A kept span together with its node, and the links between such spans. */
 import {
-  traceIdOf,
-  UNIQUE_ID_CHARACTERS_MIN,
   isTraceId,
+  traceIdOf,
   traceKeyOfMessage,
+  UNIQUE_ID_CHARACTERS_MIN,
 } from '../../../core/base/index.ts'
 import { outcomeOfSpan, shownSubject } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TracedWork } from '../../../core/wire/index.ts'
@@ -56,10 +56,11 @@ export function linkOf({ id, subject: { kind, name } }: KeptSpan): string {
  * of an earlier sender, which has used the same id.
  */
 export function mayBeParent(parent: KeptSpan, child: KeptSpan): boolean {
-  return child.subject.kind !== 'message' || !isTraceId(child.trace) || !isTraceId(parent.trace)
+  const isGiven = (span: KeptSpan): boolean => isTraceId(span.trace) && !span.has_computed_trace
+  return child.subject.kind !== 'message' || !isGiven(child) || !isGiven(parent)
 }
 
-/** The error of a job may have the job's own id, if its reader has not learnt that of the sender. */
+/** The error of a job has the job's own id if its reader has not learnt that of the sender. */
 export function hasTraceId({ id, subject, trace }: KeptSpan, prefixes: readonly string[]): boolean {
   const hasOther = subject.kind === 'message' && isTraceId(trace)
   const ids = [trace, ...(hasOther ? [traceKeyOfMessage(subject.name, id)] : [])].map(traceIdOf)

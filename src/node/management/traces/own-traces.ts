@@ -9,12 +9,12 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, TapCursor, TracedWork, TraceFilter } from '../../../core/wire/index.ts'
 import {
+  hasTraceId,
   linkAbove,
   linksBelow,
   type NodeSpan,
   type SpanPlace,
   tracedWorkOf,
-  hasTraceId,
 } from './node-span.ts'
 
 /** A span is wanted if any of these lists selects it. */

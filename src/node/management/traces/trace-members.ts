@@ -4,12 +4,12 @@
  */
 import { TRACE_ID_PREFIX, traceIdOf } from '../../../core/base/index.ts'
 import {
+  hasTraceId,
   linkAbove,
   linkOf,
   linksBelow,
-  type NodeSpan,
-  hasTraceId,
   mayBeParent,
+  type NodeSpan,
 } from './node-span.ts'
 import type { SpansQuestion } from './own-traces.ts'
 

@@ -59,6 +59,11 @@ export class DriverWatch {
     }
   }
 
+  /** Like {@link continuing}, but the queries of an application's own callback keep their lines. */
+  continuingBehindPool(caller: Caller, callback: unknown): Method<unknown> {
+    return this.#continued ? this.continuing(caller, callback) : (callback as Method<unknown>)
+  }
+
   /** Notes that a measured client is about to connect to this server. */
   noteServer(name: string): void {
     if (this.#servers.size >= SERVERS_MAX) this.#servers.clear()

@@ -86,15 +86,20 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
   const holds = new WeakMap<Connection, EndOperation>()
   let hasAdopted = false
 
+  for (const name of ['query', 'execute'])
+    watch.wrap<Pool>(prototype, name, (pool, args, method) =>
+      watch.continuing(watch.caller(), method).apply(pool, args),
+    )
+
   watch.wrap<Pool>(prototype, 'getConnection', (pool, args, getConnection) => {
     if (typeof args[0] !== 'function' || OBSERVED in args[0]) return getConnection.apply(pool, args)
-    const caller = watch.caller()
+    const caller = watch.callerBehindPool()
     const name = nameOf(pool.config.connectionConfig)
     const connections = pool._allConnections?.length
     let isOpening = false
     const waitsFor = () => (isOpening ? OPENED.reason : undefined)
     const end = caller.begin(name, 'acquire', { pool, waitsFor })
-    const given = watch.continuing(caller, args[0])
+    const given = watch.continuingBehindPool(caller, args[0])
     const callback = observedCallback(given, caller, (error, connection) => {
       end(error ? mysqlFailure(error) : undefined, isOpening ? OPENED : undefined)
       if (error) return

@@ -87,7 +87,7 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
       holds.set(connection, caller.begin(nameOf(connection), 'hold', { pool, connection }))
     }
     if (typeof args[0] === 'function')
-      args[0] = observedCallback(watch.continuing(caller, args[0]), caller, settle)
+      args[0] = observedCallback(watch.continuingBehindPool(caller, args[0]), caller, settle)
     const result = connect.apply(pool, args)
     isOpening = pool._clients.length > clients
     // Only a client knows the server, and the pool has one from now on.
