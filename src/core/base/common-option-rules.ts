@@ -65,7 +65,7 @@ export const textsByName: OptionRule = {
   },
 }
 export const anything: OptionRule = { holds: () => true, wanted: 'anything' }
-export const list: OptionRule = { holds: Array.isArray, wanted: 'a list' }
+export const list: OptionRule = { holds: (value) => Array.isArray(value), wanted: 'a list' }
 export const texts: OptionRule = {
   holds: (value) => Array.isArray(value) && value.every(isText),
   wanted: 'a list of strings',

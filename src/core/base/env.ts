@@ -126,3 +126,11 @@ export interface UncaughtErrors {
   /** Runs `work`, and calls `onError` for each uncaught error of the callbacks that it starts. */
   trace<T>(work: () => T, onError: (error: unknown) => void): T
 }
+
+/** The randomness that a page in a browser needs, for ids and for the jitter of its retries. */
+export type LiteRandom = Pick<Random, 'next' | 'ulid'>
+
+/** Code that is part of `mpreg/lite` asks for no more than this, which keeps its bundles small. */
+export interface LiteEnv extends Omit<Env, 'random'> {
+  readonly random: LiteRandom
+}

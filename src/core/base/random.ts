@@ -6,7 +6,7 @@
  * state is initialised from the seed with splitmix32. It needs only additions and shifts, so it is
  * fast in JavaScript and gives the same sequence on every machine. Do not use it for secrets.
  */
-import type { Random } from './env.ts'
+import type { LiteRandom, Random } from './env.ts'
 import { createUlidFactory } from './ulid.ts'
 
 /**
@@ -23,10 +23,7 @@ export function createSeededRandom(seed: number | string, nowMs: () => number): 
  * milliseconds, used by `ulid()` only.
  */
 export function createRandom(next32: () => number, nowMs: () => number): Random {
-  const nextUlid = createUlidFactory(next32)
-
-  // Uses 53 random bits, so every double of the form k / 2^53 is equally likely.
-  const next = (): number => ((next32() >>> 5) * 67108864 + (next32() >>> 6)) / 9007199254740992
+  const { next, ulid } = createLiteRandom(next32, nowMs)
 
   // Lists are far shorter than 2^53, so the bias of scaling is below one in 2^40.
   const int = (n: number): number => Math.floor(next() * n)
@@ -70,6 +67,15 @@ export function createRandom(next32: () => number, nowMs: () => number): Random 
     pick: (list) => list[int(list.length)],
     sample,
     bytes,
+    ulid,
+  }
+}
+
+export function createLiteRandom(next32: () => number, nowMs: () => number): LiteRandom {
+  const nextUlid = createUlidFactory(next32)
+  return {
+    // Uses 53 random bits, so every double of the form k / 2^53 is equally likely.
+    next: () => ((next32() >>> 5) * 67108864 + (next32() >>> 6)) / 9007199254740992,
     ulid: () => nextUlid(nowMs()),
   }
 }

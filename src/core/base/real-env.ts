@@ -9,8 +9,17 @@
 
 import { followTimers, type ResourceHooks } from './deno-timers.ts'
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
-import type { Cancel, Clock, Env, LogScope, Random, Timers, UncaughtErrors } from './env.ts'
-import { createRandom } from './random.ts'
+import type {
+  Cancel,
+  Clock,
+  Env,
+  LiteEnv,
+  LogScope,
+  Random,
+  Timers,
+  UncaughtErrors,
+} from './env.ts'
+import { createLiteRandom, createRandom } from './random.ts'
 
 export interface RealEnvOptions {
   /** Where log lines go; errors thrown by periodic callbacks are reported here. */
@@ -29,7 +38,7 @@ export interface RealEnvOptions {
  * `monotonic()` is never affected by one.
  */
 export function createRealEnv(options: RealEnvOptions): Env {
-  const env = createLiteEnv(options)
+  const env = { ...createLiteEnv(options), random: createSystemRandom() }
   return { ...env, timers: withSharedTicks(env, options), uncaught: UNCAUGHT }
 }
 
@@ -37,11 +46,11 @@ export function createRealEnv(options: RealEnvOptions): Env {
  * Like {@link createRealEnv}, without what only workers and programs with many timers need. It
  * keeps `mpreg/lite` small.
  */
-export function createLiteEnv(options: RealEnvOptions): Env {
+export function createLiteEnv(options: RealEnvOptions): LiteEnv {
   return {
     clock: realClock,
     timers: createTimers(options.log),
-    random: createSystemRandom(),
+    random: createLiteRandom(systemWords(), () => Date.now()),
     log: options.log,
     ...('ononline' in globalThis && { onOnline }),
   }
@@ -110,14 +119,18 @@ export function macroTurn(): Promise<void> {
   })
 }
 
+export function createSystemRandom(): Random {
+  return createRandom(systemWords(), () => Date.now())
+}
+
 /**
  * Randomness from the platform's cryptographic generator, fetched in blocks so that one word costs
  * a few nanoseconds.
  */
-export function createSystemRandom(): Random {
+function systemWords(): () => number {
   const block = new Uint32Array(1024)
   let used = block.length
-  const next32 = (): number => {
+  return () => {
     if (used === block.length) {
       crypto.getRandomValues(block)
       used = 0
@@ -127,7 +140,6 @@ export function createSystemRandom(): Random {
     block[used++] = 0
     return word
   }
-  return createRandom(next32, () => Date.now())
 }
 
 export const realClock: Clock = {

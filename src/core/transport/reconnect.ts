@@ -15,13 +15,13 @@
  * it is online again, the wait ends at once.
  */
 
-import type { Cancel, Env } from '../base/index.ts'
+import type { Cancel, LiteEnv } from '../base/index.ts'
 import { backoffMs } from './backoff.ts'
 import { TransportConnectionError } from './errors.ts'
 import type { CloseInfo, Connection, ConnectionHandlers } from './transport.ts'
 
 export interface ReconnectorDeps {
-  readonly env: Pick<Env, 'clock' | 'onOnline' | 'timers' | 'random'>
+  readonly env: Pick<LiteEnv, 'clock' | 'onOnline' | 'timers' | 'random'>
   dial(signal: AbortSignal): Promise<Connection>
 }
 

@@ -4,7 +4,12 @@
  * or peers, which a freeze cannot harm.
  */
 
-import { consoleLogWith, createLiteEnv, unlessAborted } from '../../core/base/index.ts'
+import {
+  consoleLogWith,
+  createLiteEnv,
+  createSystemRandom,
+  unlessAborted,
+} from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import {
   ConnectionLostError,
@@ -78,7 +83,7 @@ export async function createServerlessNode(
   const { databaseConnectionsMax, ...others } = given
   const lite = createLiteEnv({ log: consoleLogWith() })
   // The node would report each freeze as a blocked event loop.
-  const env = { ...lite, timers: { ...lite.timers, wakeUpLateMs: 0 } }
+  const env = { ...lite, random: createSystemRandom(), timers: { ...lite.timers, wakeUpLateMs: 0 } }
   const alone = await createNode(
     { logLevel: 'WARNING', ...others, enableDefaultQueue: false, monitoringEnabled: false },
     { contract, encryption, env, network: NO_NETWORK },

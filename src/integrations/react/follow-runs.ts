@@ -4,7 +4,7 @@
  * wake-up.
  */
 import type { RunPage } from '../../client.ts'
-import { backoffMs, type Env, pause } from '../../core/base/index.ts'
+import { backoffMs, type LiteEnv, pause } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import type { RunsView } from './runs-api.ts'
@@ -22,7 +22,7 @@ const BAD_REQUEST = 400
 /** Resolves when the feed's signal aborts, or when the list has been refused. */
 export async function followRuns(
   { client, signal, update }: Feed<RunsView, ListingClient>,
-  { random, timers }: Pick<Env, 'random' | 'timers'>,
+  { random, timers }: Pick<LiteEnv, 'random' | 'timers'>,
   query: object,
 ): Promise<void> {
   let shown: string | undefined

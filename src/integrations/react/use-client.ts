@@ -1,7 +1,7 @@
 /** Owns the connection of a provider. */
 import { useEffect, useMemo, useState } from 'react'
 import type { Client, ClientOptions, Job, JobOwner } from '../../client.ts'
-import { backOff, createLiteEnv, type Env, silentLog } from '../../core/base/index.ts'
+import { backOff, createLiteEnv, type LiteEnv, silentLog } from '../../core/base/index.ts'
 import { dialOverHttp } from '../../core/client/http-connection.ts'
 import type { Dial } from '../../core/client/options.ts'
 import { dialNativeWebSocket, InvalidUrlError } from '../../core/transport/browser.ts'
@@ -30,7 +30,7 @@ export interface Provided<C = HookClient> {
    * Stands for the URL and the login. It outlasts the client, which is closed while React hides the
    * provider.
    */
-  readonly target: { env(): Env }
+  readonly target: { env(): LiteEnv }
 }
 
 type Options = ClientOptions & Pick<ProviderProps, 'transport'>
@@ -62,7 +62,7 @@ export function useClient<C extends HookClient>(open: Open<C>, options: Options)
   return useMemo(() => ({ connection, target }), [connection, target])
 }
 
-function envOf({ env }: ClientOptions): Env {
+function envOf({ env }: ClientOptions): LiteEnv {
   return env ?? createLiteEnv({ log: silentLog })
 }
 

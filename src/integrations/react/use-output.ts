@@ -1,6 +1,6 @@
 import { useMemo } from 'react'
 import type { Job, JobOwner } from '../../client.ts'
-import type { Cancel, Env } from '../../core/base/index.ts'
+import type { Cancel, LiteEnv } from '../../core/base/index.ts'
 import { JobNotFoundError } from '../../jobs/client/job-errors.ts'
 import { isOpenJob } from '../../jobs/wire/browser.ts'
 import type { OutputView } from './hooks-api.ts'
@@ -47,7 +47,7 @@ async function readToEnd(
   job: Job,
   received: ReceivedChunks,
   { signal, update }: Feed<OutputView<unknown>, unknown>,
-  { timers }: Env,
+  { timers }: LiteEnv,
 ): Promise<void> {
   let cancelRender: Cancel | undefined
   const render = (end?: Partial<OutputView<unknown>>): void => {

@@ -1,6 +1,6 @@
 /** The base class of the errors for a job that ended without a result. */
 
-import { type DefaultFlags, traceKeyOfMessage, withTraceId } from '../../core/base/index.ts'
+import { type DefaultFlags, ownTraceKey, withTraceId } from '../../core/base/index.ts'
 import { type CodeFlags, MpregError, restoredError } from '../../core/wire/browser.ts'
 import { type JobReport, type JobState, RUN_TIMED_OUT } from '../wire/browser.ts'
 
@@ -81,7 +81,7 @@ export function jobErrorOf(
   const [Class, ending] = ENDINGS[report.state] ?? [JobFailedError, 'failed']
   const options = report.error_details && { cause: restoredError(report.error_details, flags) }
   const error = new Class(queue, report.job_id, ending, report.error ?? report.state, options)
-  const traceKey = report.trace_id ?? traceKeyOfMessage(queue, report.job_id)
+  const traceKey = report.trace_id ?? ownTraceKey(queue, report.job_id)
   if (report.state === 'failed') withTraceId(error, traceKey, flags?.printsTraceIds)
   return Object.assign(error, report.error === RUN_TIMED_OUT && { details: { timedOut: true } })
 }

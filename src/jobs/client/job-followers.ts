@@ -3,7 +3,7 @@
  * `queue_job_status`.
  */
 
-import { type Cancel, type Env, isTransientError, LongPolls } from '../../core/base/index.ts'
+import { type Cancel, isTransientError, type LiteEnv, LongPolls } from '../../core/base/index.ts'
 import {
   CommandNotFoundError,
   OperationRefusedError,
@@ -65,7 +65,7 @@ export const POLL_TIMEOUT_MS = 35_000
 const PAUSE_MS = 5_000
 
 export class JobFollowers {
-  readonly #env: Pick<Env, 'log' | 'random' | 'timers'>
+  readonly #env: Pick<LiteEnv, 'log' | 'random' | 'timers'>
   readonly #call: CallForJobs<{ readonly timeoutMs: number }>
   /** The long polls by queue name. A queue has an entry as long as one of its jobs is watched. */
   readonly #polls = new Map<string, LongPolls<Follower>>()
@@ -76,7 +76,7 @@ export class JobFollowers {
   #isFailing = false
 
   constructor(
-    env: Pick<Env, 'log' | 'random' | 'timers'>,
+    env: Pick<LiteEnv, 'log' | 'random' | 'timers'>,
     call: CallForJobs<{ readonly timeoutMs: number }>,
   ) {
     this.#env = env

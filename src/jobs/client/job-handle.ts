@@ -3,8 +3,8 @@
 import {
   backOff,
   type Cancel,
-  type Env,
   inCurrentScope,
+  type LiteEnv,
   unlessAborted,
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
@@ -46,7 +46,7 @@ const MOVING_TRIES = 10
  * Repeats a request that is refused because its job is moving to another queue of the same name.
  */
 export async function onceMoved<T>(
-  env: Pick<Env, 'random' | 'timers'>,
+  env: Pick<LiteEnv, 'random' | 'timers'>,
   request: () => Promise<T>,
 ): Promise<T> {
   for (let tries = 1; ; tries++) {
@@ -67,13 +67,13 @@ export interface HandleProgram {
 
 /** Creates the job handles of a client, and holds the state that they share. */
 export class JobHandles {
-  readonly env: Env
+  readonly env: LiteEnv
   readonly call: CallForJobs
   readonly followers: JobFollowers
   readonly checks: ContractChecks | undefined
   readonly flags: CodeFlags
 
-  constructor(env: Env, call: CallForJobs, { checks, flags }: HandleProgram) {
+  constructor(env: LiteEnv, call: CallForJobs, { checks, flags }: HandleProgram) {
     this.flags = flags
     this.checks = checks
     this.env = env

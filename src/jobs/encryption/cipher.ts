@@ -1,5 +1,5 @@
 /** Encrypts texts that the application stores itself, with the keys and the format of its work. */
-import { consoleLogWith, createLiteEnv } from '../../core/base/index.ts'
+import { consoleLogWith, createLiteEnv, createSystemRandom } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { EncryptionError, isKeyId, keyIdIn } from '../wire/index.ts'
 import type { DataKey } from './data-key.ts'
@@ -28,7 +28,8 @@ export interface Cipher {
  * const stored = await createCipher(encryption).encrypt(apiKey, { context: 'billing-key/acme' })
  */
 export function createCipher(encryption: EncryptionOptions): Cipher {
-  const keyring = new Keyring(createLiteEnv({ log: consoleLogWith() }), encryption)
+  const env = { ...createLiteEnv({ log: consoleLogWith() }), random: createSystemRandom() }
+  const keyring = new Keyring(env, encryption)
 
   async function withKey(id: string, use: (key: DataKey) => string): Promise<string> {
     await keyring.load(id)

@@ -6,7 +6,7 @@
 import {
   consoleLog,
   createLiteEnv,
-  type Env,
+  type LiteEnv,
   maskCredentials,
   unlessAborted,
   withTraceId,
@@ -76,7 +76,7 @@ export class LiteNodeClient {
   state: ClientState = 'connecting'
   /** Settles with the first connection attempt. */
   readonly opened: Promise<void>
-  protected readonly env: Env
+  protected readonly env: LiteEnv
   readonly #options: LiteOptions
   readonly #url: string
   readonly #login: ClientLogin

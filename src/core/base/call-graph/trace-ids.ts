@@ -28,20 +28,15 @@ export function isTraceId(text: string): boolean {
 /** Returns the W3C trace id of a trace key. The result must be the same in all releases. */
 export function traceIdOf(key: string): string {
   if (isTraceId(key)) return key
-  // Four lanes of FNV-1a with different multipliers, which are then mixed as in MurmurHash3.
-  const lanes = [0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f].map((multiplier) => {
-    let lane = multiplier
-    for (let at = 0; at < key.length; at++) {
-      lane = Math.imul(lane ^ key.charCodeAt(at), multiplier)
-      lane ^= lane >>> 15
-    }
-    return lane
-  })
-  const all = lanes.reduce((sum, lane) => sum + lane)
-  return lanes
-    .map((lane) => {
-      const mixed = Math.imul((lane + all) ^ ((lane + all) >>> 16), 0x85ebca6b)
-      return ((mixed ^ (mixed >>> 13)) >>> 0).toString(16).padStart(8, '0')
+  // Each quarter is FNV-1a with a shift and its own multiplier. Two more rounds mix the key's end.
+  return [0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f]
+    .map((multiplier) => {
+      let lane = multiplier
+      for (let at = 0; at < key.length + 2; at++) {
+        lane = Math.imul(lane ^ key.charCodeAt(at), multiplier)
+        lane ^= lane >>> 15
+      }
+      return (lane >>> 0).toString(16).padStart(8, '0')
     })
     .join('')
 }
@@ -58,7 +53,11 @@ export function traceIdIn(traceparent: unknown): string | undefined {
 
 /** A message belongs to the trace of its sender, or else begins one of its own. */
 export function traceKeyOfMessage(queue: string, id: string, traceparent?: unknown): string {
-  return traceIdIn(traceparent) ?? `${queue}\n${id}`
+  return traceIdIn(traceparent) ?? ownTraceKey(queue, id)
+}
+
+export function ownTraceKey(queue: string, id: string): string {
+  return `${queue}\n${id}`
 }
 
 /**

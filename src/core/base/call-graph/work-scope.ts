@@ -99,8 +99,12 @@ interface NodeProcess {
   getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => ScopeStorage }
 }
 
-const hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.('async_hooks')
-const storage = hooks && new hooks.AsyncLocalStorage()
+function createStorage(): ScopeStorage | undefined {
+  const hooks = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.('async_hooks')
+  return hooks && new hooks.AsyncLocalStorage()
+}
+
+const storage = /* @__PURE__ */ createStorage()
 /** The scope whose function is on the stack now. */
 let running: WorkScope | undefined
 let followedCount = 0

@@ -8,7 +8,7 @@
  * request. Once {@link LONG_POLLS_MAX} long polls are open, the remaining items share short polls,
  * of which only one is open at a time.
  */
-import type { Env } from '../env.ts'
+import type { LiteEnv } from '../env.ts'
 import { backOff } from './retry.ts'
 
 const LONG_POLLS_MAX = 16
@@ -23,7 +23,7 @@ const ITEMS_PER_POLL = 500
 export type Poll<Item> = (items: readonly Item[], waitMs: number) => Promise<void>
 
 export class LongPolls<Item> {
-  readonly #env: Pick<Env, 'random' | 'timers'>
+  readonly #env: Pick<LiteEnv, 'random' | 'timers'>
   readonly #poll: Poll<Item>
   readonly #items = new Set<Item>()
   /** The items that are not part of any open request, longest waiting first. */
@@ -39,7 +39,7 @@ export class LongPolls<Item> {
   /** The number of consecutive failed requests. */
   #failures = 0
 
-  constructor(env: Pick<Env, 'random' | 'timers'>, poll: Poll<Item>) {
+  constructor(env: Pick<LiteEnv, 'random' | 'timers'>, poll: Poll<Item>) {
     this.#env = env
     this.#poll = poll
   }

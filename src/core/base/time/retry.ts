@@ -2,7 +2,7 @@
  * Retry helpers for waits that must survive a node restart, a leader change or a lost connection.
  */
 
-import type { Env } from '../env.ts'
+import type { LiteEnv } from '../env.ts'
 import { backoffMs } from './backoff.ts'
 
 /** The codes of errors that may not recur on a retry. */
@@ -60,7 +60,7 @@ export function isTransientError(error: unknown, wasAnswered: boolean): boolean 
  * the same time from retrying at the same time.
  */
 export function backOff(
-  { random, timers }: Pick<Env, 'random' | 'timers'>,
+  { random, timers }: Pick<LiteEnv, 'random' | 'timers'>,
   failures: number,
   signal?: AbortSignal,
 ): Promise<void> {

@@ -2,7 +2,7 @@
  * The subscriptions that a client has on its node. They are restored on each new connection under
  * new ids, because the node may not have noticed yet that the old connection is closed.
  */
-import { type Env, isThenable, type LogScope } from '../../base/index.ts'
+import { isThenable, type LiteEnv, type LogScope } from '../../base/index.ts'
 import type { Connection } from '../../transport/browser.ts'
 import {
   type BacklogNotice,
@@ -53,7 +53,7 @@ interface NotificationFrame {
 }
 
 export class NodeSubscriptions {
-  readonly #env: Env
+  readonly #env: LiteEnv
   readonly #log: LogScope
   readonly #link: SubscriptionLink
   /** The name under which the node knows this subscriber. */
@@ -62,7 +62,7 @@ export class NodeSubscriptions {
   readonly #records = new Map<string, SubscriptionRecord>()
   #messagesReceived = 0
 
-  constructor(env: Env, link: SubscriptionLink, subscriber: string) {
+  constructor(env: LiteEnv, link: SubscriptionLink, subscriber: string) {
     this.#env = env
     this.#log = env.log.scope('client.pubsub')
     this.#link = link

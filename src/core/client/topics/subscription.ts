@@ -2,7 +2,13 @@
  * The client's record of a subscription: what to request again after a reconnect, and which
  * messages it has already seen.
  */
-import { BoundedQueue, type Cancel, type Clock, type Env, type LogScope } from '../../base/index.ts'
+import {
+  BoundedQueue,
+  type Cancel,
+  type Clock,
+  type LiteEnv,
+  type LogScope,
+} from '../../base/index.ts'
 import { backoffMs } from '../../transport/browser.ts'
 import {
   type BatchRow,
@@ -138,7 +144,7 @@ export class SubscriptionRecord {
   }
 
   /** Notes a temporary refusal, and calls `retry` after a back-off unless the subscription ends. */
-  refusedForNow({ clock, random, timers }: Env, retry: () => void): void {
+  refusedForNow({ clock, random, timers }: LiteEnv, retry: () => void): void {
     this.interrupted({ wall: clock.wall(), monotonicMs: clock.monotonic() }, true)
     this.#cancelRetry?.()
     this.#cancelRetry = timers.after(backoffMs(++this.#refusals, random.next()), retry)

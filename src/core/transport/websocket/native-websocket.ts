@@ -165,13 +165,14 @@ class NativeWebSocketConnection implements Connection {
 
   async #collect(source: StreamSource): Promise<string> {
     if (typeof source === 'string') return source
+    const { messageBytesMax } = this.#limits
     const decoder = new TextDecoder()
     if (source instanceof Uint8Array) return decoder.decode(source)
     let text = ''
     for await (const piece of source as AsyncIterable<string | Uint8Array>) {
       text += typeof piece === 'string' ? piece : decoder.decode(piece, { stream: true })
-      if (text.length > this.#limits.messageBytesMax)
-        throw new MessageTooLargeError(text.length, this.#limits.messageBytesMax)
+      if (text.length > messageBytesMax)
+        throw new MessageTooLargeError(text.length, messageBytesMax)
     }
     return text + decoder.decode()
   }

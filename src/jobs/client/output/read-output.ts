@@ -1,5 +1,5 @@
 /** Follows the output of a job with long polls. Each one can go to another node. */
-import { backOff, type Env, unlessAborted } from '../../../core/base/index.ts'
+import { backOff, type LiteEnv, unlessAborted } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import { parseJson, RPC_CODES, RpcError } from '../../../core/wire/browser.ts'
 import type { OutputPage } from '../../wire/browser.ts'
@@ -8,7 +8,7 @@ import { type CallForJobs, isRetryable, POLL_TIMEOUT_MS } from '../job-followers
 import type { OutputEvent, OutputOptions } from './output-api.ts'
 
 interface OutputReaderDeps {
-  readonly env: Env
+  readonly env: LiteEnv
   readonly call: CallForJobs
   readonly checks?: ContractChecks | undefined
 }
