@@ -7,7 +7,7 @@ import type { NodeTokens } from '../../../cluster/tokens/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { ManagementRole } from '../../../core/wire/index.ts'
 import type { LogsCaller, TokenProof } from '../../../observe/http-api/index.ts'
-import { isOperator, LogRights } from '../logs/log-rights.ts'
+import { isOperator, LogRights } from '../nodes/log-rights.ts'
 import { hostOf, isOpenTo } from '../nodes/node-logs.ts'
 import type { Access, Source } from './buckets.ts'
 

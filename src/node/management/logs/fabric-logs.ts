@@ -20,8 +20,8 @@ import {
   type RunningFabric,
 } from '../../host/index.ts'
 import type { StoredEvidence } from '../evidence/stored-evidence.ts'
+import { LogRights, type RelayedCaller } from '../nodes/log-rights.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
-import { LogRights, type RelayedCaller } from './log-rights.ts'
 import { type LogPage, OwnLog, type OwnLogDeps, type PageQuestion } from './own-log.ts'
 import { type StoredPage, type StoredPages, storedPages } from './stored-lines.ts'
 

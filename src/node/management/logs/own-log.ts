@@ -4,7 +4,7 @@ import { componentOfChannel, type Log, lineMatcher } from '../../../core/telemet
 import type { LogCursor, LoggingNode, LogLine } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import type { LogsQuestion } from '../../../observe/http-api/index.ts'
-import type { LogRight } from './log-rights.ts'
+import type { LogRight } from '../nodes/log-rights.ts'
 import { ScopeLeases } from './scope-leases.ts'
 
 export interface PageQuestion extends Omit<LogsQuestion, 'after' | 'nodes'> {

@@ -12,7 +12,7 @@ import type { NodeTokens } from '../../../cluster/tokens/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { ManagementRole } from '../../../core/wire/index.ts'
 import type { LogsCaller, TokenProof } from '../../../observe/http-api/index.ts'
-import { hostOf, isOpenTo } from '../nodes/node-logs.ts'
+import { hostOf, isOpenTo } from './node-logs.ts'
 
 export interface RelayedCaller extends Pick<LogsCaller, 'address' | 'isLocal' | 'name'> {
   /** The id of the relay. */
