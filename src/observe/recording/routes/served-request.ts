@@ -79,7 +79,7 @@ export class ServedRequest implements WorkScope {
   /** The request joins the trace of its client, or else that of the application's tracer. */
   get traceKey(): string {
     this.#traceKey ??=
-      traceIdIn(this.#request?.headers.traceparent) ?? activeTraceId() ?? this.requestId
+      traceIdIn(this.#request?.headers?.traceparent) ?? activeTraceId() ?? this.requestId
     return this.#traceKey
   }
 
