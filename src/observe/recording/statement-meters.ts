@@ -13,7 +13,7 @@ export class StatementMeters {
   readonly #labels = new Map<string, WorkLabels>()
 
   constructor(work: WorkTable) {
-    this.#series = work.series('statement', { operation: STATEMENT })
+    this.#series = work.statementSeries({ operation: STATEMENT })
   }
 
   meter(server: string, summary: string = OTHER_WORK): WorkMeter {

@@ -162,7 +162,7 @@ export class CallMeters {
     const isPart = nested !== undefined || origin?.caller !== undefined
     const isNotable = isCase || error !== undefined || ms >= EXAMPLE_MS_MIN
     // A call without a meter has run on another node, which shows it to those who watch.
-    if (!isNotable && !examples.takesOrdinary('call', meter?.name, isPart, nowMs)) return
+    if (!isNotable && !examples.needsOrdinary('call', meter?.name, isPart, nowMs)) return
     if (meter === undefined && !this.#options.isMeasured(fun)) return
     const isAnswered = meter === undefined && (!error || error instanceof FailedElsewhere)
     this.examples.add(call, { ms, nowMs, failure, error, isRefused, isCase, isAnswered })

@@ -48,7 +48,6 @@ const OWN_WORDS: readonly TableKind[] = [
   'link_call',
   'lock',
   'queue_outcome',
-  'statement',
   'storage',
 ]
 

@@ -30,8 +30,7 @@ export const LOCAL_KINDS = [
 
 export type LocalKind = (typeof LOCAL_KINDS)[number]
 
-/** The rows of `statement` are reported apart, as an operation of their dependency. */
-export type TableKind = WorkKind | LocalKind | 'statement'
+export type TableKind = WorkKind | LocalKind
 
 export interface TableRow<Kind extends TableKind = TableKind> extends Omit<WorkRow, 'kind'> {
   readonly kind: Kind

@@ -113,27 +113,36 @@ export class TraceExamples {
   /**
    * Returns whether to add the span of work that was fast and succeeded. A busy node leaves most of
    * them out. A trace then still lists such a call, but not the calls that it made in turn.
-   * @param name It is undefined for work that a tap does not show.
-   * @param isPart Whether the work may belong to a trace with other work.
    */
-  takesOrdinary(kind: WorkKind, name: string | undefined, isPart: boolean, nowMs: number): boolean {
-    const isWatched =
-      nowMs < this.tap.untilMs && name !== undefined && this.tap.isWatched({ kind, name }, true)
-    if (!isPart && !isWatched) return false
+  takesOrdinary(nowMs: number): boolean {
     if (nowMs >= this.#secondEndsMs) {
       this.#secondEndsMs = nowMs + 1_000
       this.#ordinaryCount = 0
     }
-    const isTaken = ++this.#ordinaryCount <= ORDINARY_PER_SECOND_MAX
+    return ++this.#ordinaryCount <= ORDINARY_PER_SECOND_MAX
+  }
+
+  /**
+   * Like {@link takesOrdinary}, but only for work that a trace or a tap may need.
+   * @param name It is undefined for work that a tap does not show.
+   * @param isPart Whether the work may belong to a trace with other work.
+   */
+  needsOrdinary(kind: WorkKind, name: string | undefined, isPart: boolean, nowMs: number): boolean {
+    const isWatched =
+      nowMs < this.tap.untilMs && name !== undefined && this.tap.isWatched({ kind, name }, true)
+    if (!isPart && !isWatched) return false
+    const isTaken = this.takesOrdinary(nowMs)
     if (isWatched && !isTaken) this.tap.skip()
     return isTaken
   }
 
   /**
    * Returns whether the span is an example for its row of measurements.
+   * @param given A system of an application may pass a plain span, which counts as a call.
    * @param isCase Whether the work was drawn for the sample of cases.
    */
-  add(span: KeptSpan, isCase = false): boolean {
+  add(given: WorkSpan & Partial<KeptSpan>, isCase = false): boolean {
+    const span = completed(given)
     if (span.is_refused) {
       this.addRequest(span)
       return false
@@ -331,4 +340,10 @@ function spansBelow<Span extends WorkSpan>(ids: readonly string[], all: readonly
     wanted = new Set(spans.flatMap(idsBelow))
   }
   return [...found].slice(0, TRACE_SPANS_MAX)
+}
+
+function completed(span: WorkSpan & Partial<KeptSpan>): KeptSpan {
+  const { id, name, subject, trace } = span
+  if (subject !== undefined && trace !== undefined) return span as KeptSpan
+  return { ...span, subject: subject ?? { kind: 'call', name }, trace: trace ?? id }
 }

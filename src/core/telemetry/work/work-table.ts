@@ -40,6 +40,8 @@ export class WorkTable implements WorkFeed {
   readonly #env: Env
   readonly #nodeName: () => string
   readonly #rows = new Map<TableKind, KindRows>()
+  /** They repeat the rows of their dependency, so they are reported apart. */
+  readonly #statements: KindRows<'dependency'>
   readonly #recent = new Map<TableKind, RecentRows>()
   readonly #resourceReaders = new Set<() => readonly ResourceReading[]>()
   readonly #levelReaders = new Set<() => readonly LevelReading[]>()
@@ -53,8 +55,9 @@ export class WorkTable implements WorkFeed {
     this.#env = env
     this.#nodeName = nodeName
     this.errors = errorFormsOf(env.log)
-    for (const kind of [...WORK_KINDS, ...LOCAL_KINDS, 'statement'] as const)
+    for (const kind of [...WORK_KINDS, ...LOCAL_KINDS])
       this.#rows.set(kind, new KindRows(kind, this.errors))
+    this.#statements = new KindRows('dependency', this.errors)
     this.examples = new TraceExamples(env.clock, this.errors)
     this.cases = new CaseSamples(env.clock, nodeName, this.errors)
     this.waits = new WaitSources(env)
@@ -81,6 +84,11 @@ export class WorkTable implements WorkFeed {
    */
   series(kind: TableKind, common: WorkLabels = {}): WorkSeries {
     return new WorkSeries(this.#rows.get(kind) as KindRows, common, FOLDED_KINDS.has(kind))
+  }
+
+  /** Like {@link series}, for the statements of databases. */
+  statementSeries(common: WorkLabels): WorkSeries {
+    return new WorkSeries(this.#statements, common, false)
   }
 
   /** Adds a source of resource readings, which is read at the end of each interval. */
@@ -192,10 +200,8 @@ export class WorkTable implements WorkFeed {
   }
 
   #takeStatements(): Pick<WorkInterval, 'statements'> {
-    const rows = (this.#rows.get('statement') as KindRows).take(this.#nodeName())
-    return rows.length === 0
-      ? {}
-      : { statements: rows.map((row) => ({ ...row, kind: 'dependency' })) }
+    const statements = this.#statements.take(this.#nodeName())
+    return statements.length === 0 ? {} : { statements }
   }
 
   /** Keeps a faulty reader or observer from affecting the others. */

@@ -108,7 +108,7 @@ export class RouteMeters implements RouteRecorder {
       cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
     }
     const isNotable = isCase || failure !== '' || ms >= EXAMPLE_MS_MIN
-    if (!isNotable && !examples.takesOrdinary('route', name, nested !== undefined, nowMs)) return
+    if (!isNotable && !examples.needsOrdinary('route', name, nested !== undefined, nowMs)) return
     const stack = thrown === undefined ? undefined : stackOf(storedError(thrown))
     const span = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
     if (examples.add(span, isCase)) meter.example(span)
@@ -128,7 +128,7 @@ export class RouteMeters implements RouteRecorder {
     const nowMs = served.now()
     const ms = nowMs - served.startedMs
     if (text === undefined) {
-      if (examples.takesOrdinary('route', name, true, nowMs))
+      if (examples.needsOrdinary('route', name, true, nowMs))
         examples.addRequest(
           this.#spanOf(served, { name, ms, error: `HTTP ${status}`, is_refused: true }),
         )

@@ -234,7 +234,7 @@ export class MessageMeters {
     const isCase = !isCutShort && this.#sample(meter, message.id, ms, '', note, nowMs)
     const isNotable = isCase || note !== undefined || ms >= SLOW_MS
     // Any message may be part of the trace of a request.
-    if (isNotable || this.#work.examples.takesOrdinary('message', queue, true, nowMs))
+    if (isNotable || this.#work.examples.needsOrdinary('message', queue, true, nowMs))
       this.#addSpan(meter, message.id, { ms, error: '', note, isCase })
     if (this.#traceIds.size > 0) this.#traceIds.delete(keyOf(queue, message.id))
   }
@@ -283,7 +283,7 @@ export class MessageMeters {
     const nowMs = this.#clock.monotonic()
     const isCase = cases.draws('step', meter.name, ms, error !== undefined, nowMs)
     const isNotable = isCase || error !== undefined || ms >= EXAMPLE_MS_MIN
-    if (!isNotable && !examples.takesOrdinary('step', meter.name, true, nowMs)) return
+    if (!isNotable && !examples.needsOrdinary('step', meter.name, true, nowMs)) return
     const { labels } = meter
     const attributes = isCase || record.attributes ? attributesOfStep(record, labels) : []
     if (isCase) cases.keep({ id, ms, error: failure, labels, attributes })
