@@ -37,6 +37,9 @@ import { SpanTap } from './span-tap.ts'
 import { UsualTimes } from './usual-times.ts'
 import type { WorkMeter } from './work-meter.ts'
 
+/** A system of an application may pass a plain span, which counts as a call. */
+type GivenSpan = WorkSpan & Partial<KeptSpan>
+
 export interface ListedCall<Span = WorkSpan> {
   readonly span: Span
   readonly caller: string
@@ -138,10 +141,9 @@ export class TraceExamples {
 
   /**
    * Returns whether the span is an example for its row of measurements.
-   * @param given A system of an application may pass a plain span, which counts as a call.
    * @param isCase Whether the work was drawn for the sample of cases.
    */
-  add(given: WorkSpan & Partial<KeptSpan>, isCase = false): boolean {
+  add(given: GivenSpan, isCase = false): boolean {
     const span = completed(given)
     if (span.is_refused) {
       this.addRequest(span)
@@ -224,8 +226,8 @@ export class TraceExamples {
     return Math.max(this.#failed.droppedUntil ?? 0, this.#refused.droppedUntil ?? 0) || undefined
   }
 
-  list(call: ListedCall<KeptSpan>): void {
-    this.#listed.push(call)
+  list(call: ListedCall<GivenSpan>): void {
+    this.#listed.push({ ...call, span: completed(call.span) })
   }
 
   /** Returns the latest calls that were refused, failed or were slow, newest first. */
@@ -238,8 +240,8 @@ export class TraceExamples {
   }
 
   /** Keeps the span of a slow command that ran here for another node, which lists the call. */
-  keepSlowCommand(span: KeptSpan): void {
-    this.#slowCommands.push(span)
+  keepSlowCommand(span: GivenSpan): void {
+    this.#slowCommands.push(completed(span))
   }
 
   /** Returns the spans of the calls that may have blocked this node, the latest start first. */
@@ -342,7 +344,7 @@ function spansBelow<Span extends WorkSpan>(ids: readonly string[], all: readonly
   return [...found].slice(0, TRACE_SPANS_MAX)
 }
 
-function completed(span: WorkSpan & Partial<KeptSpan>): KeptSpan {
+function completed(span: GivenSpan): KeptSpan {
   const { id, name, subject, trace } = span
   if (subject !== undefined && trace !== undefined) return span as KeptSpan
   return { ...span, subject: subject ?? { kind: 'call', name }, trace: trace ?? id }
