@@ -7,7 +7,8 @@ const FRAME_CHARACTERS_MAX = 200
 const PLACE = /:\d+:\d+\)?$/
 const RUNTIME = /[( ]node:|[\\/]node_modules[\\/]mpreg[\\/]/
 const LIBRARY = /[\\/]node_modules[\\/]/
-const SOURCES = /[\\/]src[\\/]core[\\/]wire[\\/]/
+/** The folder of this file in the sources, or in a build. */
+const OWN_FOLDER = /[\\/](?:src[\\/](?=core[\\/]wire[\\/])|parts[\\/](?=[\w-]{10,80}\.js:))/
 
 let ownFolder: string | undefined
 
@@ -50,6 +51,6 @@ function isOfCheckout(line: string): boolean {
 
 function folderOfSources(): string {
   const [, frame = ''] = String(new Error('here').stack).split('\n')
-  const end = frame.search(SOURCES)
-  return end < 0 ? '' : frame.slice(frame.indexOf('(') + 1, end + '/src/'.length)
+  const found = OWN_FOLDER.exec(frame)
+  return found === null ? '' : frame.slice(frame.indexOf('(') + 1, found.index + found[0].length)
 }
