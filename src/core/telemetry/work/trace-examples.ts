@@ -73,7 +73,7 @@ export class TraceExamples {
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
   readonly pauses = new CollectionPauses()
-  /** The spans that problems hold on to, by trace id. Whoever adds to it must bound it. */
+  /** The spans of problems, by trace id. `ProblemTraces` limits their number. */
   readonly pinned = new Map<string, readonly KeptSpan[]>()
   readonly #clock: Clock
   readonly #errors: ErrorForms

@@ -103,7 +103,7 @@ export class ProblemTraces {
     return id
   }
 
-  /** Of a large trace, the failures and the longest spans are kept. */
+  /** A large trace keeps only its failures and its longest spans. */
   #pin(id: string, all: readonly KeptSpan[]): KeptSpan[] {
     const spans = all
       .filter(({ trace }) => traceIdOf(trace) === id)

@@ -112,7 +112,7 @@ class SpanPool {
       const inside = new Set(members)
       for (const [child, parents] of linked) {
         if (parents.some((parent) => inside.has(parent))) traceIds.add(this.idOf(child))
-        // Of several senders of one message, the first one has created it.
+        // If a message has several senders, the first one created it.
         else if (inside.has(child) && parents[0]) traceIds.add(this.idOf(parents[0]))
       }
       if (traceIds.size === size) return members
