@@ -11,5 +11,7 @@ node.register('crash', (customer: string) => {
     throw new SyntaxError(`the end of ${customer}@example.com`)
   })
 })
+node.stopOnSignals()
 await node.start()
 console.log(`ready ${node.url} ${node.monitoringUrl}`)
+if (process.argv[3] === 'crash') await node.call('crash', 'ada-lovelace')

@@ -17,7 +17,7 @@ const PATIENT = { timeout: 30_000, interval: 200 }
 
 afterEach(endLeftovers)
 
-async function startNode(settings: SettingsInput) {
+async function startNode(settings: SettingsInput, ...words: string[]) {
   const all: SettingsInput = {
     ...{ defaults: '0.8', host: '127.0.0.1', port: 0, monitoringPort: 0 },
     ...{ monitoringToken: TOKEN, monitoringRequireToken: true, monitoringLocalAccess: false },
@@ -25,6 +25,7 @@ async function startNode(settings: SettingsInput) {
   }
   const running = startProgram(join(import.meta.dirname, 'evidence-program.ts'), [
     JSON.stringify(all),
+    ...words,
   ])
   const [, url = '', monitoringUrl = ''] = await running.printed(/ready (\S+) (\S+)\n/)
   return {
@@ -69,6 +70,19 @@ it('has the failure and the error that ended the process after a restart on SQLi
   const second = await startNode(settings)
   await expectCrashLine(second, 'shop')
   expect((await second.ask(['trace', 'show', id])).stdout).toMatch(/charge failed .* on shop/)
+}, 120_000)
+
+it('has the error of a process that has crashed before its monitoring was loaded', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-evidence-'))
+  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
+  const settings = { name: 'shop', persistenceConfig: { mode: 'sqlite', dataDir } } as const
+  // A node with storage loads its monitoring late only after a clean stop.
+  const { running } = await startNode(settings)
+  running.process.kill('SIGTERM')
+  await running.finished
+  const crashing = await startNode(settings, 'crash')
+  expect((await crashing.running.finished).code).toBe(1)
+  await expectCrashLine(await startNode(settings), 'shop')
 }, 120_000)
 
 it.runIf(isPostgresNeeded)(

@@ -132,6 +132,44 @@ it('forgets evidence within a week', async () => {
   expect((await list(1, { nodes: ['n1'] })).traces).toEqual([])
 })
 
+it('says that evidence has expired, while newer evidence of that process is left', async () => {
+  const { crashAndRestart, fabric, fail, list } = await setUp()
+  const skipDays = (days: number) => {
+    const { clock } = fabric.env(1)
+    const wall = clock.wall.bind(clock)
+    Object.assign(clock, { wall: () => wall() + days * 86_400 })
+  }
+  await fail('old')
+  await fabric.advance(500)
+  skipDays(5)
+  const recent = await fail('recent')
+  await crashAndRestart(1)
+  skipDays(6.5)
+  const { missing, traces } = await list(1, { nodes: ['n1'] })
+  expect(traces).toMatchObject([{ trace_id: recent }])
+  expect(missing).toContainEqual(expect.objectContaining({ node: 'n1', reason: 'dropped' }))
+})
+
+it.each([
+  [{ defaults: '0.8', storeEvidence: false }, 0],
+  [{ defaults: '0.7' }, 1],
+] as const)('with %o, leaves %i expired traces on the disk', async (later, count) => {
+  const settings: SettingsInput = { defaults: '0.8' }
+  const { crashAndRestart, fabric, fail, list } = await setUp(settings)
+  await fail('old')
+  Object.assign(settings, later)
+  await crashAndRestart(1)
+  const { clock } = fabric.env(1)
+  const { wall } = clock
+  Object.assign(clock, { wall: () => wall.call(clock) + 7 * 86_400 })
+  await fabric.advance(600_000)
+  // At the former time, a node would show whatever is still stored.
+  Object.assign(clock, { wall })
+  Object.assign(settings, { storeEvidence: true })
+  await crashAndRestart(1)
+  expect((await list(1, { nodes: ['n1'], outcomes: ['failed'] })).traces).toHaveLength(count)
+})
+
 it("keeps a problem's bad and good trace through a flood and a restart", async () => {
   const { client, crashAndRestart, fabric, problems, trace } = await setUp({
     defaults: '0.8',

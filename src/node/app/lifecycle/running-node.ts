@@ -839,7 +839,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     await this.#listeners.close()
     await this.#workers.close()
     await this.#tracing.stop()
-    const storing = this.#monitoring?.ifLoaded?.stopStoring()
+    const storing = this.#monitoring?.stopStoring()
     if (storing) await storing
     await this.#host.close()
     this.#state = 'stopped'

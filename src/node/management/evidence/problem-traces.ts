@@ -12,12 +12,12 @@ import {
 } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, Problem, WorkSubject } from '../../../core/wire/index.ts'
 import { PROBLEMS_KEPT_SECONDS } from '../../../observe/diagnosis/index.ts'
-import type { StoredEvidence } from './stored-evidence.ts'
+import type { EvidenceKeeper } from './evidence-keeper.ts'
 
 export interface ProblemTracesDeps {
   readonly clock: Clock
   readonly examples: Pick<TraceExamples, 'all' | 'pinned' | 'usual'>
-  readonly stored: Pick<StoredEvidence, 'keepProblemTrace'>
+  readonly keeper: Pick<EvidenceKeeper, 'keepProblemTrace'>
 }
 
 interface BadWork extends WorkSubject {
@@ -79,7 +79,7 @@ export class ProblemTraces {
 
   /** Call it whenever a problem begins, changes or ends. */
   keep({ traces }: Problem): void {
-    const { clock, examples, stored } = this.#deps
+    const { clock, examples, keeper } = this.#deps
     const now = clock.wall()
     for (const id of [traces?.bad, traces?.good].filter((one) => one !== undefined)) {
       const storedAt = this.#named.get(id)
@@ -89,7 +89,7 @@ export class ProblemTraces {
       this.#offered.delete(id)
       const spans = storedAt === undefined ? this.#pin(id, examples.all()) : examples.pinned.get(id)
       if (isDue && spans?.length)
-        stored.keepProblemTrace(id, spans, now + PROBLEMS_KEPT_SECONDS + RENEW_SECONDS)
+        keeper.keepProblemTrace(id, spans, now + PROBLEMS_KEPT_SECONDS + RENEW_SECONDS)
     }
     this.#trim(this.#named, NAMED_MAX)
   }

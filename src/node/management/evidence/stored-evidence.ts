@@ -1,18 +1,10 @@
-/**
- * Keeps this process's traces and log lines in the node's storage, and reads those of other
- * processes from there. docs/reference/evidence.md describes what is stored, and its bounds.
- */
-import type { NodeTokens } from '../../../cluster/tokens/index.ts'
-import { tokensSystem } from '../../../cluster/tokens/system.ts'
-import { type Cancel, defaultFlagsOf, withTimeLimit } from '../../../core/base/index.ts'
-import type { NodeStorage } from '../../../core/storage/index.ts'
-import { createLog, errorFingerprint, type Log, nodeName } from '../../../core/telemetry/index.ts'
-import type { KeptSpan, MissingEvidence } from '../../../core/wire/index.ts'
+/** Reads the traces and log lines that other processes have left in the node's storage. */
+import { withTimeLimit } from '../../../core/base/index.ts'
+import { nodeName } from '../../../core/telemetry/index.ts'
+import type { MissingEvidence } from '../../../core/wire/index.ts'
 import type { LogsCaller } from '../../../observe/http-api/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { BucketStore } from './bucket-store.ts'
-import { BucketWriter } from './bucket-writer.ts'
-import type { Bucket, BucketWrite, Source } from './buckets.ts'
+import type { Bucket, Source } from './buckets.ts'
 import {
   contentsOf,
   type EarlierProcess,
@@ -20,14 +12,12 @@ import {
   type ProcessContents,
   SHELVES_OF,
 } from './earlier-processes.ts'
-import { EvidenceRecorder } from './evidence-recorder.ts'
-import { writeBeforeExit } from './exit-thread.ts'
-import { leaveWrites, takeWrites, watchExit } from './last-writes.ts'
+import type { EvidenceKeeper } from './evidence-keeper.ts'
 import { type StoredRight, StoredRights } from './stored-rights.ts'
 
 export interface StoredEvidenceDeps {
   readonly running: RunningFabric
-  readonly log: Log
+  readonly keeper: Pick<EvidenceKeeper, 'store'>
   /** When this process began to measure, in Unix seconds. */
   readonly startedAt: number
   /** Returns when a process has ended, now if it may still run, or undefined if it is not known. */
@@ -40,92 +30,30 @@ export interface StoredReading {
   readonly missing: readonly MissingEvidence[]
 }
 
-interface Parts {
-  readonly store: BucketStore
-  readonly writer: BucketWriter
-  readonly recorder: EvidenceRecorder
-}
-
 const NOTHING: StoredReading = { contents: [], missing: [] }
 const READING_MS = 5_000
 /** Another node waits only briefly for an answer, which must still have the running process. */
 const RELAYED_READING_MS = 1_000
-const STOPPING_MS = 2_000
-/** The first sweep comes early, because a process may not live long. */
-const FIRST_SWEEP_MS = 600_000
-const SWEEP_MS = 6 * 3_600_000
 
 export class StoredEvidence {
   readonly #deps: StoredEvidenceDeps
   readonly #rights: StoredRights
-  readonly #stops: Cancel[] = []
-  /** It is undefined unless the node stores evidence. */
-  #parts: Parts | undefined
-  #stopWatchingExit: Cancel | undefined
 
   constructor(deps: StoredEvidenceDeps) {
-    const { host, nodeId } = deps.running
-    const tokens = host.systems.of(tokensSystem).api as NodeTokens
     this.#deps = deps
-    this.#rights = new StoredRights(host.settings, tokens, nodeId)
-  }
-
-  start(): void {
-    const { log, running, startedAt: since } = this.#deps
-    const { fabric, host, nodeId: node_id } = running
-    const { env, settings, work } = host
-    const storage = host.storage.open()
-    const isOn = settings.storeEvidence ?? defaultFlagsOf(settings.defaults).storesEvidence
-    if (storage === undefined || !(storage.cluster ?? storage).isDurable) return
-    const store = new BucketStore(storage, env.clock)
-    // What was stored before the setting was switched off must still expire.
-    if (settings.storeEvidence === false)
-      this.#sweepRegularly(store, async (writes) => {
-        for (const write of writes) await store.add(write)
-      })
-    if (!isOn) return
-    const source: Source = {
-      ...{ instance_id: fabric.instanceId, node_id, name: nodeName(settings.name, node_id), since },
-      access: store.isShared ? this.#rights.ownAccess() : undefined,
-    }
-    const { examples } = work
-    const writer = new BucketWriter(env, store)
-    const recorder = new EvidenceRecorder({ env, source, examples, writer })
-    const parts = { store, writer, recorder }
-    this.#parts = parts
-    // The monitoring may have been loaded after the first work.
-    for (const line of log.lines()) recorder.addLine(line)
-    for (const span of examples.all()) recorder.addSpan(span, errorFingerprint(span.error), false)
-    this.#sweepRegularly(store, (writes) => writer.add(writes))
-    this.#stops.push(
-      log.observe((line) => recorder.addLine(line)),
-      examples.observe((span, kind, isWhole) => recorder.addSpan(span, kind, isWhole)),
-    )
-    if (host.machine === undefined) this.#watchExit(storage, parts)
-  }
-
-  /** Never rejects, and does not wait long for a storage that fails. */
-  stop(): Promise<void> | undefined {
-    for (const stop of this.#stops.splice(0)) stop()
-    const parts = this.#parts
-    this.#parts = undefined
-    return parts && this.#finish(parts)
-  }
-
-  keepProblemTrace(traceId: string, spans: readonly KeptSpan[], expires: number): void {
-    this.#parts?.recorder.addProblemTrace(traceId, spans, expires)
+    this.#rights = new StoredRights(deps.running)
   }
 
   /** Reads for a caller of this node. The result also has the other processes that still run. */
   async read(what: EvidenceKind, caller: LogsCaller): Promise<StoredReading> {
-    if (!this.#parts?.store.isShared) return this.#read(what, READING_MS, () => 'details')
+    if (!this.#deps.keeper.store?.isShared) return this.#read(what, READING_MS, () => 'details')
     if (caller.hasLocalToken) return NOTHING
     return this.#read(what, READING_MS, await this.#rights.of(caller))
   }
 
   /** Reads for another node, which reads a shared storage by itself. */
   async readOwnDisk(what: EvidenceKind): Promise<StoredReading> {
-    if (this.#parts?.store.isShared) return NOTHING
+    if (this.#deps.keeper.store?.isShared) return NOTHING
     return this.#read(what, RELAYED_READING_MS, () => 'details')
   }
 
@@ -140,7 +68,7 @@ export class StoredEvidence {
     limitMs: number,
     rightOf: (source: Source) => StoredRight,
   ): Promise<StoredReading> {
-    const store = this.#parts?.store
+    const { store } = this.#deps.keeper
     if (store === undefined) return NOTHING
     const { endOf, running, startedAt } = this.#deps
     const { fabric, host, nodeId } = running
@@ -162,66 +90,6 @@ export class StoredEvidence {
     } catch {
       const node = nodeName(host.settings.name, nodeId)
       return { contents: [], missing: [{ node_id: nodeId, node, what, reason: 'no_storage' }] }
-    }
-  }
-
-  /** The next sweep makes up for one that fails. */
-  #sweepRegularly(store: BucketStore, write: (writes: BucketWrite[]) => unknown): void {
-    const { timers } = this.#deps.running.host.env
-    const sweep = () =>
-      void store
-        .expired()
-        .then(write)
-        .catch(() => {})
-    this.#stops.push(timers.after(FIRST_SWEEP_MS, sweep), timers.every(SWEEP_MS, sweep))
-  }
-
-  async #finish({ recorder, writer }: Parts): Promise<void> {
-    const finish = async (): Promise<void> => {
-      recorder.flush()
-      if (!(await writer.drain())) return
-      recorder.addStop()
-      recorder.flush()
-      await writer.drain()
-    }
-    const { timers } = this.#deps.running.host.env
-    await withTimeLimit(timers, STOPPING_MS, finish, () => new Error('late')).catch(() => {})
-    this.#stopWatchingExit?.()
-    writer.giveUp()
-  }
-
-  #watchExit(storage: NodeStorage, { recorder, writer }: Parts): void {
-    const { env, settings, work } = this.#deps.running.host
-    const { clock } = env
-    const path = 'path' in storage ? storage.path : undefined
-    if (path !== undefined) writer.add(takeWrites(path))
-    // Node.js prints an uncaught error by itself, so this log has no output.
-    const unprinted = createLog({
-      ...{ clock, level: 'INFO', debugScopes: [] },
-      ...{ errors: work.errors, sink: () => {} },
-    })
-    unprinted.observe((line) => recorder.addLine(line))
-    const { clusterId: cluster, name: node, persistenceConfig } = settings
-    const url = persistenceConfig?.postgresUrl ?? ''
-    const stop = watchExit({
-      uncaught: (error) => unprinted.root.scope('server').critical('uncaught exception', error),
-      exit() {
-        recorder.flush()
-        const writes = writer.unsaved()
-        if (path !== undefined && writes.length > 0) leaveWrites(path, writes)
-        // Samples alone are not worth a delay.
-        else if (writes.some(({ shelf }) => shelf !== 'samples'))
-          writeBeforeExit({ url, cluster, node, writes, now: clock.wall() })
-      },
-    })
-    this.#stopWatchingExit = () => {
-      stop()
-      const writes = writer.unsaved()
-      try {
-        if (path !== undefined && writes.length > 0) leaveWrites(path, writes)
-      } catch {
-        // The disk has failed. Readers learn of the loss, because the stop was not stored.
-      }
     }
   }
 }

@@ -4,9 +4,11 @@
  */
 import { createHmac } from 'node:crypto'
 import type { NodeTokens } from '../../../cluster/tokens/index.ts'
+import { tokensSystem } from '../../../cluster/tokens/system.ts'
 import type { Settings } from '../../../core/settings/index.ts'
 import type { ManagementRole } from '../../../core/wire/index.ts'
 import type { LogsCaller, TokenProof } from '../../../observe/http-api/index.ts'
+import type { RunningFabric } from '../../host/index.ts'
 import { isOperator, LogRights } from '../nodes/log-rights.ts'
 import { hostOf, isOpenTo } from '../nodes/node-logs.ts'
 import type { Access, Source } from './buckets.ts'
@@ -23,10 +25,10 @@ export class StoredRights {
   readonly #live: LogRights
   readonly #nodeId: string
 
-  constructor(settings: Settings, tokens: NodeTokens, nodeId: string) {
+  constructor({ host: { settings, systems }, nodeId }: RunningFabric) {
     this.#settings = settings
-    this.#tokens = tokens
-    this.#live = new LogRights(settings, tokens)
+    this.#tokens = systems.of(tokensSystem).api as NodeTokens
+    this.#live = new LogRights(settings, this.#tokens)
     this.#nodeId = nodeId
   }
 

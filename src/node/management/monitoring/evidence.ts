@@ -5,6 +5,7 @@ import type { Asking } from '../../host/index.ts'
 import type { NodeRecords, NodeRecordsDeps } from '../answers/node-records.ts'
 import type { SelfAnswers } from '../answers/own-answers.ts'
 import type { LogSwitches } from '../common/log-switches.ts'
+import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import { ProblemTraces } from '../evidence/problem-traces.ts'
 import { StoredEvidence } from '../evidence/stored-evidence.ts'
 import { FabricGaps } from '../gaps/fabric-gaps.ts'
@@ -12,8 +13,13 @@ import { Lifetimes } from '../gaps/lifetimes.ts'
 import { FabricLogs } from '../logs/fabric-logs.ts'
 import { FabricTraces } from '../traces/fabric-traces.ts'
 
+export interface EvidenceDeps extends NodeRecordsDeps {
+  readonly log: LogSwitches
+  readonly keeper: EvidenceKeeper
+}
+
 export function createEvidence(
-  { log, node, running }: NodeRecordsDeps & { readonly log: LogSwitches },
+  { keeper, log, node, running }: EvidenceDeps,
   { details, history, table }: NodeRecords,
   asking: Asking<SelfAnswers>,
 ) {
@@ -24,14 +30,14 @@ export function createEvidence(
   const own = { clock: env.clock, nodeId, clusterId: settings.clusterId, asking }
   const lifetimes = new Lifetimes({ ...own, fabric, table })
   const endOf = (instanceId: string) => lifetimes.endOf(instanceId)
-  const stored = new StoredEvidence({ running, log: log.log, startedAt: node.startedAt, endOf })
+  const stored = new StoredEvidence({ running, keeper, startedAt: node.startedAt, endOf })
   const problemTraces = new ProblemTraces({
     clock: env.clock,
     examples: host.work.examples,
-    stored,
+    keeper,
   })
   const logs = new FabricLogs(running, table, { env, audit, log: log.log, monitoringUrl }, stored)
   const gaps = new FabricGaps({ ...own, lifetimes, history })
   const traces = new FabricTraces(running, { table, logs, gaps, stored, nameOf })
-  return { gaps, lifetimes, logs, problemTraces, stored, traces }
+  return { gaps, lifetimes, logs, problemTraces, traces }
 }

@@ -28,20 +28,18 @@ import { investigationViews, queuesOf } from '../answers/fabric-investigations.t
 import { jobViews } from '../answers/fabric-jobs.ts'
 import type { FabricSources } from '../answers/fabric-sources.ts'
 import { FabricWork } from '../answers/fabric-work.ts'
-import { NodeRecords, type NodeRecordsDeps } from '../answers/node-records.ts'
+import { NodeRecords } from '../answers/node-records.ts'
 import { createOwnActions, type OwnActions } from '../answers/own-actions.ts'
 import { type SelfAnswers, selfAnswers } from '../answers/own-answers.ts'
 import { queueAnswers } from '../answers/queue-answers.ts'
 import { type SystemViews, systemViews } from '../answers/system-views.ts'
 import { createEventRing } from '../common/event-ring.ts'
 import { type FollowedEvents, followedEvents } from '../common/events.ts'
-import type { LogSwitches } from '../common/log-switches.ts'
 import {
   createSharedAcknowledgements,
   type SharedAcknowledgements,
 } from '../common/shared-acknowledgements.ts'
 import type { ProblemTraces } from '../evidence/problem-traces.ts'
-import type { StoredEvidence } from '../evidence/stored-evidence.ts'
 import { clusterEdges, clusterRows } from '../fabric/clusters.ts'
 import { FabricChanges } from '../fabric/fabric-changes.ts'
 import { FabricClients } from '../fabric/fabric-clients.ts'
@@ -57,7 +55,7 @@ import { GoneQueues } from '../queues/unavailable-queues.ts'
 import { ClusterWaits } from '../waits/cluster-waits.ts'
 import type { OwnWork } from '../work/own-work.ts'
 import type { WorkTotals } from '../work/work-totals.ts'
-import { createEvidence } from './evidence.ts'
+import { createEvidence, type EvidenceDeps } from './evidence.ts'
 
 /**
  * The timeout for orders. It is generous, because an order may have been executed even if its
@@ -69,10 +67,6 @@ const AHEAD_SECONDS = 3_600
 /** Maximum number of problems shown in the explanation of a node. */
 const TROUBLES_MAX = 3
 
-export interface NodeManagementDeps extends NodeRecordsDeps {
-  readonly log: LogSwitches
-}
-
 export class NodeManagement {
   readonly views: ManagementViews
   /** The handlers for queries from other nodes. */
@@ -80,7 +74,6 @@ export class NodeManagement {
   readonly explainElsewhere: SystemViews['explainElsewhere']
   readonly profiles: NodeProfiles
   readonly waits: ClusterWaits
-  readonly stored: StoredEvidence
   readonly problemTraces: ProblemTraces
   /** Serves the node's own questions, which have no reader to whom gaps could be named. */
   readonly work: FabricWork
@@ -96,7 +89,7 @@ export class NodeManagement {
   readonly #acknowledgements: SharedAcknowledgements
   readonly #stops: readonly Cancel[]
 
-  constructor(deps: NodeManagementDeps) {
+  constructor(deps: EvidenceDeps) {
     const { log, meters, node, problems, running } = deps
     const { fabric, host, nodeId } = running
     const { env, systems } = host
@@ -132,9 +125,12 @@ export class NodeManagement {
       records: async () => (await this.views.audit(0, clock.wall() + AHEAD_SECONDS)).rows,
     })
     const cluster = createClusterViews({ ...parts, others })
-    const { gaps, lifetimes, logs, traces, ...kept } = createEvidence(deps, this.#records, asking)
-    this.stored = kept.stored
-    this.problemTraces = kept.problemTraces
+    const { gaps, lifetimes, logs, problemTraces, traces } = createEvidence(
+      deps,
+      this.#records,
+      asking,
+    )
+    this.problemTraces = problemTraces
     this.#logs = logs
     this.scrapedNodes = () => scrapedNodes({ clock, nodeId, lifetimes, asking, monitoringUrl })
     const orders = {

@@ -22,6 +22,7 @@ import type { Meters } from '../../../observe/recording/index.ts'
 import { leaveCrashNote, type SelfDiagnosis, takeCrashNote } from '../../diagnosis/index.ts'
 import { createProcessProbe, type RunningFabric } from '../../host/index.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
+import { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import { NodeWork } from '../work/node-work.ts'
 import { CleanStop } from './clean-stop.ts'
 import { createMonitoringServer, type MonitoringServer } from './monitoring.ts'
@@ -47,6 +48,7 @@ export class MonitoringLoader {
   readonly #deps: MonitoringLoaderDeps
   readonly #probe: ProcessProbe
   readonly #work: NodeWork
+  readonly #keeper: EvidenceKeeper
   readonly #startedAt: number
   /** Cancels the timers and the observer that would begin the load. */
   readonly #triggers: Cancel[] = []
@@ -61,12 +63,13 @@ export class MonitoringLoader {
   #isStopped = false
 
   constructor(deps: MonitoringLoaderDeps) {
-    const { node, running } = deps
+    const { log, node, running } = deps
     const { env, machine } = running.host
     this.#deps = deps
     this.#startedAt = env.clock.wall()
     this.#probe = machine?.probe ?? createProcessProbe()
     this.#work = new NodeWork(running, node, this.#probe)
+    this.#keeper = new EvidenceKeeper({ running, log, startedAt: this.#startedAt })
     if (machine === undefined)
       this.server = createMonitoringServer(running, () => this.load(), node.findHolder)
   }
@@ -80,6 +83,7 @@ export class MonitoringLoader {
     const { env, machine, release, settings, storage } = this.#deps.running.host
     const opened = storage.open()
     await this.#work.start(opened?.isDurable === true ? opened.keys : undefined)
+    this.#keeper.start()
     const path = opened !== undefined && 'path' in opened ? opened.path : undefined
     if (path !== undefined && machine === undefined) {
       this.#crash = takeCrashNote(path)
@@ -145,6 +149,11 @@ export class MonitoringLoader {
     else await this.#loaded.stop()
   }
 
+  /** Comes after {@link stop}, so that the lines of the shutdown are stored too. */
+  stopStoring(): Promise<void> | undefined {
+    return this.#keeper.stop()
+  }
+
   async #load(): Promise<NodeMonitoring> {
     if (this.#isStopped) throw new Error('the node has stopped')
     const { diagnosis, node } = this.#deps
@@ -156,6 +165,7 @@ export class MonitoringLoader {
       examine,
       probe: this.#probe,
       work: this.#work,
+      keeper: this.#keeper,
     })
     this.#cancelTriggers()
     await this.#loaded.start(

@@ -37,6 +37,7 @@ import type { SelfAnswers } from '../answers/own-answers.ts'
 import { SurgeFindings } from '../answers/surge-findings.ts'
 import { LogSwitches } from '../common/log-switches.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
+import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import { ProfiledFindings } from '../profiles/profiled-findings.ts'
 import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
@@ -62,6 +63,7 @@ export interface NodeMonitoringDeps {
   readonly examine: SelfExamination
   readonly probe: ProcessProbe
   readonly work: NodeWork
+  readonly keeper: EvidenceKeeper
 }
 
 export class NodeMonitoring {
@@ -86,7 +88,7 @@ export class NodeMonitoring {
   #stops: readonly Cancel[] = []
   #isStored = false
 
-  constructor({ examine, log, meters, node, probe, running, work }: NodeMonitoringDeps) {
+  constructor({ examine, keeper, log, meters, node, probe, running, work }: NodeMonitoringDeps) {
     const { fabric, host, nodeId, remote } = running
     const { env, settings, systems } = host
     this.#running = running
@@ -128,7 +130,7 @@ export class NodeMonitoring {
     telemetry.monitor.attachVerdict(() => problems.verdict)
     this.#log = new LogSwitches(log, env)
     const given = { node, running, meters, telemetry, problems, log: this.#log }
-    this.#management = new NodeManagement(given)
+    this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
     this.#followed = new FollowedFindings(env, management.waits, problems)
@@ -157,7 +159,6 @@ export class NodeMonitoring {
     const opened = storage.open()
     this.#isStored = opened?.isDurable === true
     this.degradations.crash = crash
-    this.#management.stored.start()
     if (opened !== undefined) {
       await restore(() => keepAcknowledgements(env, this.telemetry.thresholds, opened.keys))
       await restore(() => keepIncidents(env, this.telemetry.notifier, opened.keys))
@@ -209,11 +210,6 @@ export class NodeMonitoring {
     if (!this.#isStored) await this.#resolveIncidents()
     this.telemetry.stop()
     this.#log.stop()
-  }
-
-  /** Comes last, so that the lines of the shutdown are stored too. */
-  stopStoring(): Promise<void> | undefined {
-    return this.#management.stored.stop()
   }
 
   #findings(examine: SelfExamination): Finding[] {
