@@ -37,24 +37,27 @@ export class HandlerScope implements WorkScope {
   describeRun: (() => CaseAttribute[]) | undefined
   endClaim: Cancel | undefined
   readonly #queue: string
-  /** It is undefined for a batch, whose messages belong to several traces. */
-  readonly #headers: QueuedMessage['headers'] | undefined
+  readonly #messages: readonly QueuedMessage[]
 
   constructor(queue: string, messages: readonly QueuedMessage[], now: () => number) {
     this.requestId = messages[0]?.messageId
     this.startedMs = now()
     this.now = now
     this.#queue = queue
-    this.#headers = messages.length === 1 ? messages[0]?.headers : undefined
+    this.#messages = messages
   }
 
+  /** A batch whose messages belong to several traces begins one of its own. */
   get traceKey(): string | undefined {
-    const job = this.job
-    return job && traceKeyOfMessage(job.queue, job.id, this.#headers?.traceparent)
+    const [first, ...others] = this.#messages.map(({ headers, messageId }) =>
+      traceKeyOfMessage(this.#queue, messageId, headers?.traceparent),
+    )
+    return others.every((key) => key === first) ? first : `batch\n${this.#queue}\n${this.requestId}`
   }
 
   get job(): AwaitedJob | undefined {
-    return this.#headers && { queue: this.#queue, id: this.requestId as string }
+    if (this.#messages.length !== 1) return undefined
+    return { queue: this.#queue, id: this.requestId as string }
   }
 }
 

@@ -1,6 +1,6 @@
 /** What nodes keep, how operators search and watch it, and who may see what. */
 import { expect, it } from 'vitest'
-import { type MpregError, setAttribute } from '../../../src/index.ts'
+import { type LogFields, logFields, type MpregError, setAttribute } from '../../../src/index.ts'
 import { READER, startTracedFabric } from './traced-fabric.ts'
 
 const failure = (promise: Promise<unknown>) =>
@@ -247,3 +247,32 @@ it.each(['0.8', undefined] as const)(
     }
   },
 )
+
+it("gives a batch its sender's id, or else one of its own", async () => {
+  const { client, fabric, trace } = await shop({
+    settings: (index) => ({ enableDefaultQueue: index === 0 }),
+  })
+  const host = fabric.node(0)
+  await fabric.settle(client(0).queues.create('mails'))
+  const batches: (LogFields & { failed: string | undefined })[] = []
+  const handle = async () => {
+    const { traceId } = await failure(host.call('reserve', 'fig', 0))
+    batches.push({ ...logFields(), failed: traceId })
+  }
+  host.consumeBatch('mails', handle, { size: 2, waitMs: 60_000 })
+  fabric.register(0, 'checkout', async (count: number) => {
+    for (let mail = 0; mail < count; mail++) await host.submit('mails', mail)
+    throw new Error('declined')
+  })
+  await fabric.advance(5_000)
+  const senders: (string | undefined)[] = []
+  for (const count of [2, 1, 1]) {
+    senders.push((await fabric.settle(failure(client(0).call('checkout', count)))).traceId)
+    await fabric.advance(1_000)
+  }
+  const [same, mixed] = batches
+  expect(same).toEqual({ node: 'n0', trace_id: senders[0], failed: senders[0] })
+  expect(mixed).toEqual({ node: 'n0', trace_id: expect.any(String), failed: mixed?.trace_id })
+  expect(senders).not.toContain(mixed?.trace_id)
+  expect((await trace(2, mixed?.trace_id ?? '')).spans).toMatchObject([{ name: 'reserve' }])
+})
