@@ -68,6 +68,21 @@ describe('the tools of mpreg mcp', { timeout: 120_000 }, () => {
     expect(part.whole).toMatchObject({ trace_id: shop.traceId, spans: whole.spans })
   })
 
+  it('watch the work that ends meanwhile, and none from before', async () => {
+    const watching = answerOf('trace', { watch_seconds: 3, names: ['reserve'], limit: 2 })
+    let isWatching = true
+    const ids: string[] = []
+    void watching.finally(() => {
+      isWatching = false
+    })
+    while (isWatching) ids.push(await shop.fail('cocoa'))
+    const { omitted, traces } = await watching
+    expect(namesOf(traces)).toEqual(['reserve', 'reserve'])
+    expect(ids).toEqual(expect.arrayContaining(traces.map((one: TracedWork) => one.trace_id)))
+    expect(omitted).toBeGreaterThan(0)
+    expect((await operator.call('trace', { watch_seconds: 1, last_seconds: 5 })).isError).toBe(true)
+  })
+
   it('say what a reader does not get', async () => {
     const { advice, data, text } = await reader.call('trace', { id: shop.traceId })
     expect(text).not.toContain('reserveItem')

@@ -1,15 +1,20 @@
 /** The tool that searches the kept traces, and opens one. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod/v4'
 import {
   type CallSpan,
   type MissingEvidence,
   missingSentences,
+  type TappedWork,
   TRACE_OUTCOMES,
+  type TracedWork,
   traceRows,
 } from '../../../core/wire/index.ts'
 import { statusOf } from '../logs/ask-logs.ts'
 import type { JsonAnswer, MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt } from '../output/json-value.ts'
+import { askTap } from '../traces/ask-trace.ts'
 import { filterQuery } from '../traces/filter-options.ts'
 import type { Reply } from './bounded-text.ts'
 import { ToolFailure } from './failure-text.ts'
@@ -20,6 +25,8 @@ type Body = JsonAnswer['body']
 type Filter = z.output<z.ZodObject<typeof FILTER>>
 
 const ROWS_MAX = 200
+/** Clients of MCP give up on a tool after a minute. */
+const WATCH_SECONDS_MAX = 30
 
 const texts = (description: string) => z.array(z.string().min(1)).optional().describe(description)
 
@@ -45,18 +52,27 @@ export const trace = readingTool({
   name: 'trace',
   title: 'Search or show traces',
   description:
-    "With an id, shows a whole trace: its nested calls, messages and queries on all nodes, its routing decisions, errors and log lines, and a good trace of the same work. An operator's token adds stacks, calling lines and attributes. With any filter instead, searches the kept traces of all nodes, newest first. Without arguments, lists the latest calls that failed, were refused or were slow. Nodes keep only a sample of the work that is fast and succeeds.",
+    "With an id, shows a whole trace: its nested calls, messages and queries on all nodes, its routing decisions, errors and log lines, and a good trace of the same work. An operator's token adds stacks, calling lines and attributes. With any filter instead, searches the kept traces of all nodes, newest first, or with watch_seconds watches their work live. Without arguments, lists the latest calls that failed, were refused or were slow. Nodes keep only a sample of the work that is fast and succeeds.",
   input: {
     id: textInput(
       'The id of a trace, its first eight digits, or the id of any request, job or run in it',
     ).optional(),
     cursor,
+    watch_seconds: z
+      .int()
+      .min(1)
+      .max(WATCH_SECONDS_MAX)
+      .optional()
+      .describe(
+        'Wait this long, and list the matching work that ends meanwhile, even if it is fast',
+      ),
     ...FILTER,
   },
-  async ask(client, { cursor, id, ...filter }) {
+  async ask(client, { cursor, id, watch_seconds: seconds, ...filter }) {
     const query = queryOfFilter(filter)
-    if (query.size > 0 && (id ?? cursor) !== undefined)
+    if ((query.size > 0 || seconds !== undefined) && (id ?? cursor) !== undefined)
       throw new ToolFailure('Pass a filter without id and cursor.')
+    if (seconds !== undefined) return watch(client, filter, seconds)
     if (id !== undefined) return open(client, id)
     if (query.size > 0) return search(client, query)
     return paged(await read(client, '/calls', { cursor, limit: ROWS }))
@@ -88,6 +104,39 @@ async function search(client: MonitorClient, query: URLSearchParams): Promise<Re
     listAt(found, 'traces').length > 0
       ? 'To open one, pass its trace_id as "id".'
       : 'No kept trace matches, but nodes keep only a sample of the work that is fast and succeeds.',
+  )
+}
+
+async function watch(client: MonitorClient, given: Filter, seconds: number): Promise<Reply> {
+  const { last_seconds, limit = ROWS, since, until, ...filter } = given
+  if ((last_seconds ?? since ?? until) !== undefined)
+    throw new ToolFailure('Pass watch_seconds without last_seconds, since and until.')
+  const query = queryOfFilter(filter)
+  const traces: TracedWork[] = []
+  const lost: Record<string, number> = {}
+  const missing = new Map<string, MissingEvidence>()
+  let omitted = 0
+  let cursors: TappedWork['cursors'] = {}
+  const poll = async (): Promise<void> => {
+    const tapped = await askTap(client, query, cursors)
+    cursors = tapped.cursors
+    traces.push(...tapped.traces)
+    omitted += traces.splice(0, traces.length - limit).length
+    for (const [node, count] of Object.entries(tapped.lost)) lost[node] = (lost[node] ?? 0) + count
+    for (const one of tapped.missing ?? []) missing.set(JSON.stringify(one), one)
+  }
+  await poll()
+  for (let left = seconds; left > 0; left--) {
+    await sleep(1_000)
+    await poll()
+  }
+  const found = { traces: traces.reverse(), omitted, lost, missing: [...missing.values()] }
+  return replyOf(
+    found,
+    found,
+    omitted > 0 && 'More has ended. Raise "limit", or narrow the filter.',
+    Object.keys(lost).length > 0 && 'The nodes in "lost" have left out work. Name less of it.',
+    traces.length > 0 ? 'To open one, pass its trace_id as "id".' : 'No such work has ended.',
   )
 }
 

@@ -16,7 +16,8 @@ import { isJsonMode } from '../output/json-mode.ts'
 import { CommandFailure } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { keepPolling } from '../terminal/keep-polling.ts'
-import { type FilterFlags, filterOptions, filterQuery, searchBody } from './filter-options.ts'
+import { askTap } from './ask-trace.ts'
+import { type FilterFlags, filterOptions, filterQuery } from './filter-options.ts'
 import { lackLines, workLines } from './trace-text.ts'
 
 interface TapFlags extends FilterFlags, MonitoringFlags {
@@ -45,7 +46,7 @@ export function declareTapCommand(command: Command): void {
 
 class Tap {
   readonly #flags: MonitoringFlags
-  readonly #path: string
+  readonly #query: URLSearchParams
   #client: MonitorClient | undefined
   #cursors: TappedWork['cursors'] = {}
   /** The notices that still hold, so that each is printed once. */
@@ -53,15 +54,12 @@ class Tap {
 
   constructor(flags: MonitoringFlags, query: URLSearchParams) {
     this.#flags = flags
-    this.#path = `/mgmt/v1/traces/tap?${query}`
+    this.#query = query
   }
 
   async poll(signal: AbortSignal): Promise<void> {
     this.#client ??= await findMonitorClient(this.#flags)
-    const answer = await this.#client
-      .with({ signal })
-      .postJson(this.#path, { after: this.#cursors })
-    const tapped = searchBody(answer) as TappedWork
+    const tapped = await askTap(this.#client.with({ signal }), this.#query, this.#cursors)
     const { cursors, lost, traces } = tapped
     this.#cursors = cursors
     const lines = isJsonMode() ? traces.map((work) => JSON.stringify(work)) : workLines(traces)
