@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { mpreg } from '../support/run-mpreg.ts'
-import { startNode } from './nodes.ts'
+import { STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const WAIT = { timeout: 60_000, interval: 200 }
@@ -63,3 +63,27 @@ it('shows a failed call of a node of release 0.7.0, which has no whole traces', 
     stdout: expect.stringContaining('charge'),
   })
 }, 300_000)
+
+it.for(STORAGES)(
+  'has the stored evidence of %s again after a rollback to 0.7.0',
+  { timeout: 300_000 },
+  async ([, create]) => {
+    const released: typeof present = await import(buildRelease('0.7.0').module('index.js'))
+    const settings = { ...(await create()), monitoringEnabled: true, monitoringPort: 0 }
+    const first = await startNode(present, { ...settings, defaults: '0.8' })
+    first.register('charge', () => Promise.reject(new Error('the bank is down')))
+    const { traceId = '' } = (await first
+      .call('charge')
+      .catch((error) => error)) as present.MpregError
+    await first.stop()
+
+    const older = await startNode(released, { ...settings, defaults: '0.7' })
+    const listed = await mpreg(['work', 'list', '--json'], { MPREG_URL: older.url })
+    expect(listed).toMatchObject({ code: 0, stdout: expect.stringContaining('charge') })
+    await older.stop()
+
+    const last = await startNode(present, { ...settings, defaults: '0.8' })
+    const { stdout } = await mpreg(['trace', 'show', traceId], { MPREG_URL: last.url })
+    expect(stdout).toMatch(/charge failed.*the bank is down/s)
+  },
+)
