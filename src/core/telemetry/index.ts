@@ -222,7 +222,7 @@ export {
 } from './log.ts'
 export { type LogFields, logFields, pinoMixin, winstonFormat } from './log-fields.ts'
 export { logLevels, parseLogLevel } from './log-levels.ts'
-export { LOG_LINES_MAX, type LogLinesQuery, lineMatcher } from './log-ring.ts'
+export { LOG_LINES_MAX, type LogLinesQuery, lineMatcher, shortenedLogText } from './log-ring.ts'
 export { clusterHealthMap, connectionMetrics, type KnownNode } from './metrics/cluster-health.ts'
 export type { ClusterTraffic, CrossCluster } from './metrics/cluster-traffic.ts'
 export { createCountRates } from './metrics/count-rates.ts'
@@ -332,6 +332,7 @@ export {
   mergeDurations,
   quantileMs,
 } from './work/durations.ts'
+export { OPEN_LABELS, ROW_LABELS } from './work/kind-rows.ts'
 export { type LevelReading, OPEN_MS_MIN, type OpenWork, openLevels } from './work/levels.ts'
 export { measuredError } from './work/measured-error.ts'
 export { errorFingerprint, errorKind, errorPattern, NAME_CHARACTERS_MAX } from './work/names.ts'

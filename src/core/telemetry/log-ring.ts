@@ -118,15 +118,19 @@ function mentions({ error = '', message, scope }: LogLine, lowerCase: string): b
 
 function cut(line: LogLine): LogLine {
   const { error, message } = line
-  const short = { ...line, message: shortened(message, LINE_CHARACTERS_MAX) }
+  const short = { ...line, message: shortenedLogText(message, LINE_CHARACTERS_MAX) }
   // An id may be a part of a frame, which it would keep in memory.
   for (const name of ID_FIELDS) short[name] &&= copiedText(short[name], ID_CHARACTERS_MAX)
   return error === undefined
     ? short
-    : { ...short, error: shortened(error, Math.max(0, LINE_CHARACTERS_MAX - message.length)) }
+    : {
+        ...short,
+        error: shortenedLogText(error, Math.max(0, LINE_CHARACTERS_MAX - message.length)),
+      }
 }
 
-function shortened(text: string, max: number): string {
+/** Cuts a text of a log line, and says how much is missing. */
+export function shortenedLogText(text: string, max: number): string {
   return text.length <= max
     ? copiedText(text)
     : `${copiedText(text, max)} … ${text.length - max} more characters`

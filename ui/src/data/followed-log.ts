@@ -5,7 +5,7 @@ import type {
   LogCursor,
   LoggingNode,
 } from '../../../src/core/wire/monitoring/management-logs.ts'
-import { missingSentences } from '../../../src/core/wire/monitoring/trace-wording.ts'
+import { lacksOfLog, missingSentences } from '../../../src/core/wire/monitoring/trace-wording.ts'
 import { counted } from '../words.ts'
 import { ask, command, Refusal } from './api.ts'
 import { FEED_ROWS_MAX, type FeedSource } from './feed.ts'
@@ -86,17 +86,10 @@ function noticesOf({ missing, nodes, unknown }: FabricLog): string[] {
   ]
 }
 
-/** A search by id must not suggest that some work has logged nothing else. */
-function pastLosses({ lines, nodes, omitted, stored }: FabricLog, { id }: LogFilter): string[] {
-  const since = lines[0]?.timestamp ?? 0
-  const dropped = nodes.flatMap(({ dropped_until: until, name: node, node_id }) =>
-    id === undefined || until === undefined || until < since
-      ? []
-      : { node, node_id, until, what: 'lines', reason: 'dropped' },
-  )
-  const older = `The page leaves out ${counted(omitted, 'line')} before ${timeText(since)}. Narrow the filter to see more.`
-  const unsaved = stored?.missing.filter(({ until = since }) => omitted === 0 || until >= since)
-  const missing = [...dropped, ...(unsaved ?? [])]
+function pastLosses(log: FabricLog, { id }: LogFilter): string[] {
+  const { lines, omitted } = log
+  const older = `The page leaves out ${counted(omitted, 'line')} before ${timeText(lines[0]?.timestamp ?? 0)}. Narrow the filter to see more.`
+  const missing = lacksOfLog(log, { isById: id !== undefined })
   return [...missingSentences(missing, timeText), ...(omitted > 0 ? [older] : [])]
 }
 

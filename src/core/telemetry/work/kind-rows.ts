@@ -31,8 +31,8 @@ const KEPT_INTERVALS = 6
 const INCUMBENT_FACTOR = 3
 
 /** The labels whose values are chosen by applications, so that there can be any number of them. */
-const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
-const ALL_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
+export const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
+export const ROW_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
 
 interface Candidate {
   readonly name: string
@@ -138,7 +138,7 @@ export class KindRows<Kind extends TableKind = TableKind> {
       const labels = whole.has(candidate) ? tally.labels : withoutOpenLabels(tally.labels)
       return { kind, name, labels: { ...labels, node }, cell }
     })
-    return whole.size === active.length ? rows : groupRows(rows, ALL_LABELS)
+    return whole.size === active.length ? rows : groupRows(rows, ROW_LABELS)
   }
 
   #row(name: string, labels: WorkLabels): Tally {
@@ -209,7 +209,7 @@ function weigh({ cell, tally }: Candidate, measure: (cell: WorkCell) => number):
 }
 
 function keyOf(labels: WorkLabels): string {
-  return JSON.stringify([labels.operation, ...ALL_LABELS.map((label) => labels[label])])
+  return JSON.stringify([labels.operation, ...ROW_LABELS.map((label) => labels[label])])
 }
 
 /** Copies the values, which may be views into a frame, and leaves out those that are undefined. */

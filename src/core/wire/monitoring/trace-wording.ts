@@ -2,6 +2,7 @@
  * The sentences about a kept trace, for the command line, MCP and the dashboard. They quote the
  * names of nodes and of work, so the caller must escape them.
  */
+import type { FabricLog } from './management-logs.ts'
 import type { MissingEvidence, TracedWork } from './management-traces.ts'
 import type { TraceRow } from './trace-rows.ts'
 
@@ -121,6 +122,29 @@ export function missingSentences(
     const remedy = what === 'details' ? NEEDS_OPERATOR : NEEDS_READER
     return `${subject} are missing (${reason === 'forbidden' ? remedy : (REASONS[reason] ?? reason)}).`
   })
+}
+
+/** Returns the nodes that no longer have some of their log lines from this time on. */
+export function droppedLines({ nodes }: FabricLog, since: number): MissingEvidence[] {
+  return nodes.flatMap(({ dropped_until: until, name: node, node_id }) =>
+    until === undefined || until < since
+      ? []
+      : { node, node_id, until, what: 'lines', reason: 'dropped' },
+  )
+}
+
+/**
+ * Returns what the past lines of a log lack, within the time that they cover.
+ * @param isById A search by id must not suggest that some work has logged nothing else.
+ */
+export function lacksOfLog(
+  log: FabricLog,
+  { isById }: { readonly isById: boolean },
+): MissingEvidence[] {
+  const { lines, omitted, stored } = log
+  const since = lines[0]?.timestamp ?? 0
+  const unsaved = stored?.missing.filter(({ until = since }) => omitted === 0 || until >= since)
+  return [...(isById ? droppedLines(log, since) : []), ...(unsaved ?? [])]
 }
 
 function namesOf(some: readonly MissingEvidence[]): string {

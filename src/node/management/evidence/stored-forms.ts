@@ -1,6 +1,7 @@
 /** The forms in which spans and log lines are stored. They hold no value of a customer. */
 import { hash } from 'node:crypto'
 import { isTraceId, type NestedStep, traceIdOf } from '../../../core/base/index.ts'
+import { shortenedLogText } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, LogLine } from '../../../core/wire/index.ts'
 import { ENTRY_BYTES_MAX, jsonBytes } from './buckets.ts'
 
@@ -54,13 +55,9 @@ export function storedLine(line: LogLine): LogLine {
   const { error, message } = line
   return {
     ...line,
-    message: shortened(message, MESSAGE_CHARACTERS_MAX),
-    ...(error !== undefined && { error: shortened(error, ERROR_CHARACTERS_MAX) }),
+    message: shortenedLogText(message, MESSAGE_CHARACTERS_MAX),
+    ...(error !== undefined && { error: shortenedLogText(error, ERROR_CHARACTERS_MAX) }),
   }
-}
-
-function shortened(text: string, max: number): string {
-  return text.length <= max ? text : `${text.slice(0, max)} … ${text.length - max} more characters`
 }
 
 function withFewerSteps(span: KeptSpan, max: number): KeptSpan {

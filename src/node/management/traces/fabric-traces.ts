@@ -14,6 +14,7 @@ import type {
   TraceFilter,
   TraceList,
 } from '../../../core/wire/index.ts'
+import { droppedLines } from '../../../core/wire/index.ts'
 import {
   type LogsCaller,
   RequestRefusal,
@@ -333,19 +334,10 @@ export class FabricTraces implements TraceViews {
     const involved = new Set(
       spans.flatMap(({ node_id, route }) => [node_id, ...(route?.through ?? [])]),
     )
-    const missing: MissingEvidence[] = [
-      ...log.missing,
-      ...log.nodes
-        .filter(({ dropped_until: until = 0 }) => until >= range.since)
-        .map(({ dropped_until: until = 0, name, node_id }) => ({
-          name,
-          node_id,
-          until,
-          reason: 'dropped',
-        })),
-    ]
-      .filter(({ node_id }) => involved.has(node_id))
-      .map(({ name, ...one }) => ({ ...one, node: name, what: 'lines' }))
+    const missing = [
+      ...log.missing.map(({ name, ...one }) => ({ ...one, node: name, what: 'lines' })),
+      ...droppedLines(log, range.since),
+    ].filter(({ node_id }) => involved.has(node_id))
     const ofStored = (log.stored?.missing ?? []).filter(
       (one) => involved.has(one.node_id) && isMissingIn(one, range),
     )

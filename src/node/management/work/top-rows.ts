@@ -1,5 +1,5 @@
 /** Reduces rows of the table of measurements to a given number, without changing their sums. */
-import { groupRows } from '../../../core/telemetry/index.ts'
+import { groupRows, OPEN_LABELS, ROW_LABELS } from '../../../core/telemetry/index.ts'
 import {
   OTHER_WORK,
   STATEMENT,
@@ -7,10 +7,6 @@ import {
   type WorkLabels,
   type WorkRow,
 } from '../../../core/wire/index.ts'
-
-/** The labels whose values applications choose, so that there can be any number of them. */
-const OPEN_LABELS = ['program', 'caller', 'entry', 'key', 'statement'] as const
-export const ROW_LABELS = ['node', 'version', 'release', 'reason', ...OPEN_LABELS] as const
 
 export function isOfStatement({ labels }: WorkRow): boolean {
   return labels.operation === STATEMENT

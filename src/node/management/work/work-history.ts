@@ -3,10 +3,9 @@
  * database: each period that has ended is rolled up from the periods of the next finer tier. A
  * period without work takes no room.
  */
-import { groupRows, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { groupRows, ROW_LABELS, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { WorkInterval, WorkRow } from '../../../core/wire/index.ts'
 import { type Encoding, packRows, unpackRows } from './packed-rows.ts'
-import { ROW_LABELS } from './top-rows.ts'
 
 export interface Period {
   /** Unix seconds. */

@@ -20,7 +20,7 @@ import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { keepPolling } from '../terminal/keep-polling.ts'
 import { idsOfTrace, type LogsQuery, statusOf } from './ask-logs.ts'
-import { droppedNotices, linesText, stateNotices, storedNotices } from './log-notices.ts'
+import { lackNotices, linesText, stateNotices } from './log-notices.ts'
 import { LogPosition } from './log-position.ts'
 import { LogSource } from './log-source.ts'
 import { preciseTime } from './precise-time.ts'
@@ -73,12 +73,11 @@ export function declareLogsCommand(command: Command): void {
 async function readOnce(source: LogSource, query: LogsQuery): Promise<void> {
   const reading = await source.read(query, new AbortController().signal)
   const { lines, nodes, omitted, remarks, stored } = reading
-  const notices = [...stateNotices(reading), ...storedNotices(reading), ...remarks]
+  const notices = [...stateNotices(reading), ...lackNotices(reading, query), ...remarks]
   if (nodes.length === 0 && !stored?.nodes.length)
     throw new CommandFailure(['Error: No log could be read.', ...notices])
   printLines(reading)
   if (lines.length === 0) notices.unshift('None of the lines that the nodes keep matches.')
-  if (query.ids !== undefined) notices.push(...droppedNotices(reading))
   if (omitted > 0) notices.push(`Left out ${linesText(omitted)} before these. Raise --limit.`)
   tell(notices)
 }
@@ -92,7 +91,7 @@ async function follow(source: LogSource, filter: LogsQuery, seconds?: number): P
         const limit = query.limit ?? LINES_BEFORE_FOLLOWING
         const first = await source.read({ ...query, limit }, signal)
         printLines(first)
-        tell([...position.advance(first), ...storedNotices(first)])
+        tell([...position.advance(first), ...lackNotices(first, query)])
       },
       poll: (signal) => poll(source, query, position, signal),
     })

@@ -2,10 +2,12 @@
 import {
   type FabricLog,
   type LoggingNode,
+  lacksOfLog,
   type MissingLog,
   missingSentences,
 } from '../../../core/wire/index.ts'
 import { localTime } from '../output/table.ts'
+import type { LogsQuery } from './ask-logs.ts'
 
 const NAMES_MAX = 20
 const WHY_MISSING: Readonly<Record<MissingLog['reason'], string>> = {
@@ -40,22 +42,8 @@ export function stateNotices({ missing, nodes, unknown }: FabricLog): string[] {
   ]
 }
 
-/** Says what the stored lines of ended processes lack, within the time that the answer covers. */
-export function storedNotices({ lines, omitted, stored }: FabricLog): string[] {
-  const since = omitted > 0 ? (lines[0]?.timestamp ?? 0) : 0
-  const missing = stored?.missing.filter(({ until = since }) => until >= since)
-  return missingSentences(missing, localTime)
-}
-
-/** A search by id must not suggest that some work has logged nothing else. */
-export function droppedNotices({ lines, nodes }: FabricLog): string[] {
-  const since = lines[0]?.timestamp ?? 0
-  const missing = nodes.flatMap(({ dropped_until: until, name: node, node_id }) =>
-    until === undefined || until < since
-      ? []
-      : { node, node_id, until, what: 'lines', reason: 'dropped' },
-  )
-  return missingSentences(missing, localTime)
+export function lackNotices(log: FabricLog, { ids }: Pick<LogsQuery, 'ids'>): string[] {
+  return missingSentences(lacksOfLog(log, { isById: ids !== undefined }), localTime)
 }
 
 /** Describes what has happened to a node since its previous answer, if it has given one. */

@@ -5,7 +5,7 @@ import { WORK_KINDS, WORK_SPLITS, workflowQueue } from '../../../core/wire/index
 import { JOB_STATES } from '../../../jobs/wire/index.ts'
 import { jobsPath } from '../job.ts'
 import { askLogs, idsOfTrace, type LogsQuery, statusOf } from '../logs/ask-logs.ts'
-import { droppedNotices, storedNotices } from '../logs/log-notices.ts'
+import { lackNotices } from '../logs/log-notices.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
 import { listAt, numberAt, objectAt, textAt } from '../output/json-value.ts'
@@ -235,7 +235,7 @@ async function logsOfAll(client: MonitorClient, query: LogsQuery): Promise<Reply
   })
   const { lines, missing, nodes, omitted, unknown } = log
   if (unknown.length > 0) throw new ToolFailure('No node has this name. Call again without node.')
-  const lacks = [...(query.ids === undefined ? [] : droppedNotices(log)), ...storedNotices(log)]
+  const lacks = lackNotices(log, query)
   return {
     data: {
       ...(lacks.length > 0 && { lacks }),
