@@ -31,8 +31,12 @@ export async function startFailingShop() {
   })
   web.node.register('checkout', (item: string) => web.node.call('reserve', item))
   const client = await connect(web.node.url)
-  await vi.waitFor(() => client.call('reserve', 'tea'), WAIT)
   const headers = { authorization: `Bearer ${OPERATOR}` }
+  // A call that came too early would leave a failed trace, which the tests would find.
+  await vi.waitFor(async () => {
+    const { body } = await web.json('/mgmt/v1/routes/resolve?function=reserve', { headers })
+    expect(JSON.stringify(body)).toContain(stock.node.url)
+  }, WAIT)
   await vi.waitFor(async () => {
     await client.call('checkout', 'tea')
     const { body } = await web.json('/mgmt/v1/traces?outcome=ok', { headers })

@@ -276,3 +276,18 @@ it("gives a batch its sender's id, or else one of its own", async () => {
   expect(senders).not.toContain(mixed?.trace_id)
   expect((await trace(2, mixed?.trace_id ?? '')).spans).toMatchObject([{ name: 'reserve' }])
 })
+
+it('does not silently leave out a node that has only just joined', async () => {
+  const { call, fabric, list } = await startTracedFabric({ nodes: 3, defaults: '0.8' })
+  await fabric.stop(2)
+  await fabric.advance(10_000)
+  await list(0, {})
+  await fabric.start(2)
+  const plan = { node: 2, waitMs: 0, fails: true, children: [] }
+  while (!(await fabric.settle(call(0, plan, 'new')))?.message.includes('new failed')) {
+    await list(0, {})
+    await fabric.advance(10)
+  }
+  const { missing = [], traces } = await list(0, { outcomes: ['failed'] })
+  expect([...traces, ...missing].map(({ node }) => node)).toContain('n2')
+})

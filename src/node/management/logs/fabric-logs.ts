@@ -50,7 +50,7 @@ export const OLDER_RELEASE = /^0\.[0-7]\./
 export class FabricLogs implements FabricLogViews {
   readonly #nodeId: string
   readonly #clusterId: string
-  readonly #table: Pick<NodeTable, 'rows'>
+  readonly #table: Pick<NodeTable, 'freshRows'>
   readonly #own: OwnLog
   readonly #stored: StoredEvidence
   readonly rights: LogRights
@@ -73,7 +73,7 @@ export class FabricLogs implements FabricLogViews {
 
   constructor(
     running: RunningFabric,
-    table: Pick<NodeTable, 'rows'>,
+    table: Pick<NodeTable, 'freshRows'>,
     own: OwnLogDeps,
     stored: StoredEvidence,
   ) {
@@ -93,7 +93,7 @@ export class FabricLogs implements FabricLogViews {
 
   async read({ after, nodes, ...filter }: LogsQuestion, caller: LogsCaller): Promise<FabricLog> {
     const rows = this.#table
-      .rows()
+      .freshRows()
       .filter(({ node_id }) => !caller.hasLocalToken || node_id === this.#nodeId)
       .filter((row) => isAmong(row, nodes))
     const siblings = rows.filter(({ cluster_id }) => cluster_id === this.#clusterId)

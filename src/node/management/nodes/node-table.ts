@@ -76,6 +76,15 @@ export class NodeTable {
     return this.#sortedRows
   }
 
+  /**
+   * Like {@link rows}, but with the nodes that have joined in the last second. It is for readers
+   * that go on to ask every node, which costs far more than computing the table.
+   */
+  freshRows(): readonly NodeRow[] {
+    this.#untilMs = Number.NEGATIVE_INFINITY
+    return this.rows()
+  }
+
   /** Returns the rows by node id. Each recomputation creates a new map. */
   byId(): ReadonlyMap<string, NodeRow> {
     this.#current()

@@ -38,7 +38,7 @@ import { membersOfTrace, rootsOf } from './trace-members.ts'
 import { TraceSurvey } from './trace-survey.ts'
 
 export interface FabricTracesDeps {
-  readonly table: Pick<NodeTable, 'row' | 'rows'>
+  readonly table: Pick<NodeTable, 'freshRows' | 'row' | 'rows'>
   readonly logs: Pick<FabricLogs, 'read' | 'rights'>
   readonly gaps: Pick<FabricGaps, 'ofMemory'>
   readonly stored: Pick<StoredEvidence, 'isRunning' | 'read' | 'readOwnDisk'>
@@ -267,7 +267,7 @@ export class FabricTraces implements TraceViews {
 
   #rowsOf({ clusters, nodes }: TraceFilter): NodeRow[] {
     return this.#deps.table
-      .rows()
+      .freshRows()
       .filter(({ cluster_id }) => clusters.length === 0 || clusters.includes(cluster_id))
       .filter((row) => isAmong(row, nodes))
   }
