@@ -5,7 +5,9 @@ import { RequestStep } from './request-step.ts'
 
 /** Returns a function that makes requests without time passing between them. */
 function requester() {
-  const capture = vi.spyOn(Error, 'captureStackTrace')
+  const capture = vi.spyOn(Error, 'captureStackTrace').mockImplementation((target) => {
+    Object.assign(target, { stack: 'Error\n    at list (/app/list.js:1:1)' })
+  })
   onTestFinished(() => capture.mockRestore())
   const env = { clock: { monotonic: () => 0 }, timers: { after: () => () => {} } }
   const lines = new CallingLines(env as unknown as Env)
@@ -31,13 +33,24 @@ it('takes only a sample of the stacks of fast requests', () => {
   expect(stacksOf(1_000, 'GET', 1, true)).toBe(0)
 })
 
-it('takes the stacks of the kind of request that has lacked its line, within a budget', () => {
+it('takes the stacks of the kind of request that has gone wrong, within a budget', () => {
   const stacksOf = requester()
-  stacksOf(100, 'GET', 1)
+  stacksOf(10_000, 'SET', 1)
   expect(stacksOf(1, 'SET', 20)).toBe(0)
   expect(stacksOf(10, 'GET', 1)).toBe(0)
-  expect(stacksOf(1_000, 'SET', 1)).toBe(100)
+  expect(stacksOf(1_000, 'SET', 1)).toBe(10)
+  expect(stacksOf(1_000, 'SET', 20)).toBe(90)
 })
+
+it.each([false, true])(
+  'takes only a sample of requests that take their usual time',
+  (isAwaited) => {
+    const stacksOf = requester()
+    expect(stacksOf(1_000, 'GET', 200, isAwaited)).toBe(isAwaited ? 200 : 100)
+    expect(stacksOf(10, 'GET', 300, isAwaited)).toBe(0)
+    expect(stacksOf(10, 'GET', 900, isAwaited)).toBe(isAwaited ? 10 : 9)
+  },
+)
 
 it('keeps a budget for very slow requests during a flood of slow ones', () => {
   const stacksOf = requester()

@@ -1,26 +1,42 @@
 /**
  * Finds the line of the application that has made a slow or failed request. A stack trace costs
- * about as much as a fast query, so it is taken only a bounded number of times a second:
+ * more than a fast query, so it is taken only a bounded number of times a second:
  *
  * - When the promise of such a request settles. V8 then lists the functions that await it, even
  *   through the thenables of an ORM (https://v8.dev/docs/stack-trace-api#async-stack-traces).
  * - When a request begins, for clients whose promise cannot be observed and for requests that
  *   hang. The outcome is unknown then, so this is a sample, with a larger share for the requests
- *   that have recently lacked their line.
+ *   that have recently gone wrong.
+ *
+ * Many healthy requests take 10 ms or more, so only those that are slow for their kind count as
+ * having gone wrong.
  */
 import { type Cancel, type Env, TokenBucket } from '../../core/base/index.ts'
-import { EXAMPLE_MS_MIN } from '../../core/telemetry/index.ts'
+import { EXAMPLE_MS_MIN, isSlow, SLOW_CALL_MS } from '../../core/telemetry/index.ts'
 import { callingLine } from '../../core/wire/index.ts'
 import type { RequestStep } from './request-step.ts'
 
-const SAMPLE_RATE = { ratePerSecond: 10, burst: 100 }
+const SAMPLE_RATE = { ratePerSecond: 2, burst: 100 }
 const NOTABLE_RATE = { ratePerSecond: 50, burst: 100 }
 /** An ORM and its driver may put dozens of frames above those of the application. */
 const FRAMES_MAX = 50
 /** A request gets its line after this time, because its work may end before it does. */
 const LONG_MS = 100
-const WANTED_MS = 60_000
-const WANTED_MAX = 1_000
+/** A request that went wrong pays for the stacks of this many later ones of its kind. */
+const WANTED_PER_REQUEST = 10
+const KINDS_MAX = 1_000
+/** The usual duration of a kind of request follows a lasting change within about this time. */
+const USUAL_WINDOW_MS = 3_600_000
+
+/** What is known about the requests of one caller that have the same summary. */
+interface RequestKind {
+  /** The logarithm of the usual duration, which a few slow requests hardly move. */
+  logMs: number
+  count: number
+  endedMs: number
+  /** How many more requests should get their stack when they begin. */
+  wanted: number
+}
 
 interface CapturedStack {
   readonly stack?: unknown
@@ -34,35 +50,54 @@ export class CallingLines {
   /** A flood of requests that are a little slow must not use the budget of the worse ones. */
   readonly #ofSlow: TokenBucket
   readonly #ofSevere: TokenBucket
-  /** Until when stacks are wanted, by the label of the caller and the kind of its request. */
-  readonly #wanted = new Map<string | undefined, Map<string, number>>()
-  #wantedCount = 0
+  /** By the label of the caller, and then by summary. */
+  readonly #kinds = new Map<string | undefined, Map<string, RequestKind>>()
+  #kindCount = 0
 
   constructor(env: Env) {
     this.env = env
     this.#sample = new TokenBucket(env.clock, SAMPLE_RATE)
     this.#ofWanted = new TokenBucket(env.clock, NOTABLE_RATE)
-    this.#ofSlow = new TokenBucket(env.clock, NOTABLE_RATE)
+    this.#ofSlow = new TokenBucket(env.clock, SAMPLE_RATE)
     this.#ofSevere = new TokenBucket(env.clock, NOTABLE_RATE)
   }
 
   takesAtStart(caller: string | undefined, kind: string): boolean {
-    const untilMs = this.#wanted.get(caller)?.get(kind)
-    const isWanted = untilMs !== undefined && this.env.clock.monotonic() < untilMs
-    return (isWanted && this.#ofWanted.tryTake()) || this.#sample.tryTake()
+    const known = this.#kindOf(caller, kind)
+    if (known.wanted === 0 || !this.#ofWanted.tryTake()) return this.#sample.tryTake()
+    known.wanted--
+    return true
   }
 
   takesAtEnd(isSevere: boolean): boolean {
     return (isSevere ? this.#ofSevere : this.#ofSlow).tryTake()
   }
 
+  /** Notes the duration of a request that has succeeded, and returns whether it was unusual. */
+  isUnusual(caller: string | undefined, kind: string, ms: number): boolean {
+    const known = this.#kindOf(caller, kind)
+    const usualMs = known.count === 0 ? undefined : Math.exp(known.logMs)
+    const nowMs = this.env.clock.monotonic()
+    const weight = Math.max(1 / ++known.count, (nowMs - known.endedMs) / USUAL_WINDOW_MS)
+    known.logMs += Math.min(1, weight) * (Math.log(Math.max(1, ms)) - known.logMs)
+    known.endedMs = nowMs
+    return ms >= SLOW_CALL_MS || isSlow(ms, usualMs)
+  }
+
   want(caller: string | undefined, kind: string): void {
-    if (!this.#wanted.get(caller)?.has(kind) && ++this.#wantedCount > WANTED_MAX) {
-      this.#wanted.clear()
-      this.#wantedCount = 1
+    this.#kindOf(caller, kind).wanted = WANTED_PER_REQUEST
+  }
+
+  #kindOf(caller: string | undefined, kind: string): RequestKind {
+    const known = this.#kinds.get(caller)?.get(kind)
+    if (known !== undefined) return known
+    if (++this.#kindCount > KINDS_MAX) {
+      this.#kinds.clear()
+      this.#kindCount = 1
     }
-    const kinds = this.#wanted.get(caller) ?? new Map<string, number>()
-    this.#wanted.set(caller, kinds.set(kind, this.env.clock.monotonic() + WANTED_MS))
+    const fresh = { logMs: 0, count: 0, endedMs: 0, wanted: 0 }
+    this.#kinds.set(caller, (this.#kinds.get(caller) ?? new Map()).set(kind, fresh))
+    return fresh
   }
 }
 
@@ -101,11 +136,12 @@ export class CallOrigin {
     if (step === undefined) return
     this.#cancelTimer?.()
     const { ms } = step
-    if (!isFailed && ms < EXAMPLE_MS_MIN) return
+    const isSevere = isFailed || this.#lines.isUnusual(this.#caller, this.#kind ?? '', ms)
+    if (!isSevere && ms < EXAMPLE_MS_MIN) return
+    this.#isSevere ||= isSevere
     const line = this.#known()
-    if (line !== undefined) return step.setLine(line)
-    if (!this.#isAwaited) return this.#want()
-    this.#isSevere ||= isFailed || ms >= LONG_MS
+    if (!this.#isAwaited) this.#want()
+    if (line !== undefined || !this.#isAwaited) return step.setLine(line)
     this.#lacking ??= []
     this.#lacking.push(step)
   }
@@ -127,7 +163,7 @@ export class CallOrigin {
   }
 
   #want(): void {
-    this.#lines.want(this.#caller, this.#kind ?? '')
+    if (this.#isSevere) this.#lines.want(this.#caller, this.#kind ?? '')
   }
 
   #known(): string | undefined {
