@@ -3,6 +3,7 @@
  *
  *     node test/observe/diagnosis/incidents/run.ts [SET|NAME…] [--parallel N] [--warm-up S]
  *       [--watch S] [--save FOLDER]
+ *     node test/observe/diagnosis/incidents/run.ts NAME --hold S [--warm-up S] [--watch S]
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
  * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
@@ -14,6 +15,7 @@
 import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
+import { holdIncident } from './harness/hold.ts'
 import { areRight } from './harness/judge.ts'
 import type { Incident } from './harness/scenario.ts'
 import { describeOutcome, runIncidents } from './harness/trial.ts'
@@ -43,6 +45,7 @@ const { positionals, values } = parseArgs({
     'warm-up': { type: 'string' },
     watch: { type: 'string' },
     save: { type: 'string' },
+    hold: { type: 'string' },
     minutes: { type: 'string' },
   },
 })
@@ -109,9 +112,26 @@ async function reportIncidents(words: readonly string[]): Promise<boolean> {
   )
 }
 
+async function hold(words: readonly string[], holdSeconds: number): Promise<boolean> {
+  const [incident, ...others] = words.flatMap(incidentsNamed)
+  if (incident === undefined || others.length > 0) refuse('--hold needs the name of one incident')
+  await holdIncident(incident, {
+    holdSeconds,
+    warmUpSeconds: countOf('warm-up'),
+    watchSeconds: countOf('watch'),
+    print: console.log,
+  })
+  return true
+}
+
+function report(words: readonly string[]): Promise<boolean> {
+  const holdSeconds = countOf('hold')
+  if (holdSeconds !== undefined) return hold(words, holdSeconds)
+  return words.join() === 'healthy' ? reportHealthy() : reportIncidents(words)
+}
+
 // A regular exit removes the temporary folders. The children end when their channel closes.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 
-const words = positionals.length === 0 ? ['known'] : positionals
-const hasPassed = await (words.join() === 'healthy' ? reportHealthy() : reportIncidents(words))
+const hasPassed = await report(positionals.length === 0 ? ['known'] : positionals)
 process.exitCode = hasPassed ? 0 : 1

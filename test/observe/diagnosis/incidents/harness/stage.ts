@@ -1,5 +1,6 @@
 /** The running processes of one scenario, and what their users have seen. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -52,6 +53,8 @@ export class Stage implements Deployment {
   readonly #running = new Map<string, ChildProcess>()
   /** All nodes and programs that have not exited, including those that are stopping. */
   readonly #alive = new Set<ChildProcess>()
+  /** The key that signs the tokens of operators, if the stage admits any. */
+  readonly #keyFile: string | undefined
   #database: ChildProcess | undefined
   #databaseUrl = ''
   #httpPort = 0
@@ -59,9 +62,12 @@ export class Stage implements Deployment {
   #isClosed = false
   #failure: Error | undefined
 
-  constructor(scenario: Scenario) {
+  constructor(scenario: Scenario, { admitsOperators = false } = {}) {
     this.#scenario = scenario
     folders.add(this.#folder)
+    if (!admitsOperators) return
+    this.#keyFile = join(this.#folder, 'token.key')
+    writeFileSync(this.#keyFile, randomBytes(32).toString('hex'), { mode: 0o600 })
   }
 
   /** Starts the nodes, waits until they form a fabric, and starts the programs. */
@@ -103,6 +109,17 @@ export class Stage implements Deployment {
         resolve(output + errors),
       )
     })
+  }
+
+  /** Returns the variables with which `mpreg` reaches this fabric in the role `operator`. */
+  async operatorEnvironment(): Promise<Record<string, string>> {
+    if (this.#keyFile === undefined) throw new Error('this stage admits no operators')
+    const output = await this.follow(
+      `mpreg token create on-call --role operator --days 1 --key-file '${this.#keyFile}'`,
+    )
+    const token = /eyJ[\w-]+\.[\w-]+\.[\w-]+/.exec(output)?.[0]
+    if (token === undefined) throw new Error(`no token was created: ${output}`)
+    return { MPREG_URL: this.#url(this.#asked), MPREG_MONITORING_TOKEN: token }
   }
 
   /** Runs `mpreg` as a pipeline does, which knows the replicas' database but no node. */
@@ -153,6 +170,11 @@ export class Stage implements Deployment {
    */
   async problems(): Promise<readonly Problem[] | undefined> {
     return (await this.#ask())?.problems
+  }
+
+  /** Throws if a process has crashed against the script, or a step in the background has failed. */
+  throwIfFailed(): void {
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   async close(): Promise<void> {
@@ -209,7 +231,7 @@ export class Stage implements Deployment {
   }
 
   async #ask(): Promise<ProblemsAnswer | undefined> {
-    if (this.#failure !== undefined) throw this.#failure
+    this.throwIfFailed()
     let text: string
     try {
       const response = await fetch(`${this.#monitoringUrl}/mgmt/v1/problems`, {
@@ -254,6 +276,7 @@ export class Stage implements Deployment {
         persistenceConfig: { mode: 'postgres', postgresUrl: this.#databaseUrl },
       }),
       ...(storage === 'replicas' && { peers: [], databaseUrl: this.#databaseUrl }),
+      ...(this.#keyFile !== undefined && { tokenKeyFiles: [this.#keyFile] }),
       ...settings,
       ...change.settings,
     }

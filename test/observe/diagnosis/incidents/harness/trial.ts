@@ -55,9 +55,10 @@ interface Spell {
 }
 
 export const POLL_MS = 1_000
-const WATCH_SECONDS = 120
+export const WARM_UP_SECONDS = 90
+export const WATCH_SECONDS = 120
 const HOLD_SECONDS = 10
-const LATELY_MS = 10_000
+export const LATELY_MS = 10_000
 /** If more operations fail during the warm-up, the script has no healthy state to compare with. */
 const HEALTHY_FAILURE_SHARE_MAX = 0.02
 
@@ -101,7 +102,7 @@ function describeGrades({ grades = {}, problem, verdict }: Outcome): string[] {
 
 async function runIncident(incident: Incident, options: TrialOptions): Promise<Outcome> {
   const { name, truth } = incident
-  const { saveTo, warmUpSeconds = 90 } = options
+  const { saveTo, warmUpSeconds = WARM_UP_SECONDS } = options
   const watchSeconds = options.watchSeconds ?? incident.watchSeconds ?? WATCH_SECONDS
   const stage = new Stage(incident)
   try {
@@ -165,7 +166,7 @@ async function save(stage: Stage, folder: string, name: string): Promise<void> {
 }
 
 /** Returns the users' healthy baseline, and the sentences of all problems that appeared. */
-async function warmUp(
+export async function warmUp(
   stage: Stage,
   seconds: number,
 ): Promise<{ before: Period; sentences: string[] }> {
