@@ -309,6 +309,8 @@ export class Stage implements Deployment {
       env: {
         NODE_COMPILE_CACHE: join(tmpdir(), 'mpreg-real-compiled'),
         ...process.env,
+        // Nodes of the same name in other stages would otherwise share a state directory.
+        XDG_STATE_HOME: join(this.#folder, 'state'),
         MPREG_RELEASE: change.release ?? '1.0.0',
       },
     })
