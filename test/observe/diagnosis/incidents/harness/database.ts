@@ -1,20 +1,30 @@
-/** Starts a PostgreSQL server that ends with the calling process. */
+/** Starts a PostgreSQL server or a pooler that ends with the calling process. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 
-const KEEPER = join(import.meta.dirname, 'database-keeper.ts')
+interface KeptServer {
+  readonly keeper: ChildProcess
+  /** Resolves with the URL that the keeper sends. */
+  readonly ready: Promise<string>
+}
 
-/** Passes its arguments to `database-keeper.ts`. `ready` resolves with the URL that it sends. */
-export function startDatabase(...words: string[]): {
-  keeper: ChildProcess
-  ready: Promise<string>
-} {
-  const keeper = spawn(process.execPath, [KEEPER, ...words], {
+/** Passes its arguments to `database-keeper.ts`. */
+export function startDatabase(...words: string[]): KeptServer {
+  return startKeeper('PostgreSQL', 'database-keeper.ts', words)
+}
+
+/** Starts PgBouncer at `url`, with so many connections to the server at `serverUrl`. */
+export function startPooler(url: string, serverUrl: string, connections: number): KeptServer {
+  return startKeeper('PgBouncer', 'pooler-keeper.ts', [url, serverUrl, String(connections)])
+}
+
+function startKeeper(server: string, file: string, words: readonly string[]): KeptServer {
+  const keeper = spawn(process.execPath, [join(import.meta.dirname, file), ...words], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   })
   const ready = new Promise<string>((resolve, reject) => {
     keeper.once('message', (url) => resolve(String(url)))
-    keeper.once('exit', () => reject(new Error('PostgreSQL did not start')))
+    keeper.once('exit', () => reject(new Error(`${server} did not start`)))
   })
   return { keeper, ready }
 }

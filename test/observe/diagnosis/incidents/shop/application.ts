@@ -19,11 +19,13 @@ interface Replica {
   readonly role: Role
 }
 
-interface ShopPlan {
+export interface ShopPlan {
   /** Adds routes, consumers and workflows to each replica. */
   inside?(replica: Replica): unknown
   /** Starts services, users and the fault. The tables exist by then, but no order does. */
   outside?(role: Role): unknown
+  /** Returns the URL to which the application's pool connects, if that is not the server itself. */
+  poolUrlOf?(role: Role): string
   /** Returns the URL of the database from which `fulfil` loads its order. */
   readUrlOf?(role: Role): string
   lacksWorker?(role: Role): boolean
@@ -60,7 +62,7 @@ function poolOf(url: string): Pool {
 
 async function startReplica(node: Node, role: Role, plan: ShopPlan): Promise<void> {
   const { default: express } = await import('express')
-  const pool = poolOf(role.databaseUrl)
+  const pool = poolOf(plan.poolUrlOf?.(role) ?? role.databaseUrl)
   const app = express().use(express.json())
   app.get('/products/:id', async ({ params }, response) => {
     response.json((await pool.query('SELECT * FROM products WHERE id = $1', [params.id])).rows)

@@ -12,15 +12,9 @@ import {
   NODE_AT_FAULT,
   WHOLE_SHOP,
 } from './clues.ts'
-import { beginReport, HOSTS, sessionOf } from './surroundings.ts'
+import { beginReport, execute, HOSTS } from './surroundings.ts'
 
 const OUTAGE = { isOutage: true, symptoms: WHOLE_SHOP, wrongCauses: NODE_AT_FAULT } as const
-
-async function execute(program: string, url: string, ...statements: string[]): Promise<void> {
-  const session = await sessionOf(program, url)
-  for (const statement of statements) await session.query(statement)
-  await session.end()
-}
 
 /** A migration renames a column before the code that uses the new name is deployed. */
 export const columnRenamed: Incident = {

@@ -1,6 +1,6 @@
 /** The services and the database sessions around the shop. */
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type OutgoingHttpHeaders } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { Client } from 'pg'
 import type { Role } from '../harness/scenario.ts'
@@ -17,7 +17,7 @@ export const HOSTS = {
   initech: '127.0.0.10',
 } as const
 
-type Answer = readonly [status: number, body: object]
+type Answer = readonly [status: number, body: object, headers?: OutgoingHttpHeaders]
 
 /** Serves another company's JSON API. */
 export async function serve(
@@ -28,8 +28,10 @@ export async function serve(
   const server = createServer((request, response) => {
     json(request).then(
       async (given) => {
-        const [status, body] = await answer(given as Record<string, unknown>)
-        response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+        const [status, body, headers] = await answer(given as Record<string, unknown>)
+        response
+          .writeHead(status, { 'content-type': 'application/json', ...headers })
+          .end(JSON.stringify(body))
       },
       () => response.destroy(),
     )
@@ -58,6 +60,17 @@ export async function sessionOf(program: string, connectionString: string): Prom
   // This user is called mpreg, so its tables would otherwise go into the schema of the nodes.
   await client.query('SET search_path = public')
   return client
+}
+
+/** Runs statements in one session of another program. */
+export async function execute(
+  program: string,
+  url: string,
+  ...statements: string[]
+): Promise<void> {
+  const session = await sessionOf(program, url)
+  for (const statement of statements) await session.query(statement)
+  await session.end()
 }
 
 /** Begins a report that keeps a shared lock on `orders` until its transaction ends. */
