@@ -7,7 +7,7 @@
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
  * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
- * `unseen`, `shop` and `marketplace`.
+ * `unseen`, `shop`, `marketplace` and `evidence`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * The README in this folder explains the verdicts.
@@ -15,6 +15,7 @@
 import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
+import { EVIDENCE_INCIDENTS } from './evidence/set.ts'
 import { holdIncident } from './harness/hold.ts'
 import { areRight } from './harness/judge.ts'
 import type { Incident } from './harness/scenario.ts'
@@ -36,6 +37,7 @@ const SETS = new Map([
   ['unseen', UNSEEN_INCIDENTS],
   ['shop', SHOP_INCIDENTS],
   ['marketplace', MARKETPLACE_INCIDENTS],
+  ['evidence', EVIDENCE_INCIDENTS],
 ])
 
 const { positionals, values } = parseArgs({

@@ -1,0 +1,25 @@
+/** What these incidents share. */
+import type { Scenario } from '../harness/scenario.ts'
+import { type ShopPlan, shop } from '../shop/application.ts'
+
+/** The addresses of the servers that these incidents add to those of the shop. */
+export const SERVERS = {
+  storage: '127.0.0.16',
+  shipping: '127.0.0.17',
+  pooler: '127.0.0.18',
+  feed: '127.0.0.19',
+  texts: '127.0.0.20',
+} as const
+
+/** Returns the shop with the defaults of 0.8. The replica `supervised` restarts after a crash. */
+export function currentShop(
+  plan: ShopPlan & { readonly supervised?: string },
+): Omit<Scenario, 'file' | 'name'> {
+  const scenario = shop(plan)
+  const nodes = Object.entries(scenario.nodes).map(([name, node]) => [
+    name,
+    { ...node, isSupervised: name === plan.supervised },
+  ])
+  const settings = { ...scenario.settings, defaults: '0.8' } as const
+  return { ...scenario, nodes: Object.fromEntries(nodes), settings }
+}
