@@ -87,10 +87,18 @@ export class CallOrigin {
     this.#caller = caller
   }
 
+  /**
+   * Call this on the application's stack if the client will send the request from its own queue.
+   */
+  requested(kind: string): void {
+    if (this.#kind === undefined && this.#lines.takesAtStart(this.#caller, kind))
+      this.#stack = captureStack()
+    this.#kind ??= kind
+  }
+
   /** @param isOnStack Whether the code that makes the request is running now. */
   began(step: RequestStep, kind: string, isOnStack: boolean): void {
-    if (this.#kind === undefined && isOnStack && this.#lines.takesAtStart(this.#caller, kind))
-      this.#stack = captureStack()
+    if (isOnStack) this.requested(kind)
     this.#kind ??= kind
     if (this.#stack === undefined && this.#line === undefined) return
     this.#cancelTimer?.()
@@ -117,11 +125,23 @@ export class CallOrigin {
 
   /** Call this from a handler of the promise that the application awaits. */
   settled(): void {
+    if (this.reserveStack()) this.useStack()
+  }
+
+  /** Returns whether a step lacks its line, and the budget allows a call of {@link useStack}. */
+  reserveStack(): boolean {
+    if (this.#lacking === undefined) return false
+    if (this.#lines.takesAtEnd(this.#isSevere)) return true
+    this.#lacking = undefined
+    return false
+  }
+
+  /** @param given The stack to read instead of the present one. Its first line is ignored. */
+  useStack(given?: CapturedStack): void {
     const steps = this.#lacking
     if (steps === undefined) return
     this.#lacking = undefined
-    if (!this.#lines.takesAtEnd(this.#isSevere)) return
-    const line = lineIn(captureStack())
+    const line = lineIn(given ?? captureStack())
     if (line === undefined) this.#want()
     for (const step of steps) step.setLine(line)
   }

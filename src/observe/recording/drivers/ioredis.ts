@@ -8,6 +8,7 @@ import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer, namedOnce } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
+import { redisSummary } from './redis-summary.ts'
 
 interface Address {
   readonly host?: string
@@ -86,6 +87,7 @@ export function wrapIoredisPipeline(watch: DriverWatch, prototype: object): void
   watch.wrap(prototype, 'sendCommand', (pipeline, args, enqueue) => {
     const command = args[0] as Command
     command[CALLER] ??= watch.caller()
+    command[CALLER].origin?.requested(redisSummary(command.name) ?? '')
     return enqueue.apply(pipeline, args)
   })
 }

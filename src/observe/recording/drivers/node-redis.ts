@@ -1,4 +1,5 @@
 /** Measures node-redis through its diagnostics channels. */
+import type { CallOrigin } from '../calling-lines.ts'
 import type { EndOperation } from '../dependency-meters.ts'
 import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
@@ -6,6 +7,7 @@ import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 const END = Symbol('end')
+const ORIGIN = Symbol('origin')
 
 interface Request {
   /** It is absent for a transaction. */
@@ -18,6 +20,7 @@ interface Request {
   readonly result?: unknown
   readonly error?: unknown
   [END]?: EndOperation
+  [ORIGIN]?: CallOrigin | undefined
 }
 
 export function watchNodeRedis(watch: DriverWatch): void {
@@ -28,12 +31,10 @@ export function watchNodeRedis(watch: DriverWatch): void {
     const { clientId, command = 'MULTI', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
       last = { host, port, name: driverServer(host, port, 'redis') }
-    request[END] = commands.begin(
-      clientId,
-      { name: command, args: request.args },
-      watch.caller(),
-      last,
-    )
+    const caller = watch.caller()
+    caller.origin?.expectPromise()
+    request[ORIGIN] = caller.origin
+    request[END] = commands.begin(clientId, { name: command, args: request.args }, caller, last)
   }
 
   watch.listen<Request>('tracing:node-redis:connect:start', ({ serverAddress, serverPort }) =>
@@ -50,8 +51,10 @@ export function watchNodeRedis(watch: DriverWatch): void {
     watch.listen<Request>(`${channel}:error`, (one) =>
       endWithError(one[END], one.error, redisFailure),
     )
-    watch.listen<Request>(`${channel}:asyncStart`, (one) =>
-      one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result)),
-    )
+    // Node.js publishes this from a handler of the command's promise, also after an error.
+    watch.listen<Request>(`${channel}:asyncStart`, (one) => {
+      one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result))
+      one[ORIGIN]?.settled()
+    })
   }
 }

@@ -3,10 +3,12 @@
  * transaction gets its connection, but it writes that into the published object.
  */
 import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
+import type { CallOrigin } from '../calling-lines.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
+import { AwaitingLines } from './postgres-js-lines.ts'
 import { QueryDetails } from './query-details.ts'
 
 const MEASURED = Symbol('measured')
@@ -40,12 +42,14 @@ interface Operation {
   readonly command?: string | null
   readonly count?: number | null
   readonly error?: { readonly code?: unknown }
+  readonly result?: unknown
   [MEASURED]?: MeasuredOperation
 }
 
 export function watchPostgresJs(watch: DriverWatch): void {
   const servers = new Servers()
   const unobserved = new LinkedList<MeasuredOperation>()
+  const lines = new AwaitingLines()
   let timer: NodeJS.Timeout | undefined
 
   function observeAll(): void {
@@ -59,15 +63,21 @@ export function watchPostgresJs(watch: DriverWatch): void {
   )
   watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
   watch.listen<Operation>('tracing:postgres:query:start', (one) => {
-    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    const caller = watch.caller()
+    caller.origin?.expectPromise()
+    one[MEASURED] = new MeasuredOperation(one, caller, servers, unobserved)
     timer ??= setTimeout(observeAll, OBSERVE_AFTER_MS).unref()
   })
   watch.listen<Operation>('tracing:postgres:transaction:start', (one) => {
     one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
     one[MEASURED].observe()
   })
-  for (const channel of ['query', 'transaction'])
-    watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[MEASURED]?.end())
+  watch.listen<Operation>('tracing:postgres:query:asyncStart', (one) => {
+    one[MEASURED]?.end()
+    if (one.error) lines.failing(one.error, one[MEASURED]?.origin)
+    else lines.succeeding(one.result, one[MEASURED]?.origin)
+  })
+  watch.listen<Operation>('tracing:postgres:transaction:asyncStart', (one) => one[MEASURED]?.end())
 }
 
 interface Database extends Pick<Operation, 'host' | 'port'> {
@@ -130,6 +140,10 @@ class MeasuredOperation {
     this.#unobserved = unobserved
     this.#entry = unobserved.add(this)
     this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire')
+  }
+
+  get origin(): CallOrigin | undefined {
+    return this.#caller.origin
   }
 
   /** Ends the wait as soon as there is a connection. */

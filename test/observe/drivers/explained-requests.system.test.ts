@@ -1,0 +1,223 @@
+/** A request of every driver leads to its line, and shows the connection that it has waited for. */
+import dns from 'node:dns'
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { TraceRow } from '../../../src/core/wire/index.ts'
+import { mintCertificate } from '../../core/transport/mint-certificate.ts'
+import { createPostgresServer } from '../../node/storage/postgres-server.ts'
+import { startExplaining } from '../monitoring/explained-work.ts'
+import { host, ignore } from '../sockets/peers.ts'
+import { lacksServers, startServers, type Urls } from './servers.ts'
+
+const require = createRequire(import.meta.url)
+const SOURCE = readFileSync(import.meta.filename, 'utf8').split('\n')
+const SLOW_SQL = 'select pg_sleep(0.03) from pg_am limit 1'
+const SLOW_SCRIPT = `local function now() local t = redis.call('time') return t[1] * 1e6 + t[2] end
+  local start = now() while now() - start < 30000 do end`
+const LOOKUP_MS = 60
+const PLAIN = ['lookup_ms', 'connect_ms']
+let urls: Urls
+
+/** Returns the comment at the end of each calling line. */
+function marksOf(requests: readonly TraceRow[], summaries: RegExp): (string | undefined)[] {
+  return requests
+    .filter(({ summary = '' }) => summaries.test(summary))
+    .map(({ line = '' }) => SOURCE[Number(/requests\.system\.test\.ts:(\d+)/.exec(line)?.[1]) - 1])
+    .map((source) => source?.split('// ')[1])
+}
+
+const phasesOf = (requests: readonly TraceRow[]) =>
+  requests.flatMap(({ connection }) => (connection ? [Object.keys(connection)] : []))
+
+/** With {@link delayLookups}, the default name resolves late, and `hangs.test` never does. */
+function named(url: string, name = 'db.test'): string {
+  return url.replace(host, name)
+}
+
+function delayLookups(): void {
+  const original = dns.lookup
+  const lookup = vi.spyOn(dns, 'lookup').mockImplementation((...args: unknown[]) => {
+    const done = args.at(-1) as (error: null, addresses: object[]) => void
+    if (args[0] === 'db.test') setTimeout(done, LOOKUP_MS, null, [{ address: host, family: 4 }])
+    else if (args[0] !== 'hangs.test') Reflect.apply(original, dns, args)
+  })
+  onTestFinished(() => lookup.mockRestore())
+}
+
+function openPg(url: string, options = {}) {
+  const pool = new (require('pg').Pool)({ connectionString: url, max: 1, ...options })
+  onTestFinished(() => pool.end())
+  return pool
+}
+
+function openPostgresJs(url: string, options = {}) {
+  const sql = require('postgres').default(url, { max: 1, ...options })
+  onTestFinished(() => sql.end({ timeout: 0 }))
+  return sql
+}
+
+function openMysql(url: string) {
+  const pool = require('mysql2/promise').createPool({ uri: url, connectionLimit: 1 })
+  onTestFinished(() => pool.end())
+  return pool
+}
+
+function openIoredis(url: string, options = {}, name = 'ioredis') {
+  const redis = new (require(name))(url, options).on('error', ignore)
+  onTestFinished(() => redis.disconnect())
+  return redis
+}
+
+/** For its maintenance notifications, the client would look up its host a second time. */
+function openNodeRedis(url: string) {
+  const redis = require('redis')
+    .createClient({ url, maintNotifications: 'disabled' })
+    .on('error', ignore)
+  onTestFinished(() => redis.destroy())
+  return redis
+}
+
+describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () => {
+  beforeAll(async () => {
+    const servers = await startServers()
+    urls = servers.urls
+    return servers.stop
+  }, 180_000)
+
+  describe('has its calling line', () => {
+    it('with Postgres.js, the first time that it is slow or fails', async () => {
+      const sql = openPostgresJs(urls.postgres)
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        await sql`select pg_sleep(0.11) from pg_type limit 1` // slow
+        try {
+          await sql`select from missing` // failed
+        } catch {}
+        await sql`select from absent`.catch(ignore) // caught
+        await sql.begin(async (inner: typeof sql) => {
+          await inner`select pg_sleep(0.11) from pg_proc limit 1` // in a transaction
+        })
+      })
+      expect(marksOf(requests, /^SELECT/)).toEqual(['slow', 'failed', 'caught', 'in a transaction'])
+    })
+
+    it('with Postgres.js, whose results stay the same and keep their order', async () => {
+      const sql = openPostgresJs(urls.postgres)
+      const { traceOf } = await startExplaining()
+      const keys = Reflect.ownKeys(await sql.unsafe(SLOW_SQL))
+      const order: string[] = []
+      const results: object[] = []
+      const run = async (text: string) => {
+        results.push(await sql.unsafe(text, [], { prepare: true, simple: false }))
+        order.push(text)
+      }
+      const texts = [SLOW_SQL, 'select 1', 'select 2']
+      await Promise.all(texts.map(run))
+      const sent = Promise.withResolvers<void>()
+      // The other two queries have no trace. The blocked loop reads all three answers at once.
+      const others = sent.promise.then(async () => {
+        const answers = texts.slice(1).map(run)
+        await nextTurn()
+        await nextTurn()
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
+        await Promise.all(answers)
+      })
+      await traceOf(() => Promise.all([run(SLOW_SQL), sent.resolve(), others]))
+      expect(order).toEqual([...texts, ...texts])
+      expect(results.map(Reflect.ownKeys)).toEqual(Array(6).fill(keys))
+    })
+
+    it('with Postgres.js, whose slow results can be frozen or read with a cursor', async () => {
+      const sql = openPostgresJs(urls.postgres)
+      const { traceOf } = await startExplaining()
+      const seen: unknown[] = []
+      await traceOf(async () => {
+        seen.push(...(await sql.unsafe(SLOW_SQL).values().then(Object.freeze)))
+        for await (const rows of sql.unsafe(SLOW_SQL).cursor()) seen.push(...rows)
+      })
+      expect(seen).toEqual([[''], { pg_sleep: '' }])
+    })
+
+    it("with Postgres.js, and never a part of its error's message", async () => {
+      const sql = openPostgresJs(urls.postgres)
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        await sql.unsafe('select from "\n    at secret (/secret.js:1:1)\n"') // failed
+      })
+      expect(marksOf(requests, /^SELECT/)).toEqual(['failed'])
+    })
+
+    it.each([
+      ['ioredis', false],
+      ['ioredis', true],
+      ['ioredis-6', true],
+    ])('with %s, if enableAutoPipelining is %s', async (name, enableAutoPipelining) => {
+      const redis = openIoredis(urls.redis, { enableAutoPipelining }, name)
+      await redis.set('text', 'a')
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        await Promise.allSettled([
+          redis.eval(SLOW_SCRIPT, 0), // slow
+          redis.incr('text'), // failed
+        ])
+        await redis.pipeline().lpop('text').exec() // in a pipeline
+      })
+      expect(marksOf(requests, /./)).toEqual(['slow', 'failed', 'in a pipeline'])
+    })
+
+    it('with node-redis, also in a pipeline or a transaction', async () => {
+      const redis = await openNodeRedis(urls.redis).connect()
+      await redis.set('text', 'a')
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        await Promise.allSettled([
+          redis.eval(SLOW_SCRIPT), // slow
+          redis.incr('text'), // failed
+        ])
+        await redis.multi().lPop('text').execAsPipeline().catch(ignore) // in a pipeline
+        await redis.multi().eval(SLOW_SCRIPT).exec() // in a transaction
+      })
+      expect(marksOf(requests, /./)).toEqual([
+        'slow',
+        'failed',
+        'in a pipeline',
+        'in a transaction',
+      ])
+    })
+
+    it('with node-redis, the first time that it fails on a busy node', async () => {
+      const redis = await openNodeRedis(urls.redis).connect()
+      const other = openIoredis(urls.redis)
+      await other.set('text', 'a')
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        // These commands use up the stacks that are taken at the start of a request.
+        const flood = Array.from({ length: 300 }, () => other.get('text'))
+        try {
+          await redis.incr('text') // failed
+        } finally {
+          await Promise.all(flood)
+        }
+      })
+      expect(marksOf(requests, /INCR/)).toEqual(['failed'])
+    })
+
+    it('with mysql2, also if it has waited for the connection of a pool', async () => {
+      const pool = openMysql(urls.mysql)
+      const { traceOf } = await startExplaining()
+      const { requests } = await traceOf(async () => {
+        await Promise.allSettled([
+          pool.query('select sleep(0.03)'), // slow
+          pool.query('select 1 from missing'), // failed
+          pool.execute('select ? from absent', [1]), // prepared
+        ])
+        const connection = await pool.getConnection()
+        await connection.query('select 1 from gone').catch(ignore) // held
+        connection.release()
+      })
+      expect(marksOf(requests, /^SELECT/)).toEqual(['slow', 'failed', 'prepared', 'held'])
+    })
+  })
+})
