@@ -5,11 +5,13 @@ type Phase = keyof ConnectionPhases
 
 export class PhaseTimer {
   /** The steps that wait for the connection share this object, so it is complete if they hang. */
-  readonly phases: ConnectionPhases = {}
+  readonly phases: ConnectionPhases
   #phase: Phase | undefined
   #sinceMs = 0
 
-  constructor(first: Phase) {
+  /** @param phases The earlier phases of the same connection. */
+  constructor(first: Phase, phases: ConnectionPhases = {}) {
+    this.phases = phases
     this.#enter(first)
   }
 

@@ -30,6 +30,7 @@ export class RequestStep {
   readonly #outer: RequestStep | undefined
   /** It is set when a request ends that the list had no room for. */
   #group: UnlistedRequests | undefined
+  #beforeEnd: ((isFailed: boolean) => void) | undefined
 
   /** @param agoMs How long ago the request began. Another step must have been open since then. */
   constructor(scope: WorkScope, name: string, summary: string | undefined, agoMs: number) {
@@ -45,6 +46,15 @@ export class RequestStep {
   /** It is zero until the request has ended. */
   get ms(): number {
     return this.#step.ms ?? 0
+  }
+
+  get hasEnded(): boolean {
+    return this.#step.ms !== null
+  }
+
+  /** A step has only one such listener. */
+  beforeEnd(listener: (isFailed: boolean) => void): void {
+    this.#beforeEnd = listener
   }
 
   setStatement(statement: string): void {
@@ -69,6 +79,7 @@ export class RequestStep {
 
   end(end: StepEnd): void {
     const step = this.#step
+    this.#beforeEnd?.(end.error !== undefined)
     if (step.connection !== undefined) step.connection = { ...step.connection }
     step.name = end.name ?? step.name
     step.error = end.error ?? ''

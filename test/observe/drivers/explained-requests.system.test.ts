@@ -220,4 +220,118 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
       expect(marksOf(requests, /^SELECT/)).toEqual(['slow', 'failed', 'prepared', 'held'])
     })
   })
+
+  describe('that waits for a new connection', () => {
+    const CLIENTS: Record<string, () => () => PromiseLike<unknown>> = {
+      'a pool of pg'() {
+        const pool = openPg(named(urls.postgres))
+        return () => pool.query('select 1')
+      },
+      'a client of pg'() {
+        const client = new (require('pg').Client)(named(urls.postgres))
+        onTestFinished(() => client.end())
+        let connected: unknown
+        return () => {
+          connected ??= client.connect()
+          return Promise.all([connected, client.query('select 1')])
+        }
+      },
+      'Postgres.js'() {
+        const sql = openPostgresJs(named(urls.postgres))
+        return () => sql`select 1`
+      },
+      'a transaction of Postgres.js'() {
+        const sql = openPostgresJs(named(urls.postgres))
+        return () => sql.begin(ignore)
+      },
+      'a pool of mysql2'() {
+        const pool = openMysql(named(urls.mysql))
+        return () => pool.query('select 1')
+      },
+      'a connection of mysql2'() {
+        const { createConnection } = require('mysql2')
+        let connection: ReturnType<typeof createConnection>
+        onTestFinished(() => connection.end())
+        return () => {
+          connection ??= createConnection(named(urls.mysql)).promise()
+          return connection.query('select 1')
+        }
+      },
+      ioredis() {
+        const redis = openIoredis(named(urls.redis), { lazyConnect: true })
+        return () => redis.get('text')
+      },
+      'node-redis'() {
+        const redis = openNodeRedis(named(urls.redis))
+        return () => Promise.all([redis.isOpen || redis.connect(), redis.get('text')])
+      },
+    }
+
+    it.each(Object.entries(CLIENTS))('has its phases with %s, unlike the next', async (_, open) => {
+      delayLookups()
+      const { traceOf } = await startExplaining()
+      const request = open()
+      const { requests } = await traceOf(request)
+      expect(phasesOf(requests)).toEqual([PLAIN])
+      expect(phasesOf((await traceOf(request)).requests)).toEqual([])
+    })
+
+    it('has the time of TLS, which PostgreSQL begins on an open connection', async () => {
+      const certificate = mintCertificate({ name: 'db.test', dnsNames: ['db.test'] })
+      const server = await createPostgresServer({ certificate })
+      onTestFinished(() => server.dispose())
+      await server.start()
+      const { traceOf } = await startExplaining()
+      const ssl = { rejectUnauthorized: false }
+      const pool = openPg(server.url, { ssl })
+      const sql = openPostgresJs(server.url, { ssl })
+      const { requests } = await traceOf(() => Promise.all([pool.query('select 1'), sql`select 1`]))
+      expect(phasesOf(requests)).toEqual(Array(2).fill(['connect_ms', 'tls_ms']))
+    })
+
+    it('has the phases when Redis clients reconnect, unlike that of a connected client', async () => {
+      delayLookups()
+      const { traceOf } = await startExplaining()
+      const other = openIoredis(named(urls.redis))
+      const ioredis = openIoredis(named(urls.redis))
+      const redis = await openNodeRedis(named(urls.redis)).connect()
+      await Promise.all([other.ping(), ioredis.ping()])
+      for (const client of [ioredis, redis]) {
+        const id = await (client === redis ? redis.clientId() : ioredis.client('ID'))
+        const lost = new Promise((resolve) => client.once('reconnecting', resolve))
+        const { requests } = await traceOf(async () => {
+          other.client('KILL', 'ID', id)
+          await lost
+          await Promise.all([client.get('text'), other.eval(SLOW_SCRIPT, 0)])
+        })
+        expect(requests.map((row) => [row.summary, ...phasesOf([row])])).toEqual([
+          ['GET', PLAIN],
+          ['EVAL'],
+        ])
+      }
+    })
+
+    it('shows the phase in which it has failed, or is still waiting', async () => {
+      delayLookups()
+      const { traceOf } = await startExplaining()
+      const pool = openPg(named(urls.postgres, 'hangs.test'), { connectionTimeoutMillis: 100 })
+      const redis = openIoredis(named(urls.redis, 'hangs.test'))
+      const { requests } = await traceOf(() => {
+        redis.get('text').catch(ignore)
+        return pool.query('select 1')
+      })
+      expect(phasesOf(requests)).toEqual([['lookup_ms'], ['lookup_ms']])
+    })
+
+    it('has no phases with earlier defaults', async () => {
+      const { traceOf } = await startExplaining({ defaults: '0.7' })
+      const pool = openPg(urls.postgres)
+      const sql = openPostgresJs(urls.postgres)
+      const { spans } = await traceOf(() =>
+        Promise.all([pool.query('select 1'), sql.unsafe(SLOW_SQL)]),
+      )
+      expect(spans.length).toBeGreaterThan(2)
+      expect(JSON.stringify(spans)).not.toMatch(/"(?:line|connection)"/)
+    })
+  })
 })

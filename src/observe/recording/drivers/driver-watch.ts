@@ -4,8 +4,10 @@ import { type Cancel, currentScope, hostForUrl } from '../../../core/base/index.
 import { WAIT_FOR_NEW_CONNECTION } from '../../../core/wire/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
+import type { RequestStep } from '../request-step.ts'
 import { type Method, type Wrapper, wrapMethod } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
+import { DriverConnections } from './driver-connections.ts'
 import { noteProduct, type ServerKind } from './server-products.ts'
 
 const SERVERS_MAX = 1_000
@@ -15,6 +17,7 @@ export type WrapClass = (watch: DriverWatch, prototype: object) => void
 export class DriverWatch {
   /** The nodes of the process, in the order in which they started. */
   readonly nodes: DependencyMeters[] = []
+  readonly connections = new DriverConnections()
   readonly #wrappers: Readonly<Record<DriverClass, WrapClass>>
   readonly #wrapped = new WeakSet<object>()
   readonly #undo: Cancel[] = []
@@ -62,6 +65,15 @@ export class DriverWatch {
   /** Like {@link continuing}, but the queries of an application's own callback keep their lines. */
   continuingBehindPool(caller: Caller, callback: unknown): Method<unknown> {
     return this.#continued ? this.continuing(caller, callback) : (callback as Method<unknown>)
+  }
+
+  get describesRequests(): boolean {
+    return this.nodes.some((node) => node.describesRequests)
+  }
+
+  /** Returns the `onStep` of a request whose client is not connected to its server. */
+  unconnected(server: string): (step: RequestStep) => void {
+    return (step) => this.connections.waitFor(server, step)
   }
 
   /** Notes that a measured client is about to connect to this server. */

@@ -58,7 +58,9 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
     command[CALLER] ??= watch.caller()
     command[IS_OPEN] = true
-    const end = commands.begin(redis, command, command[CALLER], serverOf(redis))
+    const server = serverOf(redis)
+    const onStep = redis.status === 'ready' ? undefined : watch.unconnected(server.name)
+    const end = commands.begin(redis, command, command[CALLER], server, onStep)
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false

@@ -3,6 +3,7 @@
  * caller, and while they have a subscriber, the driver swallows the errors of some queries.
  */
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import type { RequestStep } from '../request-step.ts'
 import type { Wrapper } from '../wrap-method.ts'
 import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
@@ -18,7 +19,7 @@ interface Config {
 
 interface Connection {
   readonly config: Config
-  readonly stream?: unknown
+  readonly stream?: { readonly connecting?: boolean }
 }
 
 interface Pool {
@@ -52,11 +53,13 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
     if (!isCommand && at < 1) return send.apply(connection, args)
     const caller = watch.callerBehindPool()
     const sql = command?.sql ?? command?.statement?.query ?? command
-    const end = caller.begin(nameOf(connection.config), 'request', {
+    const name = nameOf(connection.config)
+    const end = caller.begin(name, 'request', {
       connection,
       isQuery: true,
       summary: queries.summary(caller, sql),
       statement: queries.text(caller, sql),
+      onStep: connection.stream?.connecting ? watch.unconnected(name) : undefined,
     })
     const settle: Settle = (error, result) =>
       error
@@ -98,7 +101,11 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     const connections = pool._allConnections?.length
     let isOpening = false
     const waitsFor = () => (isOpening ? OPENED.reason : undefined)
-    const end = caller.begin(name, 'acquire', { pool, waitsFor })
+    let step: RequestStep | undefined
+    const onStep = (begun: RequestStep): void => {
+      step = begun
+    }
+    const end = caller.begin(name, 'acquire', { pool, waitsFor, onStep })
     const given = watch.continuingBehindPool(caller, args[0])
     const callback = observedCallback(given, caller, (error, connection) => {
       end(error ? mysqlFailure(error) : undefined, isOpening ? OPENED : undefined)
@@ -112,6 +119,7 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     try {
       const result = getConnection.call(pool, Object.assign(callback, { [OBSERVED]: true }))
       isOpening = pool._allConnections?.length !== connections
+      if (isOpening) watch.connections.waitFor(name, step)
       return result
     } catch (error) {
       end(UNRECORDED)

@@ -8,6 +8,8 @@ import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 const END = Symbol('end')
 const ORIGIN = Symbol('origin')
+/** At this limit, all clients count as connected again. */
+const UNCONNECTED_MAX = 1_000
 
 interface Request {
   /** It is absent for a transaction. */
@@ -23,9 +25,21 @@ interface Request {
   [ORIGIN]?: CallOrigin | undefined
 }
 
+interface ConnectionEvent {
+  readonly clientId?: string
+  readonly reason?: string
+}
+
 export function watchNodeRedis(watch: DriverWatch): void {
   const commands = new RedisCommands()
   let last = { host: '', port: 0 as number | undefined, name: '' }
+  /** The ids of the clients that are connecting or reconnecting. */
+  const unconnected = new Set<string | undefined>()
+
+  function noteUnconnected(clientId: string | undefined): void {
+    if (unconnected.size >= UNCONNECTED_MAX) unconnected.clear()
+    if (clientId !== undefined) unconnected.add(clientId)
+  }
 
   function begin(request: Request): void {
     const { clientId, command = 'MULTI', serverAddress: host, serverPort: port } = request
@@ -34,11 +48,20 @@ export function watchNodeRedis(watch: DriverWatch): void {
     const caller = watch.caller()
     caller.origin?.expectPromise()
     request[ORIGIN] = caller.origin
-    request[END] = commands.begin(clientId, { name: command, args: request.args }, caller, last)
+    const onStep = unconnected.has(clientId) ? watch.unconnected(last.name) : undefined
+    const sent = { name: command, args: request.args }
+    request[END] = commands.begin(clientId, sent, caller, last, onStep)
   }
 
-  watch.listen<Request>('tracing:node-redis:connect:start', ({ serverAddress, serverPort }) =>
-    watch.noteServer(driverServer(serverAddress, serverPort, 'redis')),
+  watch.listen<Request>('tracing:node-redis:connect:start', (attempt) => {
+    watch.noteServer(driverServer(attempt.serverAddress, attempt.serverPort, 'redis'))
+    noteUnconnected(attempt.clientId)
+  })
+  watch.listen<ConnectionEvent>('node-redis:connection:ready', ({ clientId }) =>
+    unconnected.delete(clientId),
+  )
+  watch.listen<ConnectionEvent>('node-redis:connection:closed', ({ clientId, reason }) =>
+    reason === 'application_close' ? unconnected.delete(clientId) : noteUnconnected(clientId),
   )
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {
     if (isOfApplication(request.command ?? '')) begin(request)

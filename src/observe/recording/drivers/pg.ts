@@ -11,7 +11,7 @@ interface Client {
   readonly host?: string
   readonly port?: number
   readonly processID?: number | null
-  readonly connection?: { readonly stream?: unknown }
+  readonly connection?: { readonly stream?: { readonly connecting?: boolean } }
 }
 
 interface Pool {
@@ -47,6 +47,7 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
       isQuery: true,
       summary: queries.summary(caller, sql),
       statement: queries.text(caller, sql),
+      onStep: client.connection?.stream?.connecting ? watch.unconnected(nameOf(client)) : undefined,
     })
     const settle: Settle = (error, result) =>
       error
@@ -92,7 +93,8 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
     isOpening = pool._clients.length > clients
     // Only a client knows the server, and the pool has one from now on.
     const waitsFor = isOpening ? () => OPENED.reason : undefined
-    end = caller.begin(poolName(pool), 'acquire', { pool, waitsFor })
+    const onStep = isOpening ? watch.unconnected(poolName(pool)) : undefined
+    end = caller.begin(poolName(pool), 'acquire', { pool, waitsFor, onStep })
     return isThenable(result) ? observedPromise(result, caller, settle) : result
   })
 

@@ -2,9 +2,15 @@
  * Measures Postgres.js through its diagnostics channels. It publishes no event when a query or a
  * transaction gets its connection, but it writes that into the published object.
  */
-import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
+import {
+  currentScope,
+  LinkedList,
+  type ListHandle,
+  type WorkScope,
+} from '../../../core/base/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import type { RequestStep } from '../request-step.ts'
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
@@ -61,6 +67,14 @@ export function watchPostgresJs(watch: DriverWatch): void {
   watch.listen<Operation>('tracing:postgres:connect:start', (one) =>
     watch.noteServer(servers.learn(one)),
   )
+  // The pool has just opened a socket, in the context of the operation that needs it.
+  watch.listen<Operation>('tracing:postgres:connect:end', (one) => {
+    const scope = servers.waiting.size === 0 ? undefined : currentScope()
+    const first = servers.waiting.values().find((waiting) => waiting.waitsIn(scope))
+    if (first === undefined) return
+    servers.waiting.delete(first)
+    watch.connections.waitFor(servers.learn(one), first.waitStep)
+  })
   watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
   watch.listen<Operation>('tracing:postgres:query:start', (one) => {
     const caller = watch.caller()
@@ -90,6 +104,8 @@ interface Database extends Pick<Operation, 'host' | 'port'> {
 class Servers {
   /** The connections of open transactions. Their queries do not wait for the pool. */
   readonly held = new Set<number | null>()
+  /** The traced operations that may still lack a connection, and for which none is being opened. */
+  readonly waiting = new Set<MeasuredOperation>()
   readonly #databases = new Map<string, Database>()
   readonly #ofErrors = new WeakMap<object, string>()
 
@@ -118,6 +134,7 @@ class Servers {
 
 /** A query or a transaction, which first waits for a connection and then uses it. */
 class MeasuredOperation {
+  waitStep: RequestStep | undefined
   readonly #operation: Operation
   readonly #isTransaction: boolean
   readonly #caller: Caller
@@ -139,11 +156,21 @@ class MeasuredOperation {
     this.#servers = servers
     this.#unobserved = unobserved
     this.#entry = unobserved.add(this)
-    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire')
+    const details = caller.origin && {
+      onStep: (step: RequestStep): void => {
+        this.waitStep = step
+        servers.waiting.add(this)
+      },
+    }
+    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire', details)
   }
 
   get origin(): CallOrigin | undefined {
     return this.#caller.origin
+  }
+
+  waitsIn(scope: WorkScope | undefined): boolean {
+    return this.#caller.scope === scope && this.#operation.connection === null
   }
 
   /** Ends the wait as soon as there is a connection. */
@@ -158,6 +185,7 @@ class MeasuredOperation {
     const { command, connection, count, error, sent } = this.#operation
     if (this.#unobserved.remove(this.#entry) && sent !== null) this.#connected()
     if (this.#endUse === undefined) {
+      this.#servers.waiting.delete(this)
       const failure = MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error)
       this.#endWait(failure, { name: this.#servers.awaitedBy(this.#operation) })
     } else if (this.#isTransaction) {
@@ -169,7 +197,8 @@ class MeasuredOperation {
 
   #connected(): void {
     const { connection, query, sent } = this.#operation
-    const { held } = this.#servers
+    const { held, waiting } = this.#servers
+    waiting.delete(this)
     const name = this.#servers.learn(this.#operation)
     const details = {
       name,

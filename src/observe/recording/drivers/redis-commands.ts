@@ -3,6 +3,7 @@ import { callingWork } from '../../../core/base/index.ts'
 import { blockingCommandReason } from '../../../core/wire/index.ts'
 import type { Caller, EndOperation } from '../dependency-meters.ts'
 import type { RequestWait } from '../outgoing-requests.ts'
+import type { RequestStep } from '../request-step.ts'
 import { redisSummary } from './redis-summary.ts'
 
 /** These may wait by design. The server answers in order, so later commands wait with them. */
@@ -43,6 +44,7 @@ export class RedisCommands {
     command: RedisCommand,
     caller: Caller,
     server: RedisServer,
+    onStep?: (step: RequestStep) => void,
   ): EndOperation {
     if (mayBlock(command)) return this.#block(connection, caller)
     const summary = caller.node.describesRequests ? redisSummary(command.name) : undefined
@@ -50,6 +52,7 @@ export class RedisCommands {
       waitsFor: server.waitsFor,
       summary,
       isQuery: true,
+      onStep,
     })
     const blocker = this.#blockers.size === 0 ? undefined : this.#blockers.get(connection)
     return blocker === undefined ? end : (failure, _, answer) => end(failure, blocker, answer)

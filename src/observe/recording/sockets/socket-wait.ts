@@ -2,6 +2,7 @@
 import { type ConnectionPhases, NestedWork, type WorkScope } from '../../../core/base/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import { CANCELLED, type RequestWait } from '../outgoing-requests.ts'
+import type { RequestStep } from '../request-step.ts'
 import type { Occasion } from './expectations.ts'
 import type { SetupTimes } from './setup-times.ts'
 
@@ -27,6 +28,7 @@ export class SocketWait {
   readonly #options: SocketWaitOptions
   readonly #sinceMs: number
   #end: EndOperation | undefined
+  #step: RequestStep | undefined
 
   constructor(caller: Caller, scope: WorkScope, options: SocketWaitOptions) {
     this.caller = caller
@@ -61,7 +63,12 @@ export class SocketWait {
       waitsFor,
       agoMs: this.ms,
       summary: phases && 'connect',
-      onStep: phases && ((step) => step.setConnection(phases)),
+      onStep:
+        phases &&
+        ((step) => {
+          this.#step = step
+          step.setConnection(phases)
+        }),
     })
   }
 
@@ -90,6 +97,8 @@ export class SocketWait {
   }
 
   drop(): void {
+    // The socket may have turned out to be that of a driver, whose request shows the phases.
+    if (this.#step?.hasEnded === false) this.#step.setConnection(undefined)
     this.#end?.(UNRECORDED, { agoMs: this.ms })
     stopListening(this.scope, this)
   }

@@ -35,6 +35,8 @@ export function watchSockets(watch: DriverWatch): void {
     const options = optionsOf(args)
     const observer = observeConnect(socket, options, deps)
     const stopFollowing = followIfOfHttp(socket, options, announced)
+    if (observer === undefined && stopFollowing === undefined)
+      followIfOfDriver(socket, options, watch)
     announced = undefined
     try {
       const result = asPartOfConnecting(() => connect.apply(socket, args))
@@ -48,10 +50,19 @@ export function watchSockets(watch: DriverWatch): void {
   })
   if ('_start' in TLSSocket.prototype)
     watch.wrap<Socket>(TLSSocket.prototype, '_start', (secure, args, start) => {
-      observed.get(Reflect.get(secure, '_parent'))?.upgrade(secure)
+      const plain = Reflect.get(secure, '_parent')
+      observed.get(plain)?.upgrade(secure)
+      watch.connections.upgrade(plain, secure)
       return start.apply(secure, args)
     })
-  watch.onSocketClaimed((socket) => observed.get(socket)?.leaveOut())
+  watch.onSocketClaimed((socket) => {
+    const observer = observed.get(socket)
+    if (observer === undefined) return
+    observer.leaveOut()
+    // Only now is it known that the first connection of mysql2 to a server is that of a driver.
+    if (socket instanceof Socket && socket.connecting && watch.describesRequests)
+      watch.connections.follow(socket, observer.conversation.peer, Boolean(Object(socket)._host))
+  })
   watch.listen<{ connectParams: Fields }>('undici:client:beforeConnect', ({ connectParams }) => {
     const { hostname, port, protocol } = connectParams
     announced = connectParams
@@ -83,10 +94,23 @@ function followIfOfHttp(socket: Socket, options: Fields, announced?: Fields): Ca
   return stop
 }
 
-function observeConnect(socket: Socket, options: Fields, deps: ObservedSocketDeps) {
+function followIfOfDriver(socket: Socket, options: Fields, watch: DriverWatch): void {
+  if (!watch.describesRequests || !isOfOtherProtocol(socket, options)) return
+  const host = options.host || 'localhost'
+  const server = peerName(host, options.port)
+  if (server !== '' && watch.measures(server))
+    watch.connections.follow(socket, server, isIP(host as string) === 0)
+}
+
+/** Whether a socket is one of the application's TCP sockets, and is not opened for HTTP. */
+function isOfOtherProtocol(socket: Socket, options: Fields): boolean {
   // An agent adds the first of these options, and a WebSocket of `ws` has the second.
   const isOfHttp = '_agentKey' in options || 'createConnection' in options
-  if (isOfHttp || options.path || isOpeningOwnSocket() || isOwnConnection(socket)) return undefined
+  return !isOfHttp && !options.path && !isOpeningOwnSocket() && !isOwnConnection(socket)
+}
+
+function observeConnect(socket: Socket, options: Fields, deps: ObservedSocketDeps) {
+  if (!isOfOtherProtocol(socket, options)) return undefined
   const host = options.host || 'localhost'
   const dialled = peerName(host, options.port)
   if (dialled === '' || deps.watch.measures(dialled) || deps.observed.size >= SOCKETS_MAX)
