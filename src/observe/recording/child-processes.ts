@@ -5,7 +5,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { type Cancel, currentScope } from '../../core/base/index.ts'
 import { WAIT_FOR_EXIT } from '../../core/wire/index.ts'
-import { type Caller, UNRECORDED } from './dependency-meters.ts'
+import { type Caller, type EndOperation, UNRECORDED } from './dependency-meters.ts'
 import type { DriverWatch } from './drivers/driver-watch.ts'
 import { failureCode } from './outgoing-requests.ts'
 import { stopListening } from './sockets/socket-wait.ts'
@@ -25,7 +25,7 @@ export function watchChildProcesses(watch: DriverWatch): void {
   // The channel is published by the constructor, before the child knows its program.
   watch.listen<{ process: ChildProcess }>('child_process', ({ process: child }) => {
     // Asking for the scope may switch on the tracking of all promises.
-    if (!watch.nodes.some((node) => node.describesRequests)) return
+    if (!watch.describesRequests) return
     const scope = currentScope()
     if (scope === undefined || running.size >= CHILDREN_MAX) return
     const caller = watch.caller(scope)
@@ -39,20 +39,38 @@ export function watchChildProcesses(watch: DriverWatch): void {
   })
 }
 
+export function beginChild(
+  caller: Caller,
+  file: string,
+  { exists }: { readonly exists: boolean },
+): EndOperation {
+  const program = programOf(file, exists)
+  return caller.begin(`child process ${program}`, 'request', {
+    summary: `run ${program}`,
+    waitsFor: () => WAIT_FOR_EXIT,
+  })
+}
+
+export function endChild(end: EndOperation, code: unknown, signal: unknown): void {
+  if (code === 0) end(undefined, undefined, 'exit code 0')
+  else end(signal ? `signal ${signal}` : `exit code ${code}`)
+}
+
 /** A listener for `error` would keep an unhandled error from ending the process. */
 function observe(child: ChildProcess, caller: Caller, running: Set<Cancel>): void {
   const { scope } = caller
   if (scope?.site === undefined) return
-  const program = programOf(child)
-  const end = caller.begin(`child process ${program}`, 'request', {
-    summary: `run ${program}`,
-    waitsFor: () => WAIT_FOR_EXIT,
-  })
+  const end = beginChild(caller, child.spawnfile, { exists: child.pid !== undefined })
   const restore = shadowMethod(child, 'emit', (self, args, emit) => {
     const [event, detail, signal] = args
-    if (event === 'exit') finish(signal ? `signal ${signal}` : `exit code ${detail}`, detail === 0)
-    // Any other error is that of a message or a signal, and the child runs on.
-    else if (event === 'error' && child.pid === undefined) finish(failureCode(detail), false)
+    if (event === 'exit') {
+      endChild(end, detail, signal)
+      stop()
+    } else if (event === 'error' && child.pid === undefined) {
+      // The error of a child that has started is that of a message or a signal, and it runs on.
+      end(failureCode(detail))
+      stop()
+    }
     return emit.apply(self, args)
   })
   // Work that succeeds first has not been waiting, but has started a server or a helper.
@@ -63,12 +81,6 @@ function observe(child: ChildProcess, caller: Caller, running: Set<Cancel>): voi
   }
   running.add(stop)
 
-  function finish(outcome: string, hasSucceeded: boolean): void {
-    if (hasSucceeded) end(undefined, undefined, outcome)
-    else end(outcome)
-    stop()
-  }
-
   function stop(): void {
     end(UNRECORDED)
     restore()
@@ -78,9 +90,9 @@ function observe(child: ChildProcess, caller: Caller, running: Set<Cancel>): voi
 }
 
 /** A whole command that was passed as the program by mistake ends in an argument. */
-function programOf({ pid, spawnfile }: ChildProcess): string {
-  const mayBeCommand = pid === undefined && /\s/.test(spawnfile)
-  const name = (!mayBeCommand && PROGRAM.exec(spawnfile)?.[1]) || '?'
+function programOf(file: string, exists: boolean): string {
+  const mayBeCommand = !exists && /\s/.test(file)
+  const name = (!mayBeCommand && PROGRAM.exec(file)?.[1]) || '?'
   if (name.replaceAll(/\D/g, '').length <= NAME_DIGITS_MAX) return name
   return name.replaceAll(/[^._-]+/g, (part) => (/\d/.test(part) ? '?' : part))
 }

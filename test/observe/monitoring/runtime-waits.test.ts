@@ -1,5 +1,12 @@
 /** Traces and chains of waits show connections, child processes and garbage collection. */
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import {
+  type ChildProcess,
+  execFile,
+  execFileSync,
+  execSync,
+  spawn,
+  spawnSync,
+} from 'node:child_process'
 import { hasSubscribers } from 'node:diagnostics_channel'
 import dns from 'node:dns'
 import { once } from 'node:events'
@@ -12,15 +19,16 @@ import { promisify } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { WorkTable } from '../../../src/core/telemetry/index.ts'
+import type { NodeFacts, WorkTable } from '../../../src/core/telemetry/index.ts'
 import { Waterfall } from '../../../src/node/management/calls/waterfall.ts'
+import { diagnose } from '../../../src/observe/diagnosis/doctor/diagnose.ts'
 import { chainOf } from '../../../src/observe/diagnosis/index.ts'
 import { WaitGraph } from '../../../src/observe/diagnosis/waits/wait-graph.ts'
 import { waterfallText } from '../../../src/tools/cli/trace-jobs.ts'
 import { serve } from '../../support/http-server.ts'
 import { answer, ask, certificate, host, ignore, startPeer } from '../sockets/peers.ts'
 import { PATIENCE, requestsIn, startExplaining } from './explained-work.ts'
-import { READ_TOKEN } from './traced-fabric.ts'
+import { READ_TOKEN, TOKEN } from './traced-fabric.ts'
 
 const LOOKUP_MS = 60
 const HERE = /runtime-waits\.test\.ts:\d+/
@@ -147,6 +155,51 @@ describe('a child process', () => {
     ])
     expect(JSON.stringify(spans)).not.toContain('secret')
   })
+
+  it('is in the trace if it blocks, also through a name that was imported earlier', async () => {
+    const { traceOf } = await startExplaining()
+    const seen: unknown[] = []
+    const { requests, spans } = await traceOf(async () => {
+      seen.push(execFileSync('/bin/echo', ['secret'], { encoding: 'utf8' }))
+      seen.push(spawnSync('sleep', ['600'], { timeout: 20 }).signal)
+      spawnSync('sh', ['-c', 'kill -KILL $$', 'secret'])
+      spawnSync('/secret/no-such-program')
+      spawnSync('convert /files/secret.png')
+      execSync('exit 3 # secret')
+    })
+    expect(seen).toEqual(['secret\n', 'SIGTERM'])
+    expect(requests).toMatchObject([
+      { summary: 'run echo', name: 'child process echo', answer: 'exit code 0', error: '' },
+      { summary: 'run sleep', error: 'Error ETIMEDOUT' },
+      { summary: 'run sh', error: 'signal SIGKILL' },
+      { summary: 'run no-such-program', error: 'Error ENOENT' },
+      { summary: 'run ?', error: 'Error ENOENT' },
+      { summary: 'run sh', error: 'exit code 3', line: expect.stringMatching(HERE) },
+    ])
+    expect(JSON.stringify(spans)).not.toContain('secret')
+  })
+
+  it('that blocks is watched only while a node with the new defaults needs that', async () => {
+    const current = () => Object(process).binding('spawn_sync').spawn
+    const original = current()
+    const earlier = await startExplaining({ defaults: '0.7' })
+    expect(current()).toBe(original)
+    const later = await startExplaining()
+    expect((await earlier.traceOf(() => spawnSync('true'))).spans).toHaveLength(1)
+    expect((await later.traceOf(() => spawnSync('true'))).spans).toHaveLength(2)
+    await Promise.all([earlier.node.stop(), later.node.stop()])
+    expect(current()).toBe(original)
+  })
+
+  it('that blocks is left alone if watching it would cause a deprecation warning', async () => {
+    const program = `
+      const { createNode } = await import('${new URL('../../../src/index.ts', import.meta.url)}')
+      const node = await createNode({ port: 0, logLevel: 'ERROR', defaults: '0.8' })
+      await node.start()
+      await node.stop()`
+    const flags = ['--pending-deprecation', '--input-type=module', '--eval']
+    expect((await run(process.execPath, [...flags, program])).stderr).not.toContain('DEP0111')
+  }, 120_000)
 
   it('is what its work waits for, unless that work has succeeded without it', async () => {
     const { node, waitsOf } = await startExplaining()

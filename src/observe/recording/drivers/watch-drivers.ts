@@ -3,6 +3,7 @@
  * processes, while any node wants that. No value of a request or of its answer is recorded.
  */
 import type { Cancel } from '../../../core/base/index.ts'
+import { watchBlockingChildren } from '../blocking-children.ts'
 import { watchChildProcesses } from '../child-processes.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
 import { watchSockets } from '../sockets/watch-sockets.ts'
@@ -22,6 +23,7 @@ export function watchDrivers(node: DependencyMeters): Cancel {
   running ??= startWatch()
   const watch = running
   watch.nodes.push(node)
+  if (node.describesRequests) watchBlockingChildren(watch)
   return () => {
     const index = watch.nodes.indexOf(node)
     if (index === -1) return
