@@ -324,6 +324,7 @@ export {
   type RankedCase,
 } from './work/case-samples.ts'
 export { groupRows, mergeCells } from './work/cells.ts'
+export { explainPauses } from './work/collection-pauses.ts'
 export {
   bucketOf,
   bucketStartMs,

@@ -3,7 +3,12 @@ import { hostname } from 'node:os'
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 import type { Cancel, Clock } from '../../core/base/index.ts'
 import { runtimeHas } from '../../core/platform/runtime.ts'
-import type { OpenWait, WaitReport, WorkTable } from '../../core/telemetry/index.ts'
+import {
+  explainPauses,
+  type OpenWait,
+  type WaitReport,
+  type WorkTable,
+} from '../../core/telemetry/index.ts'
 
 type Pauses = WorkTable['examples']['pauses']
 
@@ -45,16 +50,12 @@ function waitWithin(pauses: Pauses, { at }: WaitReport, ms: number): OpenWait | 
   if (own === undefined || own.total_ms < Math.max(WAIT_MS_MIN, ms / 2)) return undefined
   const { count = 0, total_ms = 0 } =
     pauses.within(at - FAULT.windowMs / 1000, FAULT.windowMs) ?? {}
-  const isMostlyForced = own.forced_ms > own.total_ms / 2
   return {
     kind: 'garbage_collection',
     name: 'garbage collection',
     place: `${hostname()}, process ${process.pid}`,
     ms: own.total_ms,
     is_fault: count >= FAULT.countMin && total_ms >= FAULT.shareMin * FAULT.windowMs,
-    text: isMostlyForced ? 'garbage collections that the code has forced' : 'garbage collection',
-    remedy: isMostlyForced
-      ? 'Remove the calls of gc() from the application, or start it without --expose-gc.'
-      : 'Find out what allocates or keeps so much memory, or raise --max-old-space-size.',
+    ...explainPauses(own),
   }
 }

@@ -257,6 +257,25 @@ describe('garbage collection', () => {
     expect(later?.garbage_collection?.total_ms ?? 0).toBeLessThanOrEqual(later?.duration_ms ?? 0)
   })
 
+  it('is named by the doctor if it has stalled the node', async () => {
+    const { json } = await startExplaining()
+    const headers = { authorization: `Bearer ${TOKEN}` }
+    collectFor(3_500)
+    const findings = async () => {
+      const facts: NodeFacts = (await json('/diagnosis', { headers })).body.diagnosis
+      // A busy machine may add other stalls, and the doctor ignores those of a starting node.
+      const stalls = facts.process.stalls.filter((stall) => stall.garbage_collection)
+      return diagnose([{ ...facts, uptime_seconds: 600, process: { ...facts.process, stalls } }])
+    }
+    await expect.poll(findings, PATIENCE).toContainEqual(
+      expect.objectContaining({
+        code: 'event_loop_stalled',
+        summary: expect.stringContaining('by garbage collections that the code has forced'),
+        remedy: expect.stringContaining('gc()'),
+      }),
+    )
+  })
+
   it('is what work waits for if it has taken most of its time', async () => {
     const { node, waitsOf } = await startExplaining()
     const done = Promise.withResolvers<void>()

@@ -63,3 +63,22 @@ export class CollectionPauses {
     return low
   }
 }
+
+/** Returns what to call these pauses, and what to do about them. */
+export function explainPauses({
+  forced_ms,
+  total_ms,
+}: Pick<PauseTotals, 'forced_ms' | 'total_ms'>): {
+  readonly text: string
+  readonly remedy: string
+} {
+  return forced_ms > total_ms / 2
+    ? {
+        text: 'garbage collections that the code has forced',
+        remedy: 'Remove the calls of gc() from the application, or start it without --expose-gc.',
+      }
+    : {
+        text: 'garbage collection',
+        remedy: 'Find out what allocates or keeps so much memory, or raise --max-old-space-size.',
+      }
+}

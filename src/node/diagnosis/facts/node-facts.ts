@@ -22,6 +22,8 @@ import type {
   PeerLinkFacts,
   Refusal,
   RouteFacts,
+  Stall,
+  WorkTable,
 } from '../../../core/telemetry/index.ts'
 import type { WorkSpan } from '../../../core/wire/index.ts'
 import { noRouteStatistics } from '../../../federation/routing/statistics.ts'
@@ -111,7 +113,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
       heap_left_seconds: usage?.heap_left_seconds,
       loop_delay_p99_ms: p99_ms,
       loop_delay_max_ms: max_ms,
-      stalls: stalls.map((stall) => withFunctions(stall, calls)),
+      stalls: stalls.map((stall) => withPauses(withFunctions(stall, calls), host.work)),
       ...runtimeFacts(),
     },
     peers: peerFacts(running, wanted),
@@ -403,4 +405,12 @@ function keyFacts({ routingOnDemand }: Fabric): KeyFacts | null {
           ],
     ),
   }
+}
+
+/** The runtime reports a pause only after the stall has been noted, so it is added here. */
+function withPauses(stall: Stall, work: WorkTable): Stall {
+  const pauses = work.examples.pauses.ofSpan({ at: stall.at - stall.ms / 1000, ms: stall.ms })
+  if (pauses === undefined) return stall
+  const { forced_ms, total_ms } = pauses
+  return { ...stall, garbage_collection: { total_ms, forced_ms } }
 }

@@ -15,6 +15,7 @@ import {
   DELAYED_CASES,
   duration,
   type Examination,
+  explainPauses,
   type Fault,
   faults,
   HEAP_LEFT_SECONDS,
@@ -80,7 +81,7 @@ interface StalledNode {
   readonly recentSeconds: number
 }
 
-/** Reports an event loop that was blocked by code in the process. */
+/** Reports an event loop that was blocked by code in the process, or by garbage collection. */
 export const blockedLoops = rule({
   code: 'event_loop_stalled',
   find: (exam: Examination) =>
@@ -100,8 +101,11 @@ export const blockedLoops = rule({
   since: ({ stalls }) => Math.min(...stalls.map(({ at }) => at)),
   summary: (one) => {
     const [suspect] = functionsIn(one.stalls)
-    const who = suspect === undefined ? '' : `, by '${suspect}'`
-    return `The event loop of node ${one.by.node_id} was blocked ${howOften(one)}${who}.`
+    const blocked = `The event loop of node ${one.by.node_id} was blocked ${howOften(one)}`
+    const pauses = blamedPauses(one.stalls)
+    if (pauses === undefined)
+      return `${blocked}${suspect === undefined ? '' : `, by '${suspect}'`}.`
+    return `${blocked}, by ${pauses.text}${suspect === undefined ? '' : `, while '${suspect}' ran`}.`
   },
   subjects: ({ by, stalls }) => [
     subjects.node(by.node_id),
@@ -111,14 +115,19 @@ export const blockedLoops = rule({
   ],
   evidence: ({ by, stalls }) =>
     stalls.slice(-5).map((stall) => {
-      const { functions = [] } = stall
+      const { functions = [], garbage_collection: pauses } = stall
       const ran =
         functions.length === 0
           ? ''
           : `, while ${functions.map((name) => `'${name}'`).join(', ')} ran`
-      return `${by.node_id}: blocked for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago${ran}`
+      const collected = pauses
+        ? `, with ${inSeconds(pauses.total_ms)} of that in garbage collection`
+        : ''
+      return `${by.node_id}: blocked for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago${ran}${collected}`
     }),
   remedy: ({ stalls }) => {
+    const pauses = blamedPauses(stalls)
+    if (pauses !== undefined) return pauses.remedy
     const [suspect] = functionsIn(stalls)
     return suspect === undefined
       ? 'Find the function that blocks the event loop, and run it in a worker thread: register it as { module, export }. Check the machine for swapping and CPU limits.'
@@ -211,8 +220,20 @@ function longest(stalls: readonly Stall[], msOf: (stall: Stall) => number): numb
   return Math.max(...stalls.map(msOf))
 }
 
-function cpuWaitMs({ cpu_wait_ms: waited = 0 }: Stall): number {
-  return waited
+/**
+ * A wait during garbage collection does not count, because the collector's threads may cause it.
+ */
+function cpuWaitMs(stall: Stall): number {
+  return blamedPauses([stall]) === undefined ? (stall.cpu_wait_ms ?? 0) : 0
+}
+
+/** Explains the stalls by garbage collection, if that has taken at least half of their time. */
+function blamedPauses(stalls: readonly Stall[]): ReturnType<typeof explainPauses> | undefined {
+  const sum = (msOf: (stall: Stall) => number | undefined): number =>
+    stalls.reduce((total, stall) => total + (msOf(stall) ?? 0), 0)
+  const total_ms = sum((stall) => stall.garbage_collection?.total_ms)
+  const forced_ms = sum((stall) => stall.garbage_collection?.forced_ms)
+  return total_ms < sum(({ ms }) => ms) / 2 ? undefined : explainPauses({ total_ms, forced_ms })
 }
 
 /** Returns the functions that ran during the stalls, starting with the latest stall. */

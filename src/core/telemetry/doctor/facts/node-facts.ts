@@ -48,6 +48,8 @@ const stall = record({
   ms: number,
   /** How much of the stall the process spent runnable but waiting for a CPU. Absent if unknown. */
   cpu_wait_ms: optional(number),
+  /** The pauses of garbage collection during the stall. Absent if they were short or unknown. */
+  garbage_collection: optional(record({ total_ms: number, forced_ms: number })),
   /** The functions that ran during the stall, the most likely cause first. Absent if unknown. */
   functions: optional(listOf(text)),
 })
