@@ -69,11 +69,11 @@ export function watchPostgresJs(watch: DriverWatch): void {
   )
   // The pool has just opened a socket, in the context of the operation that needs it.
   watch.listen<Operation>('tracing:postgres:connect:end', (one) => {
-    const scope = servers.waiting.size === 0 ? undefined : currentScope()
-    const first = servers.waiting.values().find((waiting) => waiting.waitsIn(scope))
+    const traced = [...unobserved.values(), ...servers.waiting].filter(({ waitStep }) => waitStep)
+    const first = traced.find((operation) => operation.waitsIn(currentScope()))
     if (first === undefined) return
-    servers.waiting.delete(first)
     watch.connections.waitFor(servers.learn(one), first.waitStep)
+    first.waitStep = undefined
   })
   watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
   watch.listen<Operation>('tracing:postgres:query:start', (one) => {
@@ -104,7 +104,7 @@ interface Database extends Pick<Operation, 'host' | 'port'> {
 class Servers {
   /** The connections of open transactions. Their queries do not wait for the pool. */
   readonly held = new Set<number | null>()
-  /** The traced operations that may still lack a connection, and for which none is being opened. */
+  /** The traced transactions that have no connection yet. New queries are listed elsewhere. */
   readonly waiting = new Set<MeasuredOperation>()
   readonly #databases = new Map<string, Database>()
   readonly #ofErrors = new WeakMap<object, string>()
@@ -134,6 +134,7 @@ class Servers {
 
 /** A query or a transaction, which first waits for a connection and then uses it. */
 class MeasuredOperation {
+  /** The step of the wait in a trace, until the pool opens a connection for this operation. */
   waitStep: RequestStep | undefined
   readonly #operation: Operation
   readonly #isTransaction: boolean
@@ -159,7 +160,7 @@ class MeasuredOperation {
     const details = caller.origin && {
       onStep: (step: RequestStep): void => {
         this.waitStep = step
-        servers.waiting.add(this)
+        if (this.#isTransaction) servers.waiting.add(this)
       },
     }
     this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire', details)
@@ -198,7 +199,7 @@ class MeasuredOperation {
   #connected(): void {
     const { connection, query, sent } = this.#operation
     const { held, waiting } = this.#servers
-    waiting.delete(this)
+    if (this.#isTransaction) waiting.delete(this)
     const name = this.#servers.learn(this.#operation)
     const details = {
       name,
