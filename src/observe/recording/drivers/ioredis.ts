@@ -8,6 +8,7 @@ import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer, namedOnce } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, type RedisCommand, RedisCommands } from './redis-commands.ts'
+import { redisSummary } from './redis-summary.ts'
 
 interface Address {
   readonly host?: string
@@ -57,7 +58,9 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     if (command[IS_OPEN] || !isOfApplication(command.name)) return send.apply(redis, args)
     command[CALLER] ??= watch.caller()
     command[IS_OPEN] = true
-    const end = commands.begin(redis, command, command[CALLER], serverOf(redis))
+    const server = serverOf(redis)
+    const onStep = redis.status === 'ready' ? undefined : watch.unconnected(server.name)
+    const end = commands.begin(redis, command, command[CALLER], server, onStep)
     const { reject, resolve } = command
     const resolved = (value: unknown) => {
       command[IS_OPEN] = false
@@ -86,6 +89,7 @@ export function wrapIoredisPipeline(watch: DriverWatch, prototype: object): void
   watch.wrap(prototype, 'sendCommand', (pipeline, args, enqueue) => {
     const command = args[0] as Command
     command[CALLER] ??= watch.caller()
+    command[CALLER].origin?.requested(redisSummary(command.name) ?? '')
     return enqueue.apply(pipeline, args)
   })
 }

@@ -1,4 +1,5 @@
 /** Measures node-redis through its diagnostics channels. */
+import type { CallOrigin } from '../calling-lines.ts'
 import type { EndOperation } from '../dependency-meters.ts'
 import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
@@ -6,6 +7,9 @@ import { endWithError, redisFailure } from './failures.ts'
 import { isOfApplication, RedisCommands } from './redis-commands.ts'
 
 const END = Symbol('end')
+const ORIGIN = Symbol('origin')
+/** At this limit, all clients count as connected again. */
+const UNCONNECTED_MAX = 1_000
 
 interface Request {
   /** It is absent for a transaction. */
@@ -18,26 +22,46 @@ interface Request {
   readonly result?: unknown
   readonly error?: unknown
   [END]?: EndOperation
+  [ORIGIN]?: CallOrigin | undefined
+}
+
+interface ConnectionEvent {
+  readonly clientId?: string
+  readonly reason?: string
 }
 
 export function watchNodeRedis(watch: DriverWatch): void {
   const commands = new RedisCommands()
   let last = { host: '', port: 0 as number | undefined, name: '' }
+  /** The ids of the clients that are connecting or reconnecting. */
+  const unconnected = new Set<string | undefined>()
+
+  function noteUnconnected(clientId: string | undefined): void {
+    if (unconnected.size >= UNCONNECTED_MAX) unconnected.clear()
+    if (clientId !== undefined) unconnected.add(clientId)
+  }
 
   function begin(request: Request): void {
     const { clientId, command = 'MULTI', serverAddress: host, serverPort: port } = request
     if (host !== last.host || port !== last.port)
       last = { host, port, name: driverServer(host, port, 'redis') }
-    request[END] = commands.begin(
-      clientId,
-      { name: command, args: request.args },
-      watch.caller(),
-      last,
-    )
+    const caller = watch.caller()
+    caller.origin?.expectPromise()
+    request[ORIGIN] = caller.origin
+    const onStep = unconnected.has(clientId) ? watch.unconnected(last.name) : undefined
+    const sent = { name: command, args: request.args }
+    request[END] = commands.begin(clientId, sent, caller, last, onStep)
   }
 
-  watch.listen<Request>('tracing:node-redis:connect:start', ({ serverAddress, serverPort }) =>
-    watch.noteServer(driverServer(serverAddress, serverPort, 'redis')),
+  watch.listen<Request>('tracing:node-redis:connect:start', (attempt) => {
+    watch.noteServer(driverServer(attempt.serverAddress, attempt.serverPort, 'redis'))
+    noteUnconnected(attempt.clientId)
+  })
+  watch.listen<ConnectionEvent>('node-redis:connection:ready', ({ clientId }) =>
+    unconnected.delete(clientId),
+  )
+  watch.listen<ConnectionEvent>('node-redis:connection:closed', ({ clientId, reason }) =>
+    reason === 'application_close' ? unconnected.delete(clientId) : noteUnconnected(clientId),
   )
   watch.listen<Request>('tracing:node-redis:command:start', (request) => {
     if (isOfApplication(request.command ?? '')) begin(request)
@@ -50,8 +74,10 @@ export function watchNodeRedis(watch: DriverWatch): void {
     watch.listen<Request>(`${channel}:error`, (one) =>
       endWithError(one[END], one.error, redisFailure),
     )
-    watch.listen<Request>(`${channel}:asyncStart`, (one) =>
-      one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result)),
-    )
+    // Node.js publishes this from a handler of the command's promise, also after an error.
+    watch.listen<Request>(`${channel}:asyncStart`, (one) => {
+      one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result))
+      one[ORIGIN]?.settled()
+    })
   }
 }

@@ -2,11 +2,19 @@
  * Measures Postgres.js through its diagnostics channels. It publishes no event when a query or a
  * transaction gets its connection, but it writes that into the published object.
  */
-import { LinkedList, type ListHandle } from '../../../core/base/index.ts'
+import {
+  currentScope,
+  LinkedList,
+  type ListHandle,
+  type WorkScope,
+} from '../../../core/base/index.ts'
+import type { CallOrigin } from '../calling-lines.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import type { RequestStep } from '../request-step.ts'
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
+import { AwaitingLines } from './postgres-js-lines.ts'
 import { QueryDetails } from './query-details.ts'
 
 const MEASURED = Symbol('measured')
@@ -40,12 +48,14 @@ interface Operation {
   readonly command?: string | null
   readonly count?: number | null
   readonly error?: { readonly code?: unknown }
+  readonly result?: unknown
   [MEASURED]?: MeasuredOperation
 }
 
 export function watchPostgresJs(watch: DriverWatch): void {
   const servers = new Servers()
   const unobserved = new LinkedList<MeasuredOperation>()
+  const lines = new AwaitingLines()
   let timer: NodeJS.Timeout | undefined
 
   function observeAll(): void {
@@ -57,17 +67,31 @@ export function watchPostgresJs(watch: DriverWatch): void {
   watch.listen<Operation>('tracing:postgres:connect:start', (one) =>
     watch.noteServer(servers.learn(one)),
   )
+  // The pool has just opened a socket, in the context of the operation that needs it.
+  watch.listen<Operation>('tracing:postgres:connect:end', (one) => {
+    const traced = [...unobserved.values(), ...servers.waiting].filter(({ waitStep }) => waitStep)
+    const first = traced.find((operation) => operation.waitsIn(currentScope()))
+    if (first === undefined) return
+    watch.connections.waitFor(servers.learn(one), first.waitStep)
+    first.waitStep = undefined
+  })
   watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
   watch.listen<Operation>('tracing:postgres:query:start', (one) => {
-    one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
+    const caller = watch.caller()
+    caller.origin?.expectPromise()
+    one[MEASURED] = new MeasuredOperation(one, caller, servers, unobserved)
     timer ??= setTimeout(observeAll, OBSERVE_AFTER_MS).unref()
   })
   watch.listen<Operation>('tracing:postgres:transaction:start', (one) => {
     one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
     one[MEASURED].observe()
   })
-  for (const channel of ['query', 'transaction'])
-    watch.listen<Operation>(`tracing:postgres:${channel}:asyncStart`, (one) => one[MEASURED]?.end())
+  watch.listen<Operation>('tracing:postgres:query:asyncStart', (one) => {
+    one[MEASURED]?.end()
+    if (one.error) lines.failing(one.error, one[MEASURED]?.origin)
+    else lines.succeeding(one.result, one[MEASURED]?.origin)
+  })
+  watch.listen<Operation>('tracing:postgres:transaction:asyncStart', (one) => one[MEASURED]?.end())
 }
 
 interface Database extends Pick<Operation, 'host' | 'port'> {
@@ -80,6 +104,8 @@ interface Database extends Pick<Operation, 'host' | 'port'> {
 class Servers {
   /** The connections of open transactions. Their queries do not wait for the pool. */
   readonly held = new Set<number | null>()
+  /** The traced transactions that have no connection yet. New queries are listed elsewhere. */
+  readonly waiting = new Set<MeasuredOperation>()
   readonly #databases = new Map<string, Database>()
   readonly #ofErrors = new WeakMap<object, string>()
 
@@ -108,6 +134,8 @@ class Servers {
 
 /** A query or a transaction, which first waits for a connection and then uses it. */
 class MeasuredOperation {
+  /** The step of the wait in a trace, until the pool opens a connection for this operation. */
+  waitStep: RequestStep | undefined
   readonly #operation: Operation
   readonly #isTransaction: boolean
   readonly #caller: Caller
@@ -129,7 +157,21 @@ class MeasuredOperation {
     this.#servers = servers
     this.#unobserved = unobserved
     this.#entry = unobserved.add(this)
-    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire')
+    const details = caller.origin && {
+      onStep: (step: RequestStep): void => {
+        this.waitStep = step
+        if (this.#isTransaction) servers.waiting.add(this)
+      },
+    }
+    this.#endWait = caller.begin(servers.awaitedBy(operation), 'acquire', details)
+  }
+
+  get origin(): CallOrigin | undefined {
+    return this.#caller.origin
+  }
+
+  waitsIn(scope: WorkScope | undefined): boolean {
+    return this.#caller.scope === scope && this.#operation.connection === null
   }
 
   /** Ends the wait as soon as there is a connection. */
@@ -144,6 +186,7 @@ class MeasuredOperation {
     const { command, connection, count, error, sent } = this.#operation
     if (this.#unobserved.remove(this.#entry) && sent !== null) this.#connected()
     if (this.#endUse === undefined) {
+      this.#servers.waiting.delete(this)
       const failure = MISUSES.has(error?.code) ? UNRECORDED : postgresFailure(error)
       this.#endWait(failure, { name: this.#servers.awaitedBy(this.#operation) })
     } else if (this.#isTransaction) {
@@ -155,7 +198,8 @@ class MeasuredOperation {
 
   #connected(): void {
     const { connection, query, sent } = this.#operation
-    const { held } = this.#servers
+    const { held, waiting } = this.#servers
+    if (this.#isTransaction) waiting.delete(this)
     const name = this.#servers.learn(this.#operation)
     const details = {
       name,
