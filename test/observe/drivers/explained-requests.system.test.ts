@@ -2,7 +2,6 @@
 import dns from 'node:dns'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TraceRow } from '../../../src/core/wire/index.ts'
 import { mintCertificate } from '../../core/transport/mint-certificate.ts'
@@ -87,57 +86,21 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
   }, 180_000)
 
   describe('has its calling line', () => {
-    it('with Postgres.js, the first time that it is slow or fails', async () => {
+    it('with Postgres.js, the first time that it fails', async () => {
       const sql = openPostgresJs(urls.postgres)
       const { traceOf } = await startExplaining()
       const { requests } = await traceOf(async () => {
-        await sql`select pg_sleep(0.11) from pg_type limit 1` // slow
         try {
           await sql`select from missing` // failed
         } catch {}
         await sql`select from absent`.catch(ignore) // caught
-        await sql.begin(async (inner: typeof sql) => {
-          await inner`select pg_sleep(0.11) from pg_proc limit 1` // in a transaction
-        })
+        await sql
+          .begin(async (inner: typeof sql) => {
+            await inner`select from gone` // in a transaction
+          })
+          .catch(ignore)
       })
-      expect(marksOf(requests, /^SELECT/)).toEqual(['slow', 'failed', 'caught', 'in a transaction'])
-    })
-
-    it('with Postgres.js, whose results stay the same and keep their order', async () => {
-      const sql = openPostgresJs(urls.postgres)
-      const { traceOf } = await startExplaining()
-      const keys = Reflect.ownKeys(await sql.unsafe(SLOW_SQL))
-      const order: string[] = []
-      const results: object[] = []
-      const run = async (text: string) => {
-        results.push(await sql.unsafe(text, [], { prepare: true, simple: false }))
-        order.push(text)
-      }
-      const texts = [SLOW_SQL, 'select 1', 'select 2']
-      await Promise.all(texts.map(run))
-      const sent = Promise.withResolvers<void>()
-      // The other two queries have no trace. The blocked loop reads all three answers at once.
-      const others = sent.promise.then(async () => {
-        const answers = texts.slice(1).map(run)
-        await nextTurn()
-        await nextTurn()
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
-        await Promise.all(answers)
-      })
-      await traceOf(() => Promise.all([run(SLOW_SQL), sent.resolve(), others]))
-      expect(order).toEqual([...texts, ...texts])
-      expect(results.map(Reflect.ownKeys)).toEqual(Array(6).fill(keys))
-    })
-
-    it('with Postgres.js, whose slow results can be frozen or read with a cursor', async () => {
-      const sql = openPostgresJs(urls.postgres)
-      const { traceOf } = await startExplaining()
-      const seen: unknown[] = []
-      await traceOf(async () => {
-        seen.push(...(await sql.unsafe(SLOW_SQL).values().then(Object.freeze)))
-        for await (const rows of sql.unsafe(SLOW_SQL).cursor()) seen.push(...rows)
-      })
-      expect(seen).toEqual([[''], { pg_sleep: '' }])
+      expect(marksOf(requests, /^SELECT/)).toEqual(['failed', 'caught', 'in a transaction'])
     })
 
     it("with Postgres.js, and never a part of its error's message", async () => {

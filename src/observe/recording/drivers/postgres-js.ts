@@ -14,7 +14,7 @@ import type { RequestStep } from '../request-step.ts'
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, postgresFailure } from './failures.ts'
-import { AwaitingLines } from './postgres-js-lines.ts'
+import { findLineOfFailure } from './postgres-js-lines.ts'
 import { QueryDetails } from './query-details.ts'
 
 const MEASURED = Symbol('measured')
@@ -48,14 +48,12 @@ interface Operation {
   readonly command?: string | null
   readonly count?: number | null
   readonly error?: { readonly code?: unknown }
-  readonly result?: unknown
   [MEASURED]?: MeasuredOperation
 }
 
 export function watchPostgresJs(watch: DriverWatch): void {
   const servers = new Servers()
   const unobserved = new LinkedList<MeasuredOperation>()
-  const lines = new AwaitingLines()
   let timer: NodeJS.Timeout | undefined
 
   function observeAll(): void {
@@ -88,8 +86,7 @@ export function watchPostgresJs(watch: DriverWatch): void {
   })
   watch.listen<Operation>('tracing:postgres:query:asyncStart', (one) => {
     one[MEASURED]?.end()
-    if (one.error) lines.failing(one.error, one[MEASURED]?.origin)
-    else lines.succeeding(one.result, one[MEASURED]?.origin)
+    if (one.error) findLineOfFailure(one.error, one[MEASURED]?.origin)
   })
   watch.listen<Operation>('tracing:postgres:transaction:asyncStart', (one) => one[MEASURED]?.end())
 }
