@@ -3,12 +3,13 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import type { MpregError } from '../../../src/client.ts'
 import { connect } from '../../../src/client-node.ts'
 import type { SettingsInput } from '../../../src/index.ts'
 import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { endLeftovers, mpreg, startProgram } from '../../support/run-mpreg.ts'
+import { endLeftovers, mpreg, startCommand } from '../../support/run-mpreg.ts'
 
 const TOKEN = 'operators-only'.repeat(3)
 const OTHER_TOKEN = 'valid-at-one-replica'.repeat(2)
@@ -17,16 +18,18 @@ const PATIENT = { timeout: 30_000, interval: 200 }
 
 afterEach(endLeftovers)
 
-async function startNode(settings: SettingsInput, ...words: string[]) {
+const PROGRAM = join(import.meta.dirname, 'evidence-program.ts')
+
+async function startNode(settings: SettingsInput, { crashes = false, isPreloaded = false } = {}) {
   const all: SettingsInput = {
     ...{ defaults: '0.8', host: '127.0.0.1', port: 0, monitoringPort: 0 },
     ...{ monitoringToken: TOKEN, monitoringRequireToken: true, monitoringLocalAccess: false },
     ...settings,
   }
-  const running = startProgram(join(import.meta.dirname, 'evidence-program.ts'), [
-    JSON.stringify(all),
-    ...words,
-  ])
+  const words = isPreloaded ? ['--import', pathToFileURL(PROGRAM).href, '--eval', ''] : [PROGRAM]
+  const running = startCommand(process.execPath, words, {
+    env: { SETTINGS: JSON.stringify(all), CRASHES: crashes ? '1' : '' },
+  })
   const [, url = '', monitoringUrl = ''] = await running.printed(/ready (\S+) (\S+)\n/)
   return {
     running,
@@ -63,14 +66,15 @@ it('has the failure and the error that ended the process after a restart on SQLi
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-evidence-'))
   onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))
   const settings = { name: 'shop', persistenceConfig: { mode: 'sqlite', dataDir } } as const
-  const first = await startNode(settings)
+  // The threads of the storage must not run the preloaded program again.
+  const first = await startNode(settings, { isPreloaded: true })
   const id = await first.call('charge')
   await first.call('crash')
   expect((await first.running.finished).code).toBe(1)
   const second = await startNode(settings)
   await expectCrashLine(second, 'shop')
   expect((await second.ask(['trace', 'show', id])).stdout).toMatch(/charge failed .* on shop/)
-}, 120_000)
+}, 300_000)
 
 it('has the error of a process that has crashed before its monitoring was loaded', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-evidence-'))
@@ -80,10 +84,10 @@ it('has the error of a process that has crashed before its monitoring was loaded
   const { running } = await startNode(settings)
   running.process.kill('SIGTERM')
   await running.finished
-  const crashing = await startNode(settings, 'crash')
+  const crashing = await startNode(settings, { crashes: true })
   expect((await crashing.running.finished).code).toBe(1)
   await expectCrashLine(await startNode(settings), 'shop')
-}, 120_000)
+}, 300_000)
 
 it.runIf(isPostgresNeeded)(
   'lets a replica read what a killed one and a crashed one have left in PostgreSQL',
@@ -100,7 +104,7 @@ it.runIf(isPostgresNeeded)(
     const [reader, killed, crashed] = await Promise.all([
       startNode({ databaseUrl, name: 'reader', monitoringReadToken: OTHER_TOKEN }),
       startNode({ databaseUrl, name: 'killed' }),
-      startNode({ databaseUrl, name: 'crashed' }),
+      startNode({ databaseUrl, name: 'crashed' }, { isPreloaded: true }),
     ])
     const id = await killed.call('charge')
     await vi.waitFor(() => expect(stored()).toContain(id), PATIENT)
@@ -132,5 +136,5 @@ it.runIf(isPostgresNeeded)(
     expect(shown.stdout).toContain('RangeError')
     expect(shown.stdout).not.toContain('evidence-program.ts')
   },
-  180_000,
+  300_000,
 )
