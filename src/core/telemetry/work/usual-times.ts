@@ -1,6 +1,7 @@
 /** Remembers how long each kind of work usually takes on this node, so that "slow" is relative. */
 import type { WorkRow, WorkSubject } from '../../wire/index.ts'
 import { mergeDurations, quantileMs } from './durations.ts'
+import { isSlow } from './span-filter.ts'
 
 const TRACED_KINDS: ReadonlySet<string> = new Set(['call', 'route', 'message', 'step'])
 /** The average covers about this many intervals with such work, which is an hour of a busy one. */
@@ -18,7 +19,10 @@ export class UsualTimes {
       if (this.#known.size >= SUBJECTS_MAX && !this.#known.has(key)) this.#known.clear()
       const known = this.#known.get(key) ?? { logMs: 0, intervals: 0 }
       known.intervals = Math.min(INTERVALS_MAX, known.intervals + 1)
-      known.logMs += (Math.log(medianMs) - known.logMs) / known.intervals
+      // A young node has few intervals, so a fault would soon become its usual duration.
+      const isFault = known.intervals > 1 && isSlow(medianMs, Math.exp(known.logMs))
+      known.logMs +=
+        (Math.log(medianMs) - known.logMs) / (isFault ? INTERVALS_MAX : known.intervals)
       this.#known.set(key, known)
     }
   }
