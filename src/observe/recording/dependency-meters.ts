@@ -6,6 +6,7 @@ import {
   currentScope,
   type DefaultFlags,
   type Env,
+  POOL_STEP,
   type WorkScope,
 } from '../../core/base/index.ts'
 import {
@@ -84,7 +85,7 @@ interface DependencyOptions extends Pick<DefaultFlags, 'describesRequests'> {
 }
 
 function stepName(name: string, operation: Operation): string {
-  return operation === 'request' ? name : `${name} (pool)`
+  return operation === 'request' ? name : name + POOL_STEP
 }
 
 function count(meter: WorkMeter, ms: number, outcome: string | undefined): void {

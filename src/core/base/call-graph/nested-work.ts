@@ -51,6 +51,8 @@ export interface UnlistedRequests {
   statement?: string
 }
 
+/** The name of a wait for a pool is that of its server, followed by this. */
+export const POOL_STEP = ' (pool)'
 export const STATEMENT_CHARACTERS_MAX = 2_000
 /** Further steps count for the nested time, but are not listed. */
 export const STEPS_MAX = 50

@@ -3,7 +3,7 @@
  * finding, which carries their ids to all nodes. Each node then keeps its own spans of the traces
  * that its problems name, so this needs no requests of its own.
  */
-import { type Clock, traceIdOf } from '../../../core/base/index.ts'
+import { type Clock, POOL_STEP, traceIdOf } from '../../../core/base/index.ts'
 import {
   type Finding,
   isSlow,
@@ -60,7 +60,9 @@ export class ProblemTraces {
     const recent = own.filter(({ at, ms }) => at + ms / 1000 >= since)
     const [bad] =
       symptom === 'slow'
-        ? recent.filter((one) => one.error === '' && isSlower(one)).sort((a, b) => b.ms - a.ms)
+        ? recent
+            .filter((one) => one.error === '' && isSlower(one))
+            .sort((a, b) => weightOf(b) - weightOf(a))
         : recent.filter(({ error }) => error !== '')
     const failed = new Set(all.filter(({ error }) => error !== '').map(({ trace }) => trace))
     const good = own.find(
@@ -119,4 +121,13 @@ export class ProblemTraces {
       this.#deps.examples.pinned.delete(id)
     }
   }
+}
+
+/**
+ * Work that is stuck in a request explains more than the work that has queued up behind it. So the
+ * time of the longest request counts twice, unless that was only a wait for a pool.
+ */
+function weightOf({ ms, steps }: KeptSpan): number {
+  const requests = steps.filter(({ name }) => !name.endsWith(POOL_STEP))
+  return ms + Math.max(0, ...requests.map((step) => step.ms ?? ms - step.offset_ms))
 }
