@@ -343,7 +343,7 @@ export { type LevelSource, PolledLevels } from './work/polled-levels.ts'
 export type { RecentInterval, RecentRows } from './work/recent-rows.ts'
 export {
   EXAMPLE_MS_MIN,
-  hasName,
+  isNamed,
   isSlow,
   matchesFilter,
   outcomeOfSpan,

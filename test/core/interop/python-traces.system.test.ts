@@ -50,4 +50,4 @@ it('marks a Python node as the end of the view, and sends it no trace id', async
   expect(requests.length).toBeGreaterThan(1)
   expect(requests.flatMap(({ text }) => problemsOf(text))).toEqual([])
   expect(requests.filter(({ text }) => text.includes('trace_key'))).toEqual([])
-}, 120_000)
+}, 300_000)

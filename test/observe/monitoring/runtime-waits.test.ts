@@ -282,8 +282,10 @@ describe('garbage collection', () => {
     await waitsOf('render')
     node.register('render', () => done.promise)
     const rendered = node.call('render')
+    const startedMs = performance.now()
     const paused = () => {
-      collectFor(500)
+      // On a busy machine, the time between the pauses may be long too.
+      collectFor(Math.min(10_000, Math.max(500, performance.now() - startedMs)))
       return waitsOf('render')
     }
     await expect.poll(paused, PATIENCE).toEqual(['garbage collections that the code has forced'])

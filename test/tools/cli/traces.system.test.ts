@@ -90,6 +90,25 @@ it('taps only the matching work, until Ctrl-C', async () => {
   expect(stdout.trim().split('\n')).toEqual([expect.stringContaining(traceId.slice(0, 12))])
 })
 
+it('finds the work that has asked a host, and shows its trace in an investigation', async () => {
+  const { port } = server.address() as AddressInfo
+  const host = `127.0.0.1:${port}`
+  node.register('notify', async () => (await fetch(`http://${host}/missing`)).text())
+  await vi.waitFor(
+    async () => {
+      await node.call('notify')
+      for (const name of ['notify', host])
+        expect((await run('investigate', name)).stdout).toMatch(
+          /^One trace\n +notify .*GET \(127\.0\.0\.1:\d+, HTTP 404/ms,
+        )
+    },
+    { timeout: 120_000, interval: 1_000 },
+  )
+  for (const name of [host, 'GET'])
+    expect((await run('trace', 'list', name)).stdout).toContain('notify')
+  expect((await run('trace', 'list', 'notif')).stderr).toContain('must match as a whole')
+})
+
 it('says that no node has a misspelt name', async () => {
   expect((await run('trace', 'list', '--node', 'wbe')).stderr).toMatch(/wbe .*no running node has/)
 })

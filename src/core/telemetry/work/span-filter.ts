@@ -39,8 +39,16 @@ export function hasName(subject: WorkSubject, patterns: readonly string[]): bool
   return patterns.some((pattern) => names.some((one) => fits(one, pattern.split('*'))))
 }
 
+/** Like {@link hasName}, but a host or a summary also selects the work that made such a request. */
+export function isNamed({ steps, subject }: KeptSpan, patterns: readonly string[]): boolean {
+  if (hasName(subject, patterns)) return true
+  const requests = [...steps, ...(steps.at(-1)?.unlisted ?? [])]
+  const names = requests.flatMap(({ name, summary }) => (summary ? [name, summary] : []))
+  return patterns.some((pattern) => names.some((one) => fits(one, pattern.split('*'))))
+}
+
 /**
- * Applies all of a filter but its nodes and clusters.
+ * Applies all of a filter but its names, nodes and clusters.
  * @param span It must be in the form that the reader may see, or a filter would reveal the rest.
  */
 export function matchesFilter(span: KeptSpan, filter: TraceFilter): boolean {
@@ -51,7 +59,6 @@ export function matchesFilter(span: KeptSpan, filter: TraceFilter): boolean {
     (until === undefined || span.at <= until) &&
     (outcomes.length === 0 || outcomes.includes(outcomeOfSpan(span))) &&
     (releases.length === 0 || releases.includes(span.release ?? '')) &&
-    hasName(span.subject, filter.names) &&
     (error === undefined || span.error.toLowerCase().includes(error.toLowerCase())) &&
     attributes.every(
       ([name, value]) =>

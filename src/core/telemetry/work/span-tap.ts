@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/index.ts'
 import type { KeptSpan, WorkSubject } from '../../wire/index.ts'
 import { NAME_CHARACTERS_MAX } from './names.ts'
-import { hasName } from './span-filter.ts'
+import { hasName, isNamed } from './span-filter.ts'
 import { SpanRing } from './span-stores.ts'
 
 interface Watch {
@@ -46,17 +46,14 @@ export class SpanTap {
       this.#watches.delete(this.#watches.keys().next().value as string)
   }
 
-  isWatched(subject: WorkSubject, isOrdinary: boolean): boolean {
-    const nowMs = this.#clock.monotonic()
-    for (const [key, { names, untilMs, wantsOrdinary }] of this.#watches) {
-      if (untilMs <= nowMs) this.#watches.delete(key)
-      else if ((wantsOrdinary || !isOrdinary) && hasName(subject, names)) return true
-    }
-    return false
+  /** Whether a watcher wants this work even if it is fast and succeeds. */
+  wantsOrdinary(subject: WorkSubject): boolean {
+    return this.#has(({ names, wantsOrdinary }) => wantsOrdinary && hasName(subject, names))
   }
 
   add(span: KeptSpan): void {
-    if (this.#watches.size > 0 && this.isWatched(span.subject, false)) this.#spans.push(span)
+    if (this.#watches.size > 0 && this.#has(({ names }) => isNamed(span, names)))
+      this.#spans.push(span)
   }
 
   /** Counts watched work for which a busy node has made no span. */
@@ -73,6 +70,15 @@ export class SpanTap {
 
   get cursor(): { readonly position: number; readonly skipped: number } {
     return { position: this.#spans.end, skipped: this.#skipped }
+  }
+
+  #has(isWanted: (watch: Watch) => boolean): boolean {
+    const nowMs = this.#clock.monotonic()
+    for (const [key, watch] of this.#watches) {
+      if (watch.untilMs <= nowMs) this.#watches.delete(key)
+      else if (isWanted(watch)) return true
+    }
+    return false
   }
 }
 

@@ -132,7 +132,7 @@ export class TraceExamples {
    */
   needsOrdinary(kind: WorkKind, name: string | undefined, isPart: boolean, nowMs: number): boolean {
     const isWatched =
-      nowMs < this.tap.untilMs && name !== undefined && this.tap.isWatched({ kind, name }, true)
+      nowMs < this.tap.untilMs && name !== undefined && this.tap.wantsOrdinary({ kind, name })
     if (!isPart && !isWatched) return false
     const isTaken = this.takesOrdinary(nowMs)
     if (isWatched && !isTaken) this.tap.skip()

@@ -2,7 +2,7 @@
 import type { Env } from '../../../core/base/index.ts'
 import {
   hasDetails,
-  hasName,
+  isNamed,
   matchesFilter,
   type TraceExamples,
   withoutDetails,
@@ -85,13 +85,13 @@ export class OwnTraces {
       new Set(question.above),
       new Set(question.below),
     ]
-    const isNamed = (span: KeptSpan): boolean =>
+    const isAsked = (span: KeptSpan): boolean =>
       ids.has(span.id) ||
       (below.size > 0 && below.has(linkAbove(span) ?? '')) ||
       (above.size > 0 && linksBelow(span).some((link) => above.has(link)))
     const isOfTrace = (span: KeptSpan): boolean => hasTraceId(span, question.traceIds)
     const all = this.#examples.all().sort((a, b) => b.at - a.at)
-    const found = [...new Set([...all.filter(isNamed), ...all.filter(isOfTrace)])]
+    const found = [...new Set([...all.filter(isAsked), ...all.filter(isOfTrace)])]
     const spans = found.slice(0, TRACE_SPANS_MAX)
     const firstLeftOut = found[TRACE_SPANS_MAX]
     return {
@@ -135,7 +135,7 @@ export class OwnTraces {
 
   #matching(spans: readonly KeptSpan[], filter: TraceFilter, showsDetails: boolean): NodeSpan[] {
     return spans
-      .filter(({ subject }) => hasName(subject, filter.names))
+      .filter((span) => isNamed(span, filter.names))
       .map((span) => this.#shown({ ...span, steps: [] }, showsDetails))
       .filter((span) => matchesFilter(span, filter))
   }

@@ -211,6 +211,7 @@ export class Investigator {
       ],
       commands: [
         ...facts.commands,
+        ...(isFar ? databaseCommands(comparison, workOf(last.work)) : []),
         ...(run === null ? [] : [commands.jobShow(run.queue, run.in_its_way[0]?.id ?? run.id)]),
       ],
     }
@@ -346,6 +347,16 @@ function withChange(changes: readonly WorkChange[], change: WorkChange | undefin
   const distinct = new Map(changes.map((one) => [`${Math.round(one.at)} ${one.summary}`, one]))
   const others = [...distinct.values()].filter(({ summary }) => summary !== change?.summary)
   return { change: change ?? null, other_changes: others.slice(0, OTHER_CHANGES_MAX) }
+}
+
+/** For a server behind a pool, they show its statements and the other programs that use it. */
+function databaseCommands(comparison: Comparison, server: WorkSubject): string[] {
+  if (comparison.rowsOf('now', { ...server, operation: 'acquire' }).length === 0) return []
+  const database = comparison.now.rows.find(({ kind }) => kind === 'database')
+  return [
+    commands.workShow({ ...server, by: 'statement' }),
+    ...(database ? [commands.workShow({ ...database, by: 'program' })] : []),
+  ]
 }
 
 function hasCause({ terms }: Link): boolean {

@@ -41,14 +41,19 @@ export function declareTraceList(command: Command): void {
       if (isJsonMode()) printJson(body)
       else if (list.traces.length > 0)
         process.stdout.write(`${workLines(list.traces).join('\n')}\n`)
-      notice(...lackLines(list), ...nextSteps(list))
+      notice(...lackLines(list), ...nextSteps(list, names))
     })
 }
 
-function nextSteps({ omitted, traces: [latest] }: TraceList): string[] {
+function nextSteps({ omitted, traces: [latest] }: TraceList, names: readonly string[]): string[] {
   if (latest === undefined)
     return [
       'No kept trace matches. Nodes keep only a sample of the work that is fast and succeeds.',
+      ...(names.length > 0
+        ? [
+            'A name must match as a whole, and * stands for any text. mpreg work list has the names.',
+          ]
+        : []),
     ]
   const more = omitted > 0 ? [`${omitted} more match. Raise --limit, or narrow the search.`] : []
   return [...more, `Open one: mpreg trace show ${shortId(latest)}`]

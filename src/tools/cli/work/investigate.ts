@@ -13,6 +13,9 @@ import { noticeGaps } from '../output/gap-notice.ts'
 import { textAt } from '../output/json-value.ts'
 import { nextCommands, type WithCommand } from '../output/next-commands.ts'
 import { CommandFailure } from '../output/outcome.ts'
+import { notice } from '../output/remark.ts'
+import { lackLines, traceText } from '../traces/trace-text.ts'
+import { exampleTrace } from './example-trace.ts'
 import { investigationText } from './investigation-text.ts'
 import { timeOf } from './local-time.ts'
 
@@ -63,6 +66,8 @@ export function declareInvestigateCommand(command: Command, withCommand: WithCom
         found.commands,
         givenOptions(command, flags),
       )
-      process.stdout.write(`${investigationText(found, completed)}\n`)
+      const trace = await exampleTrace(client, found)
+      process.stdout.write(`${investigationText(found, completed, trace && traceText(trace))}\n`)
+      if (trace?.missing) notice(...lackLines({ missing: trace.missing }))
     })
 }

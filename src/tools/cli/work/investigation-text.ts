@@ -9,7 +9,12 @@ import { chainLines } from './waits-text.ts'
 const TERMS_MAX = 6
 const STACK_LINES_MAX = 6
 
-export function investigationText(found: Investigation, completed: NextCommand): string {
+/** @param trace The text of a trace of that work. */
+export function investigationText(
+  found: Investigation,
+  completed: NextCommand,
+  trace?: string,
+): string {
   const { cases, change, code, onset, periods, problem, rest, run } = found
   const summaries = (all: readonly { readonly summary: string }[]) => all.map((one) => one.summary)
   const changeText = ({ at, summary }: Investigation['other_changes'][0]) =>
@@ -42,6 +47,7 @@ export function investigationText(found: Investigation, completed: NextCommand):
     section('Change', change === null ? [] : [changeText(change)]),
     section('Other changes of that time', found.other_changes.map(changeText)),
     section('Cases', cases === null ? [] : caseLines(cases)),
+    trace === undefined ? '' : `${colors.bold('One trace')}\n${trace.replace(/^(?=.)/gm, '  ')}`,
     section('Ruled out', summaries(found.ruled_out)),
     section('Not measured', summaries(found.not_measured)),
     found.commands.map((command) => `$ ${printable(completed(command))}`).join('\n'),
