@@ -4,9 +4,13 @@ import { root } from '../scripts/bootstrap.mjs'
 import type { Node, SettingsInput } from '../src/index.ts'
 
 /**
- * The last release's defaults, with monitoring on, and an address that only this machine reaches.
+ * Defaults that all compared releases know, with monitoring on, and an address that only this
+ * machine reaches.
  */
 export const NODE_SETTINGS = { defaults: '0.6', host: '127.0.0.1', port: 0 } as const
+
+/** The variable through which the roles learn of the option `--newest-defaults`. */
+export const NEWEST_DEFAULTS = 'BENCH_NEWEST_DEFAULTS'
 
 /** The note in the report of a benchmark that runs one component by itself. */
 export const WITHOUT_NODE = 'This measures one component without a node, and so without monitoring.'
@@ -29,13 +33,21 @@ export async function createBenchNode(
 ): Promise<Node> {
   const { createNode } = await loadCheckout(variant)
   const { monitored = true } = variant
+  const defaults = await defaultsOf(variant)
   return createNode(
-    { ...NODE_SETTINGS, ...(!monitored && { monitoringEnabled: false }), ...settings },
+    { ...NODE_SETTINGS, defaults, ...(!monitored && { monitoringEnabled: false }), ...settings },
     {
       logSink,
       ...(variant.encrypted && { encryption: { current: 'k1', keys: { k1: randomBytes(32) } } }),
     },
   )
+}
+
+/** With `--newest-defaults`, a comparison of two releases includes the cost of new features. */
+async function defaultsOf({ checkout = root }: NodeVariant): Promise<SettingsInput['defaults']> {
+  if (process.env[NEWEST_DEFAULTS] === undefined) return NODE_SETTINGS.defaults
+  const { DEFAULTS_RELEASES } = await import(`${checkout}/src/core/base/default-flags.ts`)
+  return DEFAULTS_RELEASES.at(-1)
 }
 
 export function loadCheckout({
