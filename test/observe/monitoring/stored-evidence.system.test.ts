@@ -55,7 +55,8 @@ async function startNode(settings: SettingsInput, { crashes = false, isPreloaded
 type Started = Awaited<ReturnType<typeof startNode>>
 
 async function expectCrashLine(reader: Started, name: string): Promise<void> {
-  const { stdout } = await reader.ask(['logs', '--node', name, '--level', 'critical'])
+  const { stderr, stdout } = await reader.ask(['logs', '--node', name, '--level', 'critical'])
+  expect(stderr).not.toContain('may be missing')
   expect(stdout.match(/SyntaxError: the end of/g)).toHaveLength(1)
   expect(stdout).toContain(name)
   expect(stdout).toContain('evidence-program.ts')

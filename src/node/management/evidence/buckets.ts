@@ -39,7 +39,7 @@ export interface Entry {
   readonly expires: number
   readonly line?: LogLine
   readonly spans?: readonly KeptSpan[]
-  /** The process has stopped in order, and has stored everything. */
+  /** The process has stored everything before it ended. */
   readonly has_stopped?: true
 }
 

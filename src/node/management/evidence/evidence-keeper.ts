@@ -137,11 +137,16 @@ export class EvidenceKeeper {
       uncaught: (error) => unprinted.root.scope('server').critical('uncaught exception', error),
       exit() {
         recorder.flush()
-        const writes = writer.unsaved()
-        if (path !== undefined && writes.length > 0) leaveWrites(path, writes)
         // Samples alone are not worth a delay.
-        else if (writes.some(({ shelf }) => shelf !== 'samples'))
-          writeBeforeExit({ url, cluster, node, writes, now: clock.wall() })
+        const isWorthWriting = ({ shelf }: BucketWrite) => path !== undefined || shelf !== 'samples'
+        if (!writer.unsaved().some(isWorthWriting)) return
+        recorder.addStop()
+        recorder.flush()
+        // The note that nothing is missing must be written last.
+        const isOfStop = ({ shelf }: BucketWrite) => Number(shelf === 'processes')
+        const writes = writer.unsaved().sort((a, b) => isOfStop(a) - isOfStop(b))
+        if (path !== undefined) leaveWrites(path, writes)
+        else writeBeforeExit({ url, cluster, node, writes, now: clock.wall() })
       },
     })
     this.#stopWatchingExit = () => {
