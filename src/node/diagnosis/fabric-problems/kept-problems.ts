@@ -5,7 +5,11 @@
 import { type Cancel, type Env, maskCredentials } from '../../../core/base/index.ts'
 import { intactEntries, type StateStorage } from '../../../core/storage/index.ts'
 import { errorLine, type Problem } from '../../../core/wire/index.ts'
-import { PROBLEMS_KEPT_SECONDS, type ProblemBook } from '../../../observe/diagnosis/index.ts'
+import {
+  PROBLEMS_KEPT_SECONDS,
+  type ProblemBook,
+  readProblemId,
+} from '../../../observe/diagnosis/index.ts'
 
 const NAMESPACE = 'problems'
 /** How often ongoing problems are stored again, to record that they lasted at least until then. */
@@ -15,16 +19,23 @@ const CONFIRMED_MAX = 100
 /**
  * Resolves with a stop function, which stores the latest state. Rejects with `StorageError` if the
  * stored problems cannot be read.
+ * @param shared The storage of all replicas. If it is given, problems outlive this one there.
  */
 export async function keepProblems(
   env: Env,
   book: ProblemBook,
-  { keys }: Pick<StateStorage, 'keys'>,
+  own: Pick<StateStorage, 'keys'>,
+  shared?: Pick<StateStorage, 'keys'>,
 ): Promise<() => Promise<void>> {
   const { clock, log: root, timers } = env
   const log = root.scope('core.persistence')
-  const found = await intactEntries<Problem>(keys, NAMESPACE, clock.wall() * 1000, log)
-  book.restore(found.map(({ value }) => value))
+  const { keys } = shared ?? own
+  const read = async (storage: Pick<StateStorage, 'keys'>): Promise<Problem[]> => {
+    const found = await intactEntries<Problem>(storage.keys, NAMESPACE, clock.wall() * 1000, log)
+    return found.map(({ value }) => value)
+  }
+  const stored = await read(own)
+  book.restore(shared ? withoutCopies([...stored, ...(await read(shared))]) : stored)
 
   async function store(problem: Problem): Promise<void> {
     const expiresMs = ((problem.until ?? problem.last_at) + PROBLEMS_KEPT_SECONDS) * 1000
@@ -47,4 +58,13 @@ export async function keepProblems(
     for (const stop of stops) stop()
     await confirm()
   }
+}
+
+/** Replicas that notice a problem at different times give it different ids. The latest is kept. */
+function withoutCopies(problems: readonly Problem[]): Problem[] {
+  const latestFirst = problems.toSorted((a, b) => b.last_at - a.last_at || a.since - b.since)
+  const alike = Map.groupBy(latestFirst, ({ id }) => readProblemId(id)?.idPrefix ?? id)
+  return [...alike.values()].flatMap((some) =>
+    some.filter((one, at) => some.slice(0, at).every((later) => one.last_at < later.since)),
+  )
 }

@@ -370,6 +370,30 @@ describe('the problems known to a node', () => {
     expect(brief(second.problems.past())).toEqual(['clock_skewed'])
     await second.problems.stop()
   })
+
+  it('outlive all replicas in their shared storage, and are listed once', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const shared = openMemoryStorage(createMemoryData())
+    const start = async (...findings: Finding[]) => {
+      const { found, join } = createFabric(env, 'a')
+      const { problems } = join('a')
+      await problems.start(openMemoryStorage(createMemoryData()), shared)
+      found.set('a', findings)
+      return { found, problems }
+    }
+    const replicas = [await start(), await start()]
+    for (const { found } of replicas) {
+      found.set('a', [gone('b')])
+      await env.advance(20_000)
+    }
+    const ids = replicas.map(({ problems }) => problems.present()[0]?.id)
+    expect(new Set(ids).size).toBe(2)
+    for (const { problems } of replicas) await problems.stop()
+    const { problems } = await start()
+    await env.advance(6_000)
+    expect(problems.past().map(({ id }) => id)).toEqual([expect.toBeOneOf(ids)])
+    await problems.stop()
+  })
 })
 
 describe('the problem report of a node', () => {

@@ -253,10 +253,13 @@ export class NodeProblems {
     })
   }
 
-  /** Rejects with `StorageError` if the stored problems cannot be read. */
-  async start(storage: StateStorage | undefined): Promise<void> {
+  /**
+   * Rejects with `StorageError` if the stored problems cannot be read.
+   * @param shared The storage in which all replicas keep their problems, if they do.
+   */
+  async start(storage: StateStorage | undefined, shared?: StateStorage['cluster']): Promise<void> {
     if (storage !== undefined)
-      this.#stopKeeping = await keepProblems(this.#deps.env, this.#book, storage)
+      this.#stopKeeping = await keepProblems(this.#deps.env, this.#book, storage, shared)
     this.#stops.push(
       this.#deps.env.timers.every(LOOK_MS, () => this.#look()),
       this.#deps.audit.observe(() => this.#lookSoon()),

@@ -77,6 +77,7 @@ export class NodeMonitoring {
   readonly #running: RunningFabric
   readonly #management: NodeManagement
   readonly #work: NodeWork
+  readonly #keeper: EvidenceKeeper
   readonly #profiled: ProfiledFindings
   readonly #followed: FollowedFindings
   readonly #surges: SurgeFindings
@@ -95,6 +96,7 @@ export class NodeMonitoring {
     this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
     const { telemetry } = this
     this.#work = work
+    this.#keeper = keeper
     this.degradations = new NodeDegradations(running)
     this.#silences = systems.of(silencesSystem).api as Silences
     this.problems = new NodeProblems(
@@ -174,7 +176,9 @@ export class NodeMonitoring {
         this.telemetry.alerts.showProblem(problem, cluster)
       }),
     ]
-    await restore(() => this.problems.start(opened))
+    // The stored traces of a problem are found only through that problem.
+    const shared = this.#keeper.store && opened?.cluster
+    await restore(() => this.problems.start(opened, shared))
     // This observer is added after that of the problems, so they already know what is silenced when
     // it runs.
     const review = () => {
