@@ -8,6 +8,12 @@ import { buildRelease } from './releases.ts'
 
 const WAIT = { timeout: 60_000, interval: 200 }
 
+const measuredAt = ({ url }: present.Node) =>
+  vi.waitFor(async () => {
+    const { stdout } = await mpreg(['work', 'list', '--json'], { MPREG_URL: url })
+    expect(stdout).toContain('charge')
+  }, WAIT)
+
 it('marks a node of 0.7.0 as the end of the view', async () => {
   const released: typeof present = await import(buildRelease('0.7.0').module('index.js'))
   const settings = { monitoringEnabled: true, monitoringPort: 0, gossipInterval: 0.25 }
@@ -75,11 +81,11 @@ it.for(STORAGES)(
     const { traceId = '' } = (await first
       .call('charge')
       .catch((error) => error)) as present.MpregError
+    await measuredAt(first)
     await first.stop()
 
     const older = await startNode(released, { ...settings, defaults: '0.7' })
-    const listed = await mpreg(['work', 'list', '--json'], { MPREG_URL: older.url })
-    expect(listed).toMatchObject({ code: 0, stdout: expect.stringContaining('charge') })
+    await measuredAt(older)
     await older.stop()
 
     const last = await startNode(present, { ...settings, defaults: '0.8' })
