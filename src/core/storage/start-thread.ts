@@ -1,7 +1,10 @@
 import { type Transferable, Worker, type WorkerOptions } from 'node:worker_threads'
 
-const PRELOAD =
-  /(?<=^|\s)(?:--import|--require|-r|--(?:experimental-)?loader)[=\s]\s*(?:"(?:\\.|[^"\\])*"|\S+)/g
+const PRELOAD = /^(?:--import|--require|-r|--(?:experimental-)?loader)(?:=|$)/
+/** An option, followed by its value if that is a word of its own. */
+const OPTION = /-(?:"(?:\\.|[^"\\])*"|\S)+(?:\s+(?!-)(?:"(?:\\.|[^"\\])*"|\S)+)?/g
+/** A thread refuses many options of the command line, but needs these to behave as its process. */
+const INHERITED = /^(?:-C|--conditions|--preserve-symlinks|--no-warnings|--disable-warning)\b/
 /** With Yarn's Plug'n'Play, or in a checkout, a thread needs these to load its own modules. */
 const LOADER = /\.pnp\.|load-sources\.mjs/
 
@@ -23,9 +26,15 @@ export function startThread(script: URL, workerData: unknown, port?: Transferabl
 
 /** A thread would run the application's preloaded modules again, and one may start this node. */
 function withoutPreloads(): WorkerOptions {
-  const words = process.execArgv.map((word) => (/\s/.test(word) ? JSON.stringify(word) : word))
-  const preloads = [process.env.NODE_OPTIONS, ...words].join(' ').match(PRELOAD) ?? []
-  const loaders = preloads.filter((option) => LOADER.test(option))
-  if (loaders.length === preloads.length) return {}
-  return { execArgv: [], env: { ...process.env, NODE_OPTIONS: loaders.join(' ') } }
+  const words = process.execArgv.map((word) =>
+    word.replace(/^(-[\w-]+=)?(.*\s.*)$/s, (_, name = '', value) => name + JSON.stringify(value)),
+  )
+  const optionsIn = (text = ''): string[] => text.match(OPTION) ?? []
+  const [given, ofCommand] = [optionsIn(process.env.NODE_OPTIONS), optionsIn(words.join(' '))]
+  const isPreload = (option: string): boolean => PRELOAD.test(option.split(/\s/, 1).join())
+  const isUnwanted = (option: string): boolean => isPreload(option) && !LOADER.test(option)
+  if (![...given, ...ofCommand].some(isUnwanted)) return {}
+  const kept = [...given, ...ofCommand.filter((one) => isPreload(one) || INHERITED.test(one))]
+  const NODE_OPTIONS = kept.filter((option) => !isUnwanted(option)).join(' ')
+  return { execArgv: [], env: { ...process.env, NODE_OPTIONS } }
 }

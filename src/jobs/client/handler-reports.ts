@@ -38,6 +38,7 @@ export class HandlerScope implements WorkScope {
   endClaim: Cancel | undefined
   readonly #queue: string
   readonly #messages: readonly QueuedMessage[]
+  #traceKey: string | undefined
 
   constructor(queue: string, messages: readonly QueuedMessage[], now: () => number) {
     this.requestId = messages[0]?.messageId
@@ -47,17 +48,22 @@ export class HandlerScope implements WorkScope {
     this.#messages = messages
   }
 
-  /** A batch whose messages belong to several traces begins one of its own. */
   get traceKey(): string | undefined {
-    const [first, ...others] = this.#messages.map(({ headers, messageId }) =>
-      traceKeyOfMessage(this.#queue, messageId, headers?.traceparent),
-    )
-    return others.every((key) => key === first) ? first : `batch\n${this.#queue}\n${this.requestId}`
+    this.#traceKey ??= this.#findTraceKey()
+    return this.#traceKey
   }
 
   get job(): AwaitedJob | undefined {
     if (this.#messages.length !== 1) return undefined
     return { queue: this.#queue, id: this.requestId as string }
+  }
+
+  /** A batch whose messages belong to several traces begins one of its own. */
+  #findTraceKey(): string | undefined {
+    const [first, ...others] = this.#messages.map(({ headers, messageId }) =>
+      traceKeyOfMessage(this.#queue, messageId, headers?.traceparent),
+    )
+    return others.every((key) => key === first) ? first : `batch\n${this.#queue}\n${this.requestId}`
   }
 }
 

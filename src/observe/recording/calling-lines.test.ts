@@ -11,16 +11,26 @@ function requester() {
   onTestFinished(() => capture.mockRestore())
   const env = { clock: { monotonic: () => 0 }, timers: { after: () => () => {} } }
   const lines = new CallingLines(env as unknown as Env)
-  return (count: number, summary: string, ms: number, isAwaited = false): number => {
+  return (
+    count: number,
+    summary: string,
+    ms: number,
+    isAwaited = false,
+    isPooled = false,
+  ): number => {
     capture.mockClear()
     for (let n = 0; n < count; n++) {
-      const scope = { startedMs: 0, now: () => ms } as WorkScope
-      const step = new RequestStep(scope, 'db', summary, ms)
       const origin = new CallOrigin(lines, 'call:list')
-      origin.began(step, summary, true)
-      if (isAwaited) origin.expectPromise()
-      step.end({ name: undefined, error: undefined, answer: undefined, agoMs: 0 })
-      origin.ended(step, false)
+      const request = (kind: string, tookMs: number) => {
+        const scope = { startedMs: 0, now: () => tookMs } as WorkScope
+        const step = new RequestStep(scope, 'db', kind, tookMs)
+        origin.began(step, kind, true)
+        if (isAwaited) origin.expectPromise()
+        step.end({ name: undefined, error: undefined, answer: undefined, agoMs: 0 })
+        origin.ended(step, false)
+      }
+      if (isPooled) request('wait for a connection', 0)
+      request(summary, ms)
       origin.settled()
     }
     return capture.mock.calls.length
@@ -57,4 +67,9 @@ it('keeps a budget for very slow requests during a flood of slow ones', () => {
   stacksOf(1_000, 'GET', 20, true)
   expect(stacksOf(10, 'GET', 20, true)).toBe(0)
   expect(stacksOf(10, 'GET', 200, true)).toBe(10)
+})
+
+it('does not compare a query with the wait for its pool', () => {
+  const stacksOf = requester()
+  expect(stacksOf(1_000, 'SELECT orders', 20, true, true)).toBe(200)
 })

@@ -109,6 +109,8 @@ export class CallOrigin {
    * That of the first request. Later ones begin on the driver's stack, or on that of other work.
    */
   #kind: string | undefined
+  /** That of the present request. A query must not be compared with the wait for its pool. */
+  #latestKind = ''
   #stack: CapturedStack | undefined
   #line: string | undefined
   #cancelTimer: Cancel | undefined
@@ -134,6 +136,7 @@ export class CallOrigin {
   /** @param isOnStack Whether the code that makes the request is running now. */
   began(step: RequestStep, kind: string, isOnStack: boolean): void {
     if (isOnStack) this.requested(kind)
+    this.#latestKind = kind
     this.#kind ??= kind
     if (this.#stack === undefined && this.#line === undefined) return
     this.#cancelTimer?.()
@@ -144,7 +147,7 @@ export class CallOrigin {
     if (step === undefined) return
     this.#cancelTimer?.()
     const { ms } = step
-    const isSevere = isFailed || this.#lines.isUnusual(this.#caller, this.#kind ?? '', ms)
+    const isSevere = isFailed || this.#lines.isUnusual(this.#caller, this.#latestKind, ms)
     if (!isSevere && ms < EXAMPLE_MS_MIN) return
     this.#isSevere ||= isSevere
     const line = this.#known()

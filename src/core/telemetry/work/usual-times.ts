@@ -6,6 +6,8 @@ import { isSlow } from './span-filter.ts'
 const TRACED_KINDS: ReadonlySet<string> = new Set(['call', 'route', 'message', 'step'])
 /** The average covers about this many intervals with such work, which is an hour of a busy one. */
 const INTERVALS_MAX = 360
+/** The first intervals may be untypical, so they do not yet say what is slow. */
+const SETTLING_INTERVALS = 6
 const SUBJECTS_MAX = 5_000
 
 export class UsualTimes {
@@ -20,7 +22,8 @@ export class UsualTimes {
       const known = this.#known.get(key) ?? { logMs: 0, intervals: 0 }
       known.intervals = Math.min(INTERVALS_MAX, known.intervals + 1)
       // A young node has few intervals, so a fault would soon become its usual duration.
-      const isFault = known.intervals > 1 && isSlow(medianMs, Math.exp(known.logMs))
+      const isFault =
+        known.intervals > SETTLING_INTERVALS && isSlow(medianMs, Math.exp(known.logMs))
       known.logMs +=
         (Math.log(medianMs) - known.logMs) / (isFault ? INTERVALS_MAX : known.intervals)
       this.#known.set(key, known)

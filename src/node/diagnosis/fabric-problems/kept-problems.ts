@@ -60,11 +60,22 @@ export async function keepProblems(
   }
 }
 
-/** Replicas that notice a problem at different times give it different ids. The latest is kept. */
+/** Replicas that notice a problem at different times give it different ids. The first is kept. */
 function withoutCopies(problems: readonly Problem[]): Problem[] {
-  const latestFirst = problems.toSorted((a, b) => b.last_at - a.last_at || a.since - b.since)
-  const alike = Map.groupBy(latestFirst, ({ id }) => readProblemId(id)?.idPrefix ?? id)
-  return [...alike.values()].flatMap((some) =>
-    some.filter((one, at) => some.slice(0, at).every((later) => one.last_at < later.since)),
-  )
+  const oldestFirst = problems.toSorted((a, b) => a.since - b.since)
+  const alike = Map.groupBy(oldestFirst, ({ id }) => readProblemId(id)?.idPrefix ?? id)
+  return [...alike.values()].flatMap((some) => {
+    const distinct: Problem[] = []
+    for (const one of some) {
+      const isCopy = one.since <= (distinct.at(-1)?.last_at ?? Number.NEGATIVE_INFINITY)
+      distinct.push(isCopy ? joined(distinct.pop() as Problem, one) : one)
+    }
+    return distinct
+  })
+}
+
+function joined(first: Problem, copy: Problem): Problem {
+  const latest = copy.last_at > first.last_at ? copy : first
+  const traces = first.traces ?? copy.traces
+  return { ...latest, id: first.id, since: first.since, ...(traces && { traces }) }
 }

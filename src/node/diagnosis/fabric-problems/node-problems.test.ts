@@ -391,7 +391,7 @@ describe('the problems known to a node', () => {
     for (const { problems } of replicas) await problems.stop()
     const { problems } = await start()
     await env.advance(6_000)
-    expect(problems.past().map(({ id }) => id)).toEqual([expect.toBeOneOf(ids)])
+    expect(problems.past().map(({ id }) => id)).toEqual([ids[0]])
     await problems.stop()
   })
 })

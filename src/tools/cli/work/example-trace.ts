@@ -36,7 +36,11 @@ async function search(
   const { since: from, until: to } = periods.now
   const query = queryOf({ name: subject.name, from, to, limit: CANDIDATES })
   const { body } = await client.getJson(`/mgmt/v1/traces?${query}`)
-  const { traces = [] } = body as Partial<TraceList>
+  // A dependency is found in the traces of its callers, and a workflow has its steps.
+  const kinds = subject.kind === 'run' ? ['run', 'step'] : [subject.kind]
+  const traces = ((body as Partial<TraceList>).traces ?? []).filter(
+    ({ kind }) => subject.kind === 'dependency' || kinds.includes(kind),
+  )
   const isSlower = verdict !== 'unchanged' && chain[0]?.measure === 'time'
   const chosen = isSlower
     ? traces.toSorted((a, b) => b.duration_ms - a.duration_ms)[0]
