@@ -27,7 +27,10 @@ export function startThread(script: URL, workerData: unknown, port?: Transferabl
 /** A thread would run the application's preloaded modules again, and one may start this node. */
 function withoutPreloads(): WorkerOptions {
   const words = process.execArgv.map((word) =>
-    word.replace(/^(-[\w-]+=)?(.*\s.*)$/s, (_, name = '', value) => name + JSON.stringify(value)),
+    word.replace(
+      /^(-[\w-]+=)?(.*\s.*)$/s,
+      (_, name, value) => (name ?? '') + JSON.stringify(value),
+    ),
   )
   const optionsIn = (text = ''): string[] => text.match(OPTION) ?? []
   const [given, ofCommand] = [optionsIn(process.env.NODE_OPTIONS), optionsIn(words.join(' '))]
