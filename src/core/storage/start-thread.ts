@@ -2,7 +2,7 @@ import { type Transferable, Worker, type WorkerOptions } from 'node:worker_threa
 
 const PRELOAD = /^(?:--import|--require|-r|--(?:experimental-)?loader)(?:=|$)/
 /** An option, followed by its value if that is a word of its own. */
-const OPTION = /-(?:"(?:\\.|[^"\\])*"|\S)+(?:\s+(?!-)(?:"(?:\\.|[^"\\])*"|\S)+)?/g
+const OPTION = /-(?:"(?:\\.|[^"\\])*"|[^\s"])+(?:\s+(?!-)(?:"(?:\\.|[^"\\])*"|[^\s"])+)?/g
 /** A thread refuses many options of the command line, but needs these to behave as its process. */
 const INHERITED = /^(?:-C|--conditions|--preserve-symlinks|--no-warnings|--disable-warning)\b/
 /** With Yarn's Plug'n'Play, or in a checkout, a thread needs these to load its own modules. */
