@@ -22,7 +22,7 @@ const NOTABLE_RATE = { ratePerSecond: 50, burst: 100 }
 const FRAMES_MAX = 50
 /** A request gets its line after this time, because its work may end before it does. */
 const LONG_MS = 100
-/** A request that went wrong pays for the stacks of this many later ones of its kind. */
+/** After a request has gone wrong, this many later ones of its kind get their stack. */
 const WANTED_PER_REQUEST = 10
 const KINDS_MAX = 1_000
 /** The usual duration of a kind of request follows a lasting change within about this time. */
@@ -109,7 +109,7 @@ export class CallOrigin {
    * That of the first request. Later ones begin on the driver's stack, or on that of other work.
    */
   #kind: string | undefined
-  /** That of the present request. A query must not be compared with the wait for its pool. */
+  /** The kind of the present request, so that a query is not compared with a wait for its pool. */
   #latestKind = ''
   #stack: CapturedStack | undefined
   #line: string | undefined

@@ -75,7 +75,7 @@ it('has the failure and the error that ended the process after a restart on SQLi
   const second = await startNode(settings)
   await expectCrashLine(second, 'shop')
   expect((await second.ask(['trace', 'show', id])).stdout).toMatch(/charge failed .* on shop/)
-}, 300_000)
+}, 120_000)
 
 it('has the error of a process that has crashed before its monitoring was loaded', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'mpreg-evidence-'))
@@ -137,5 +137,5 @@ it.runIf(isPostgresNeeded)(
     expect(shown.stdout).toContain('RangeError')
     expect(shown.stdout).not.toContain('evidence-program.ts')
   },
-  300_000,
+  180_000,
 )

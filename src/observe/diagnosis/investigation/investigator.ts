@@ -349,7 +349,7 @@ function withChange(changes: readonly WorkChange[], change: WorkChange | undefin
   return { change: change ?? null, other_changes: others.slice(0, OTHER_CHANGES_MAX) }
 }
 
-/** For a server behind a pool, they show its statements and the other programs that use it. */
+/** Returns the commands that split a pooled database by its statements and by its programs. */
 function databaseCommands(comparison: Comparison, server: WorkSubject): string[] {
   if (comparison.rowsOf('now', { ...server, operation: 'acquire' }).length === 0) return []
   const database = comparison.now.rows.find(({ kind }) => kind === 'database')

@@ -1,4 +1,4 @@
-/** Chooses the trace with which `mpreg investigate` ends. */
+/** Chooses the trace that `mpreg investigate` shows. */
 import type { Investigation, ManagementAnswer, TraceList } from '../../../core/wire/index.ts'
 import { queryOf } from '../monitoring/answers.ts'
 import type { MonitorClient } from '../monitoring/client.ts'
@@ -27,7 +27,7 @@ export async function exampleTrace(
   }
 }
 
-/** Prefers a failure, then the slowest work if it has become slower, and else the latest. */
+/** Takes the slowest trace if the work has become slower, and else a failure or the latest. */
 async function search(
   client: MonitorClient,
   { chain, periods, subject, verdict }: Investigation,
