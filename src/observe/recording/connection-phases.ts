@@ -1,5 +1,6 @@
 /** Times the name lookup, the TCP handshake and the TLS handshake of one connection. */
-import type { ConnectionPhases } from '../../core/base/index.ts'
+import type { Socket } from 'node:net'
+import type { Cancel, ConnectionPhases } from '../../core/base/index.ts'
 
 type Phase = keyof ConnectionPhases
 
@@ -36,4 +37,35 @@ export class PhaseTimer {
     this.#phase = phase
     this.#sinceMs = nowMs
   }
+}
+
+interface PhaseWatch {
+  readonly first: Phase
+  readonly phases: ConnectionPhases
+  lookedUp?(): void
+  ended(isOpen: boolean): void
+}
+
+/** Times a socket until it is open or closed, or until the result is called. */
+export function timePhases(socket: Socket, watch: PhaseWatch): Cancel {
+  const isSecure = 'encrypted' in socket
+  const timer = new PhaseTimer(watch.first, watch.phases)
+  const lookedUp = (error: unknown): void => {
+    timer.lookedUp(error)
+    watch.lookedUp?.()
+  }
+  const connected = (): void => (isSecure ? timer.connected(true) : opened())
+  const opened = (): void => {
+    timer.opened()
+    end(true)
+  }
+  const closed = (): void => end(false)
+  const end = (isOpen: boolean): void => {
+    socket.off('lookup', lookedUp).off('connect', connected)
+    socket.off('secureConnect', opened).off('close', closed)
+    watch.ended(isOpen)
+  }
+  socket.on('lookup', lookedUp).on('connect', connected).on('close', closed)
+  if (isSecure) socket.on('secureConnect', opened)
+  return closed
 }

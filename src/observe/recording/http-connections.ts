@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net'
 import type { Cancel, ConnectionPhases } from '../../core/base/index.ts'
 import { WAIT_FOR_CONNECTION, WAIT_FOR_LOOKUP } from '../../core/wire/index.ts'
-import { PhaseTimer } from './connection-phases.ts'
+import { timePhases } from './connection-phases.ts'
 
 /** Further connections are not followed. */
 const OPENING_MAX = 10_000
@@ -38,33 +38,22 @@ export function followOpening(
   { host, needsLookup }: { readonly host: string | undefined; readonly needsLookup: boolean },
 ): Cancel | undefined {
   if (waits.size >= OPENING_MAX) return undefined
-  const isSecure = 'encrypted' in socket
-  const timer = new PhaseTimer(needsLookup ? 'lookup_ms' : 'connect_ms')
-  const lookedUp = (error: unknown): void => {
-    timer.lookedUp(error)
-    if (waits.has(socket)) waits.set(socket, WAIT_FOR_CONNECTION)
-  }
-  const connected = (): void => (isSecure ? timer.connected(true) : opened())
-  const opened = (): void => {
-    timer.opened()
-    stop()
-  }
-  const stop = (): void => {
-    socket
-      .off('lookup', lookedUp)
-      .off('connect', connected)
-      .off('secureConnect', opened)
-      .off('close', stop)
-    waits.delete(socket)
-    if (host === undefined) return
-    socketsOfHosts.get(host)?.delete(socket)
-    if (socketsOfHosts.get(host)?.size === 0) socketsOfHosts.delete(host)
-  }
-  socket.on('lookup', lookedUp).on('connect', connected).on('close', stop)
-  if (isSecure) socket.on('secureConnect', opened)
-  phases.set(socket, timer.phases)
+  const timed: ConnectionPhases = {}
+  phases.set(socket, timed)
   waits.set(socket, needsLookup ? WAIT_FOR_LOOKUP : WAIT_FOR_CONNECTION)
   if (host !== undefined)
     socketsOfHosts.set(host, (socketsOfHosts.get(host) ?? new Set<Socket>()).add(socket))
-  return stop
+  return timePhases(socket, {
+    first: needsLookup ? 'lookup_ms' : 'connect_ms',
+    phases: timed,
+    lookedUp() {
+      if (waits.has(socket)) waits.set(socket, WAIT_FOR_CONNECTION)
+    },
+    ended() {
+      waits.delete(socket)
+      if (host === undefined) return
+      socketsOfHosts.get(host)?.delete(socket)
+      if (socketsOfHosts.get(host)?.size === 0) socketsOfHosts.delete(host)
+    },
+  })
 }

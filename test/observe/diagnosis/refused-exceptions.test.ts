@@ -1,12 +1,13 @@
 import type { IncomingMessage } from 'node:http'
 import { expect, it } from 'vitest'
-import type { WorkTable } from '../../../src/core/telemetry/index.ts'
+import { traceIdOf } from '../../../src/core/base/index.ts'
+import { outcomeOfSpan, type WorkTable } from '../../../src/core/telemetry/index.ts'
 import { RouteMeters } from '../../../src/observe/recording/routes/route-meters.ts'
 import { RouteNames } from '../../../src/observe/recording/routes/route-names.ts'
 import { ServedRequest } from '../../../src/observe/recording/routes/served-request.ts'
 import { setUp } from '../../jobs/workflows/sim-world.ts'
 
-type Answer = readonly [status: number, error?: Error]
+type Answer = readonly [status: number | undefined, error?: Error]
 
 const NAME = 'POST /purchases'
 
@@ -34,7 +35,14 @@ async function play(answerOf: (n: number, isLate: boolean) => Answer, isStrict =
     const rights = { changes: isOperator, payloads: isOperator, profiles: isOperator }
     return fabric.settle(views.investigations.investigate({ name: NAME }, rights))
   }
-  return { investigate, table, problems: fabric.problems(0) }
+  const outcomesOfProblem = () => {
+    const { bad, good } = views.problems.present()[0]?.traces ?? {}
+    const spans = table.examples.all().map((span) => table.examples.shown(span))
+    return [bad, good].map((id) =>
+      spans.filter(({ trace }) => traceIdOf(trace) === id).map(outcomeOfSpan),
+    )
+  }
+  return { investigate, outcomesOfProblem, table, problems: fabric.problems(0) }
 }
 
 it.each([false, true])('shows the exception behind new refusals (strict: %s)', async (isStrict) => {
@@ -71,4 +79,12 @@ it('does not blame a usual exception for new refusals that have none', async () 
   const { summary } = await investigate()
   expect(summary).toMatch(/refused/i)
   expect(summary).not.toContain('TypeError')
+})
+
+it.each([
+  ['refused', readRate()],
+  ['abandoned', [undefined]],
+] as const)('gives a problem about %s requests a bad and a good trace', async (outcome, answer) => {
+  const { outcomesOfProblem } = await play((n, isLate) => (isLate && n % 5 > 0 ? answer : [201]))
+  expect(outcomesOfProblem()).toEqual([[outcome], ['ok']])
 })

@@ -116,7 +116,7 @@ it('says that no node has a misspelt name', async () => {
 it.each([
   [['trace', 'list', '--slower-than', '500'], /such as 500ms/],
   [['trace', 'list', '--attribute', 'country'], /NAME=VALUE/],
-  [['tap', '--outcome', 'bad'], /failed, refused, slow, ok/i],
+  [['tap', '--outcome', 'bad'], /failed, refused, abandoned, slow, ok/i],
 ])('says what is wrong with %j', async (words, message) => {
   const { code, stderr } = await run(...words)
   expect(stderr).toMatch(message)

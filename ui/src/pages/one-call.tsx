@@ -186,7 +186,7 @@ function BesideGood({ id, rows, spareIds }: BesideGoodProps) {
 
 function Details({ rows }: { readonly rows: readonly TraceRow[] }) {
   const explained = rows
-    .map((row, at) => ({ row, details: traceDetails(row, rows.slice(at + 1)) }))
+    .map((row, at) => ({ row, details: traceDetails(rows, at) }))
     .filter(({ details }) => details.length > 0)
   if (explained.length === 0) return null
   return (

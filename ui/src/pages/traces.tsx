@@ -17,9 +17,10 @@ const ROWS = 100
 const EVERY_MS = 10_000
 const OUTCOMES = {
   '': 'any',
-  'failed, refused, slow': 'any but ok',
+  'failed, refused, abandoned, slow': 'any but ok',
   failed: 'failed',
   refused: 'refused',
+  abandoned: 'abandoned',
   slow: 'slow',
   ok: 'ok',
 }

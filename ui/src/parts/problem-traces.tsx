@@ -13,7 +13,7 @@ export function ProblemTraces({ problem }: { readonly problem: Problem }) {
   const search = {
     since: String(Math.floor(since - LEAD_SECONDS)),
     until: until === null ? null : String(Math.ceil(until)),
-    outcome: 'failed, refused, slow',
+    outcome: 'failed, refused, abandoned, slow',
   }
   const href = traces?.bad
     ? tracePairPage(traces.bad, traces.good)

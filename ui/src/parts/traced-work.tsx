@@ -9,6 +9,7 @@ import { Heads } from './listing.tsx'
 const MARKS: Readonly<Record<TracedWork['outcome'], string>> = {
   failed: 'crit',
   refused: 'warn',
+  abandoned: 'warn',
   slow: 'warn',
   ok: 'quiet',
 }
@@ -69,6 +70,7 @@ export function TracedWorkTable({
 
 function whyOf({ error, outcome, usual_ms }: TracedWork): string {
   if (outcome === 'slow' && usual_ms) return `It usually takes ${traceDuration(usual_ms)}.`
+  if (outcome === 'abandoned') return 'Its client left before the answer.'
   const isLong = error.length > ERROR_CHARACTERS_MAX
   return visible(isLong ? `${error.slice(0, ERROR_CHARACTERS_MAX)}…` : error)
 }

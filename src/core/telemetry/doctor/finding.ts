@@ -53,7 +53,7 @@ export interface Finding {
   /** Set if the cause may be code in the process of `node`, which such a profile would name. */
   readonly wantsProfile?: 'cpu' | 'heap'
   /** Set if some cases of this work are bad, so that comparing them may show the cause. */
-  readonly badCases?: (WorkSubject & { readonly symptom: 'failed' | 'slow' }) | undefined
+  readonly badCases?: BadCases | undefined
   /** The ids of a bad and a good trace of that work. */
   readonly traces?: Problem['traces']
   /** Set if more of `work` arrives than before, so that its senders may show the cause. */
@@ -282,4 +282,10 @@ export function vagueness(finding: Pick<Finding, 'code'>): number {
 
 function compare<T extends number | string>(a: T, b: T): number {
   return Number(a > b) - Number(a < b)
+}
+
+interface BadCases extends WorkSubject {
+  readonly symptom: 'failed' | 'slow'
+  /** Set if the bad work has not failed by itself. Such work has traces, but no sampled cases. */
+  readonly lost?: 'refused' | 'abandoned' | undefined
 }

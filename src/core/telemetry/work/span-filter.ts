@@ -20,9 +20,17 @@ export function isSlow(ms: number, usualMs: number | undefined): boolean {
   )
 }
 
-export function outcomeOfSpan({ error, is_refused, ms, usual_ms }: KeptSpan): TraceOutcome {
-  if (error !== '') return is_refused ? 'refused' : 'failed'
-  return isSlow(ms, usual_ms) ? 'slow' : 'ok'
+export function outcomeOfSpan(span: KeptSpan): TraceOutcome {
+  if (span.error !== '') return span.is_refused ? 'refused' : 'failed'
+  if (span.is_abandoned) return 'abandoned'
+  return isSlow(span.ms, span.usual_ms) ? 'slow' : 'ok'
+}
+
+/** A search for slow work also finds the slow requests whose client has given up. */
+function hasOutcome(span: KeptSpan, outcomes: readonly TraceOutcome[]): boolean {
+  const outcome = outcomeOfSpan(span)
+  const isAlsoSlow = outcome === 'abandoned' && isSlow(span.ms, span.usual_ms)
+  return outcomes.includes(outcome) || (isAlsoSlow && outcomes.includes('slow'))
 }
 
 /** Operators know a delivery of a run by its workflow, and not by its queue. */
@@ -57,7 +65,7 @@ export function matchesFilter(span: KeptSpan, filter: TraceFilter): boolean {
     span.ms > slowerThanMs &&
     span.at + span.ms / 1000 >= since &&
     (until === undefined || span.at <= until) &&
-    (outcomes.length === 0 || outcomes.includes(outcomeOfSpan(span))) &&
+    (outcomes.length === 0 || hasOutcome(span, outcomes)) &&
     (releases.length === 0 || releases.includes(span.release ?? '')) &&
     (error === undefined || span.error.toLowerCase().includes(error.toLowerCase())) &&
     attributes.every(

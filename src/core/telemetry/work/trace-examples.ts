@@ -157,6 +157,7 @@ export class TraceExamples {
     const isExample = (isAwaited && error !== '') || this.#isExample(span)
     const isNotable =
       isCase ||
+      span.is_abandoned ||
       error !== '' ||
       steps.some((step) => step.error !== '') ||
       (ms >= EXAMPLE_MS_MIN && isSlow(ms, this.usual.of(subject)))
@@ -279,6 +280,7 @@ export class TraceExamples {
     const kind = seen.has(own) || seen.size < ERRORS_PER_NAME_MAX ? own : 'other errors'
     const isFirst = seen.size < seen.add(kind).size
     if (error !== '') (is_refused ? this.#refused : this.#failed).push(`${name}\n${kind}`, span)
+    else if (span.is_abandoned) this.#kept.push(`${name}\nabandoned`, span)
     else this.#kept.push(isSlow(ms, this.usual.of(subject)) ? `${name}\nslow` : name, span)
     this.#observer?.(span, kind, false)
     return isFirst

@@ -15,7 +15,7 @@ import {
 } from './monitoring-fields.ts'
 
 /** Work is `slow` if it has succeeded, but took several times as long as it usually does. */
-export const TRACE_OUTCOMES = ['failed', 'refused', 'slow', 'ok'] as const
+export const TRACE_OUTCOMES = ['failed', 'refused', 'abandoned', 'slow', 'ok'] as const
 export type TraceOutcome = (typeof TRACE_OUTCOMES)[number]
 
 /** Work must match every member that is given, and one value of each list that is not empty. */

@@ -14,6 +14,8 @@ export interface TraceDetail {
 type TimeText = (seconds: number) => string
 
 const NAMES_MAX = 20
+const STATEMENTS_SHOWN = 3
+const MINOR_SHARE = 0.1
 const SUBJECTS: Readonly<Record<string, string>> = {
   traces: 'The traces of',
   details: 'The stacks, calling lines and attributes of',
@@ -39,6 +41,7 @@ const ENDS: Readonly<Record<string, string>> = {
 const VERBS: Readonly<Record<TracedWork['outcome'], string>> = {
   failed: 'failed after',
   refused: 'was refused after',
+  abandoned: 'was abandoned by its client after',
   slow: 'was slow and took',
   ok: 'succeeded after',
 }
@@ -55,12 +58,11 @@ export function traceDuration(ms: number): string {
   return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
 }
 
-/**
- * Returns the lines that explain a row. An error that the row has only passed on is left out.
- * @param later The rows after this one, of which the first ones are nested in it.
- */
-export function traceDetails(row: TraceRow, later: readonly TraceRow[]): TraceDetail[] {
+/** Returns the lines that explain a row. An error that the row has only passed on is left out. */
+export function traceDetails(rows: readonly TraceRow[], index: number): TraceDetail[] {
+  const row = rows[index] as TraceRow
   const { attributes = {}, depth, error, line, stack = [], statement, usual_ms } = row
+  const later = rows.slice(index + 1)
   const end = later.findIndex((one) => one.depth <= depth)
   const nested = end < 0 ? later : later.slice(0, end)
   const isPassedOn = nested.some((one) => one.error !== '' && error.includes(one.error))
@@ -73,7 +75,7 @@ export function traceDetails(row: TraceRow, later: readonly TraceRow[]): TraceDe
       usual_ms !== undefined && depth > 0 && `It usually takes ${traceDuration(usual_ms)}.`,
       values.length > 0 && `Attributes: ${values.join(', ')}`,
     ]),
-    ...of('statement', [statement]),
+    ...of('statement', [!isMinor(row, rows) && statement]),
     ...of('sentence', [line && `Called at ${line}`]),
     ...of('error', [(!isPassedOn || stack.length > 0) && error]),
     ...of(
@@ -81,6 +83,15 @@ export function traceDetails(row: TraceRow, later: readonly TraceRow[]): TraceDe
       stack.map((frame) => `at ${frame}`),
     ),
   ]
+}
+
+/** The texts of many fast queries would bury that of a slow or failed one. */
+function isMinor(row: TraceRow, rows: readonly TraceRow[]): boolean {
+  if (row.statement === undefined || row.error !== '') return false
+  const msOf = (one: TraceRow): number => one.repeats?.total_ms ?? one.duration_ms
+  const others = rows.filter(({ statement }) => statement !== undefined)
+  const longestMs = Math.max(...others.map(msOf))
+  return others.length > STATEMENTS_SHOWN && msOf(row) < longestMs * MINOR_SHARE
 }
 
 /** Says how a call has reached its node, and why the view does not go on from there. */

@@ -197,6 +197,8 @@ export interface KeptSpan extends WorkSpan {
   readonly release?: string | undefined
   /** Set if the work was turned down, as a call without a function or a request with a 4xx. */
   readonly is_refused?: boolean | undefined
+  /** Set if the client of an HTTP request has left before any answer. */
+  readonly is_abandoned?: boolean | undefined
   /** The usual duration of such work, as far as the node knew it when the span was read. */
   readonly usual_ms?: number | undefined
   /** The garbage collections that have paused the node meanwhile, if they matter. */

@@ -74,7 +74,7 @@ export class EvidenceRecorder {
     const content = () => ({ spans: storedSpans([examples.shown(span)]) })
     const item = { topic: name, at: span.at + ms / 1000, content }
     const home = error === '' ? this.#failedTraces.get(trace) : `${name}\n${errorKind}`
-    const isTelling = isWhole || isSlow(ms, examples.usual.of(subject))
+    const isTelling = isWhole || span.is_abandoned || isSlow(ms, examples.usual.of(subject))
     const isTaken =
       home === undefined
         ? this.#offer({ ...item, shelf: 'samples', group: name }, isTelling ? 'part' : 'good')

@@ -3,15 +3,11 @@
  * finding, which carries their ids to all nodes. Each node then keeps its own spans of the traces
  * that its problems name, so this needs no requests of its own.
  */
-import { type Clock, POOL_STEP, traceIdOf } from '../../../core/base/index.ts'
-import {
-  type Finding,
-  isSlow,
-  shownSubject,
-  type TraceExamples,
-} from '../../../core/telemetry/index.ts'
-import type { KeptSpan, Problem, WorkSubject } from '../../../core/wire/index.ts'
+import { type Clock, traceIdOf } from '../../../core/base/index.ts'
+import type { Finding, TraceExamples } from '../../../core/telemetry/index.ts'
+import type { KeptSpan, Problem } from '../../../core/wire/index.ts'
 import { PROBLEMS_KEPT_SECONDS } from '../../../observe/diagnosis/index.ts'
+import { type BadWork, chooseTraces } from './choose-traces.ts'
 import type { EvidenceKeeper } from './evidence-keeper.ts'
 
 export interface ProblemTracesDeps {
@@ -20,17 +16,9 @@ export interface ProblemTracesDeps {
   readonly keeper: Pick<EvidenceKeeper, 'keepProblemTrace'>
 }
 
-interface BadWork extends WorkSubject {
-  readonly symptom?: string | undefined
-  /** When the work became bad, in Unix seconds. */
-  readonly since: number
-}
-
 const NAMED_MAX = 200
 const OFFERED_MAX = 40
 const TRACE_SPANS_MAX = 20
-/** Work that a detector calls slower may be far from the limit of a slow trace. */
-const SLOWER_FACTOR = 1.5
 /** A lasting problem has its traces stored again after this long. */
 const RENEW_SECONDS = 86_400
 
@@ -45,32 +33,10 @@ export class ProblemTraces {
   }
 
   /** Chooses among this node's traces, and holds them for a while, until a problem names them. */
-  offer({ kind, name, since, symptom }: BadWork, known: Finding['traces'] = {}): Finding['traces'] {
+  offer(work: BadWork, known: Finding['traces'] = {}): Finding['traces'] {
     const { examples } = this.#deps
-    const all = examples.all().sort((a, b) => b.at - a.at)
-    const isWanted = (one: WorkSubject): boolean => one.kind === kind && one.name === name
-    const own = all.filter(
-      ({ is_refused, subject }) =>
-        !is_refused && (isWanted(subject) || isWanted(shownSubject(subject))),
-    )
-    const usualOf = ({ subject }: KeptSpan) => examples.usual.of(subject)
-    const isSlower = (span: KeptSpan): boolean =>
-      isSlow(span.ms, usualOf(span)) ||
-      span.ms >= SLOWER_FACTOR * (usualOf(span) ?? Number.POSITIVE_INFINITY)
-    const recent = own.filter(({ at, ms }) => at + ms / 1000 >= since)
-    const [bad] =
-      symptom === 'slow'
-        ? recent
-            .filter((one) => one.error === '' && isSlower(one))
-            .sort((a, b) => weightOf(b) - weightOf(a))
-        : recent.filter(({ error }) => error !== '')
-    const failed = new Set(all.filter(({ error }) => error !== '').map(({ trace }) => trace))
-    const good = own.find(
-      (one) =>
-        !failed.has(one.trace) &&
-        one.trace !== bad?.trace &&
-        !(symptom === 'slow' ? isSlower(one) : isSlow(one.ms, usualOf(one))),
-    )
+    const all = examples.all()
+    const { bad, good } = chooseTraces(work, all, examples.usual)
     const found = {
       ...(bad && !known.bad && { bad: this.#hold(bad, all) }),
       ...(good && !known.good && { good: this.#hold(good, all) }),
@@ -121,13 +87,4 @@ export class ProblemTraces {
       this.#deps.examples.pinned.delete(id)
     }
   }
-}
-
-/**
- * Work that is stuck in a request explains more than the work that has queued up behind it. So the
- * time of the longest request counts twice, unless that was only a wait for a pool.
- */
-function weightOf({ ms, steps }: KeptSpan): number {
-  const requests = steps.filter(({ name }) => !name.endsWith(POOL_STEP))
-  return ms + Math.max(0, ...requests.map((step) => step.ms ?? ms - step.offset_ms))
 }

@@ -85,7 +85,8 @@ export class CaseFindings implements CaseCollector {
       const key = findingKey(finding)
       const inquiry = known.get(key) ?? { attempts: 0, nextAtMs: nowMs }
       this.#inquiries.set(key, inquiry)
-      if (nowMs >= inquiry.nextAtMs) inquiry.round ??= this.#begin(badCases, finding.since, inquiry)
+      const isDue = nowMs >= inquiry.nextAtMs && (hasCases(badCases) || lacksTraces(inquiry))
+      if (isDue) inquiry.round ??= this.#begin(badCases, finding.since, inquiry)
       const { round } = inquiry
       if (round !== undefined && this.#isOver(round)) this.#compare(round, finding.summary, inquiry)
       const traced = inquiry.traces ? { ...finding, traces: inquiry.traces } : finding
@@ -132,13 +133,12 @@ export class CaseFindings implements CaseCollector {
     const until = clock.wall()
     const share = Math.floor(ROUND_CHARACTERS_MAX / Math.max(1, this.#awaitedCount()))
     const query = { ...subject, since: since ?? until - RECENT_SECONDS, until }
-    const lacksTraces = () => inquiry.traces?.bad === undefined || inquiry.traces.good === undefined
-    if (lacksTraces()) inquiry.traces = traces?.offer(query, inquiry.traces)
+    if (lacksTraces(inquiry)) inquiry.traces = traces?.offer(query, inquiry.traces)
     const request = {
       id: `${until}.${++this.#roundCount}`,
       query,
       charactersMax: Math.min(REPORT_CHARACTERS_MAX, share),
-      wantsTraces: lacksTraces(),
+      wantsTraces: lacksTraces(inquiry),
     }
     return { request, endMs: clock.monotonic() + ROUND_MS, reports: new Map() }
   }
@@ -153,6 +153,7 @@ export class CaseFindings implements CaseCollector {
     const query = { ...request.query, until: now }
     inquiry.round = undefined
     inquiry.nextAtMs = clock.monotonic() + Math.min(RETRY_MS_MAX, RETRY_MS * ++inquiry.attempts)
+    if (!hasCases(query)) return
     history.answers
       .workCases(query, clusterId)
       .then((own) => {
@@ -169,6 +170,15 @@ export class CaseFindings implements CaseCollector {
       // The finding is still true without the sentence.
       .catch(() => {})
   }
+}
+
+function lacksTraces({ traces }: Inquiry): boolean {
+  return traces?.bad === undefined || traces.good === undefined
+}
+
+/** Other bad work has only traces. */
+function hasCases({ kind, lost }: Pick<CaseRequest['query'], 'kind' | 'lost'>): boolean {
+  return kind !== 'dependency' && lost === undefined
 }
 
 /** The detectors judge the labels of rows on all operations, which is better than on a sample. */

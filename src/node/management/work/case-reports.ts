@@ -18,6 +18,8 @@ export interface CaseQuery extends WorkSubject {
   readonly symptom?: 'failed' | 'slow' | undefined
   /** The bad cases are the requests that were refused after this exception. 0.7.0 ignores it. */
   readonly refusedWith?: string | undefined
+  /** The bad traces are those with this outcome. 0.7.0 ignores it. */
+  readonly lost?: 'refused' | 'abandoned' | undefined
 }
 
 export interface CaseReport {

@@ -248,10 +248,18 @@ function severityOf(degradation: Degradation, { harm, similar }: Related): Findi
   return degradation.isOutage ? 'critical' : 'warning'
 }
 
-function badCasesOf({ series, symptom }: Degradation): Pick<Finding, 'badCases'> {
+function badCasesOf(degradation: Degradation): Pick<Finding, 'badCases'> {
+  const { series, symptom } = degradation
   const { kind, name, operation = 'handle' } = series
-  const hasCases = KINDS_WITH_CASES.has(kind) && operation === 'handle'
-  if (!hasCases || (symptom !== 'failures' && symptom !== 'time')) return {}
+  if (kind === 'dependency') {
+    const effect = effectOf(degradation)
+    if (effect !== 'failing' && stuckWorkOf(degradation) === undefined) return {}
+    return { badCases: { kind, name, symptom: effect === 'failing' ? 'failed' : 'slow' } }
+  }
+  if (!KINDS_WITH_CASES.has(kind)) return {}
+  if (symptom === 'refused' || symptom === 'abandoned')
+    return { badCases: { kind, name, symptom: 'failed', lost: symptom } }
+  if (operation !== 'handle' || (symptom !== 'failures' && symptom !== 'time')) return {}
   return { badCases: { kind, name, symptom: symptom === 'time' ? 'slow' : 'failed' } }
 }
 

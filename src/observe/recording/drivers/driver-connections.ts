@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net'
 import type { ConnectionPhases } from '../../../core/base/index.ts'
-import { PhaseTimer } from '../connection-phases.ts'
+import { timePhases } from '../connection-phases.ts'
 import type { RequestStep } from '../request-step.ts'
 
 /** Further sockets are not followed, and further requests get no phases. */
@@ -27,10 +27,9 @@ export class DriverConnections {
   /** Call this before `connect` if possible, because a cache may answer the lookup at once. */
   follow(socket: Socket, server: string, needsLookup: boolean): void {
     if (this.#opening.size >= OPENING_MAX) return
-    const timer = new PhaseTimer(needsLookup ? 'lookup_ms' : 'connect_ms')
-    const connection: NewConnection = { server, phases: timer.phases, state: 'opening' }
+    const connection: NewConnection = { server, phases: {}, state: 'opening' }
     this.#ofSockets.set(socket, connection)
-    this.#time(socket, connection, timer)
+    this.#time(socket, connection, needsLookup ? 'lookup_ms' : 'connect_ms')
     // Requests that have outlasted a failed attempt now wait for this one.
     for (const [step, wait] of this.#waiting) {
       if (wait.server !== server || (wait.connection?.state ?? 'closed') !== 'closed') continue
@@ -42,8 +41,7 @@ export class DriverConnections {
   /** PostgreSQL and MySQL begin TLS on a connection that is already open. */
   upgrade(plain: object, secure: Socket): void {
     const connection = this.#ofSockets.get(plain)
-    if (connection?.state === 'open')
-      this.#time(secure, connection, new PhaseTimer('tls_ms', connection.phases))
+    if (connection?.state === 'open') this.#time(secure, connection, 'tls_ms')
   }
 
   /** Notes that a request cannot be sent until its client has connected to this server. */
@@ -61,23 +59,15 @@ export class DriverConnections {
     })
   }
 
-  #time(socket: Socket, connection: NewConnection, timer: PhaseTimer): void {
-    const isSecure = 'encrypted' in socket
-    const lookedUp = (error: unknown): void => timer.lookedUp(error)
-    const connected = (): void => (isSecure ? timer.connected(true) : opened())
-    const opened = (): void => {
-      timer.opened()
-      settle('open')
-    }
-    const settle = (state: NewConnection['state']): void => {
-      socket.off('lookup', lookedUp).off('connect', connected).off('secureConnect', opened)
-      connection.state = state
+  #time(socket: Socket, connection: NewConnection, first: keyof ConnectionPhases): void {
+    const ended = (isOpen: boolean): void => {
+      connection.state = isOpen ? 'open' : 'closed'
       this.#opening.delete(connection)
     }
     connection.state = 'opening'
     this.#opening.add(connection)
-    socket.on('lookup', lookedUp).on('connect', connected)
-    if (isSecure) socket.on('secureConnect', opened)
-    socket.once('close', () => settle('closed'))
+    timePhases(socket, { first, phases: connection.phases, ended })
+    // A server may still refuse a connection that has opened, and the driver then tries again.
+    socket.once('close', () => ended(false))
   }
 }

@@ -107,10 +107,11 @@ export class RouteMeters implements RouteRecorder {
       const attributes = attributesOfScope(served, thrown)
       cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
     }
-    const isNotable = isCase || failure !== '' || ms >= EXAMPLE_MS_MIN
+    const isNotable = isCase || status === undefined || failure !== '' || ms >= EXAMPLE_MS_MIN
     if (!isNotable && !examples.needsOrdinary('route', name, nested !== undefined, nowMs)) return
     const stack = thrown === undefined ? undefined : stackOf(storedError(thrown))
-    const span = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
+    const ended = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
+    const span = status === undefined ? { ...ended, is_abandoned: true } : ended
     if (examples.add(span, isCase)) meter.example(span)
   }
 

@@ -20,12 +20,13 @@ export interface FilterFlags {
 }
 
 const MS_OF: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000 }
+const UNSUCCESSFUL = ['failed', 'refused', 'abandoned']
 const outcomeOf = anyCase(TRACE_OUTCOMES)
 
 export function filterOptions(command: Command): Command {
   return command
     .argument('[names...]', 'functions, routes, queues, workflows or steps; * stands for any text')
-    .option('--failed', 'only work that failed or was refused')
+    .option('--failed', 'only work that failed, was refused, or was abandoned by its client')
     .option('--slow', 'only work that took three times as long as it usually does')
     .option(
       '--outcome <outcome>',
@@ -47,7 +48,7 @@ export function filterOptions(command: Command): Command {
 export function filterQuery(names: readonly string[], flags: FilterFlags): URLSearchParams {
   const { attribute, cluster, error, failed, node, outcome = [], release, slow, slowerThan } = flags
   const query = queryOf({ error, slower_than_ms: slowerThan })
-  const outcomes = [...outcome, ...(failed ? ['failed', 'refused'] : []), ...(slow ? ['slow'] : [])]
+  const outcomes = [...outcome, ...(failed ? UNSUCCESSFUL : []), ...(slow ? ['slow'] : [])]
   const lists = { name: names, node, cluster, release, attribute, outcome: outcomes }
   for (const [name, values = []] of Object.entries(lists))
     for (const value of values) query.append(name, value)

@@ -5,6 +5,7 @@ import {
   type ManagementAnswer,
   type MissingEvidence,
   missingSentences,
+  type TraceDetail,
   type TracedWork,
   type TraceRow,
   traceDetails,
@@ -36,14 +37,18 @@ export function workLines(all: readonly TracedWork[]): string[] {
   const widthOf = (text: (work: TracedWork) => string): number =>
     Math.max(...all.map((work) => printable(text(work)).length))
   const [nameWidth, nodeWidth] = [widthOf(({ name }) => name), widthOf(({ node }) => node)]
+  const outcomeWidth = Math.max(
+    'refused'.length,
+    widthOf(({ outcome }) => outcome),
+  )
   return all.map((work) => {
     const { at, duration_ms, error, name, node, outcome, usual_ms } = work
-    const paint = error === '' ? printable : colors.red
+    const paint = outcome === 'ok' || outcome === 'slow' ? printable : colors.red
     const usual = outcome === 'slow' && usual_ms ? `usually ${traceDuration(usual_ms)}` : ''
     return [
       preciseTime(at),
       shortId(work),
-      paint(outcome.padEnd('refused'.length)),
+      paint(outcome.padEnd(outcomeWidth)),
       traceDuration(duration_ms).padStart('1000 ms'.length),
       printable(node).padEnd(nodeWidth),
       printable(name).padEnd(nameWidth),
@@ -69,7 +74,7 @@ export function traceText({ good, lines = [], others = [], spans, work }: Trace)
   const table = waterfallText(spans, ({ error }) => error && 'failed')
   const parts = [
     [traceHeadline(work, localTime), `Trace ${work.trace_id}`].map(printable).concat(table),
-    ...rows.map((row, at) => detailLines(row, rows.slice(at + 1))),
+    ...rows.map((row, at) => detailLines(row, traceDetails(rows, at))),
     logLines(lines, work),
     others.length === 0 ? [] : ['Other work has this id too:', ...workLines(others)],
     good
@@ -82,8 +87,8 @@ export function traceText({ good, lines = [], others = [], spans, work }: Trace)
     .join('\n\n')
 }
 
-function detailLines(row: TraceRow, later: readonly TraceRow[]): string[] {
-  const lines = traceDetails(row, later).map(
+function detailLines(row: TraceRow, details: readonly TraceDetail[]): string[] {
+  const lines = details.map(
     ({ kind, text }) => `${kind === 'frame' ? '    ' : '  '}${printable(text)}`,
   )
   return lines.length === 0
