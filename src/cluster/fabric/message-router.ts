@@ -13,6 +13,7 @@ import { logOncePer } from '../../core/telemetry/index.ts'
 import {
   addressedTo,
   addresseeOf,
+  exceededLimit,
   type FabricMessage,
   type FabricScan,
   fabricFrame,
@@ -21,13 +22,15 @@ import {
   metadataNaming,
   type PayloadCodec,
   type RawJson,
+  type SizeLimit,
 } from '../../core/wire/index.ts'
 import type { PeerSender } from './peers/links.ts'
 
 export interface MessageRouterDeps {
   readonly env: Pick<Env, 'clock' | 'log'>
   readonly place: HeaderPlace
-  readonly links: Pick<PeerSender, 'has' | 'isConnected' | 'send'>
+  readonly links: Pick<PeerSender, 'has' | 'isConnected' | 'send'> &
+    Partial<Pick<PeerSender, 'sizeLimit'>>
   /** Returns the node id for a URL that the settings may spell differently. */
   resolve(url: string): string
   /** Returns a node's cluster, or undefined if the node is unknown. */
@@ -93,6 +96,7 @@ export class MessageRouter {
    */
   readonly #ownMetadata: string
   readonly #oncePerNode: ReturnType<typeof logOncePer>
+  readonly #sizeObservers: ((message: FabricMessage, limit: SizeLimit) => void)[] = []
 
   constructor(deps: MessageRouterDeps) {
     this.#deps = deps
@@ -191,6 +195,11 @@ export class MessageRouter {
     )
   }
 
+  /** Reports each own or forwarded message that is too large for the link to its next hop. */
+  observeOversized(observer: (message: FabricMessage, limit: SizeLimit) => void): void {
+    this.#sizeObservers.push(observer)
+  }
+
   /** Counts and logs a message that is dropped at this node. */
   drop(message: FabricMessage, end: MessageEnd, target: string | null = this.#nodeId): void {
     this.#count(message, end)
@@ -239,7 +248,10 @@ export class MessageRouter {
     else if (isAllowed) hop = this.#nextHop(message, id, home, visited)
     else end = 'cluster_not_allowed'
     if (hop !== undefined) {
-      if (this.#links.send(hop, fabricFrame(message, scan))) return hop
+      const frame = fabricFrame(message, scan)
+      if (this.#links.send(hop, frame)) return hop
+      const limit = exceededLimit(this.#links.sizeLimit?.(hop), frame.text)
+      if (limit !== undefined) for (const observer of this.#sizeObservers) observer(message, limit)
       end = 'not_sent'
     }
     this.drop(message, end, node ?? cluster)

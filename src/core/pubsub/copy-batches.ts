@@ -8,12 +8,14 @@ import {
   BATCH_CHARACTERS_MAX,
   BATCH_LIMIT_BYTES,
   encodePublishBatch,
+  exceededLimit,
   type FabricHeaders,
   fabricFrame,
   type Message,
   type OutboundFrame,
   RawJson,
   RowMessage,
+  type SizeLimit,
 } from '../wire/index.ts'
 
 /** The operations on links to other nodes that forwarding needs. */
@@ -24,6 +26,15 @@ export interface ForwardingLinks {
   /** Returns whether a node has announced one of this implementation's protocol extensions. */
   has(nodeId: string, extension: 'sync/1' | 'batches/1'): boolean
   frameBytesMax(nodeId: string): number
+  /** Returns that size with the node that sets it, if a setting does. */
+  sizeLimit?(nodeId: string): SizeLimit | undefined
+}
+
+export interface RefusedCopies {
+  /** Called when the link to a node has refused a copy. */
+  readonly onRefused?: ((nodeId: string) => void) | undefined
+  /** Also called if the size of the copy was the reason. */
+  readonly onTooLarge?: ((topic: string, limit: SizeLimit) => void) | undefined
 }
 
 /**
@@ -56,14 +67,14 @@ export class CopyBatches {
   /** The number of copies that links accepted, and the number that they refused. */
   readonly counts = { copies_sent: 0, copies_failed: 0 }
   readonly #links: ForwardingLinks
-  readonly #onRefused: ((peer: string) => void) | undefined
+  readonly #observer: RefusedCopies
   /** The batch that is being collected for each node. */
   readonly #open = new Map<string, Batch>()
   #isCollecting = false
 
-  constructor(links: ForwardingLinks, onRefused?: (peer: string) => void) {
+  constructor(links: ForwardingLinks, observer: RefusedCopies = {}) {
     this.#links = links
-    this.#onRefused = onRefused
+    this.#observer = observer
   }
 
   /**
@@ -95,7 +106,8 @@ export class CopyBatches {
       }
       this.#sendBatch(peer, batch)
     }
-    if (!isRow || !this.#takesBatches(peer)) return this.#transmit(peer, copy.frame, 1)
+    if (!isRow || !this.#takesBatches(peer))
+      return this.#transmit(peer, copy.frame, message.topic, 1)
     this.#open.set(peer, { first: copy, messages: [message], characters: message.text.length })
     return true
   }
@@ -109,15 +121,17 @@ export class CopyBatches {
     this.#open.delete(peer)
     const frame =
       messages.length === 1 ? first.frame : frameOf(first, encodePublishBatch('', messages))
-    this.#transmit(peer, frame, messages.length)
+    this.#transmit(peer, frame, first.message.topic, messages.length)
   }
 
-  #transmit(peer: string, frame: OutboundFrame, copies: number): boolean {
+  #transmit(peer: string, frame: OutboundFrame, topic: string, copies: number): boolean {
     const isSent = this.#links.send(peer, frame)
     if (isSent) this.counts.copies_sent += copies
     else {
       this.counts.copies_failed += copies
-      this.#onRefused?.(peer)
+      this.#observer.onRefused?.(peer)
+      const limit = exceededLimit(this.#links.sizeLimit?.(peer), frame.text)
+      if (limit !== undefined) this.#observer.onTooLarge?.(topic, limit)
     }
     return isSent
   }

@@ -38,7 +38,7 @@ import {
   withTraceContext,
 } from '../wire/index.ts'
 import { Copies } from './copies.ts'
-import { Copy, CopyBatches, type ForwardingLinks } from './copy-batches.ts'
+import { Copy, CopyBatches, type ForwardingLinks, type RefusedCopies } from './copy-batches.ts'
 import { topicProblem } from './exchange.ts'
 import { nodeToken, TOKEN_LENGTH } from './node-token.ts'
 import { type ReplyRoute, ReplyRoutes } from './reply-routes.ts'
@@ -88,7 +88,7 @@ export interface ForwardingRoutes {
   allowsCluster(clusterId: string): boolean
 }
 
-export interface PubsubForwardingDeps {
+export interface PubsubForwardingDeps extends RefusedCopies {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly nodeId: string
   readonly catalog: TopicCatalog
@@ -99,8 +99,6 @@ export interface PubsubForwardingDeps {
    * of deliveries. It must not throw.
    */
   readonly deliver: (message: Message) => number
-  /** Called when the link to a node has refused a copy. */
-  readonly onRefused?: (nodeId: string) => void
   readonly hubs?: {
     /**
      * Returns the hubs that relay a topic published here to subscribers that the catalog does not
@@ -236,7 +234,7 @@ export class PubsubForwarding {
     this.#ownToken = nodeToken(nodeId)
     this.#catalog = catalog
     this.#links = deps.links
-    this.#batches = new CopyBatches(deps.links, deps.onRefused)
+    this.#batches = new CopyBatches(deps.links, deps)
     this.#routes = routes
     this.#hubs = deps.hubs
     this.#deliver = deps.deliver

@@ -137,9 +137,11 @@ export {
   type ListedFinding,
   type Period,
   type Severity,
+  type SlowPart,
   type StuckWork,
   vagueness,
 } from './doctor/finding.ts'
+export { FIRST_LOOK, NO_LEAD, UNKNOWN_ERROR, UNKNOWN_WHY, withTraces } from './doctor/first-look.ts'
 export type { AcknowledgementTerms } from './doctor/latest-acknowledgement.ts'
 export {
   isSaid,

@@ -35,6 +35,7 @@ export {
 } from './fabric/self-report.ts'
 export * from './fabric/server.ts'
 export * from './fabric/shared-silences.ts'
+export * from './fabric/size-limit.ts'
 export * from './fabric/swim.ts'
 export type { SwimMessage } from './fabric/swim-frame.ts'
 export * from './fabric/sync.ts'

@@ -38,7 +38,8 @@ export const ENCRYPTION_REMEDIES: Readonly<Record<EncryptionFault, string>> = {
   key_missing:
     'Add that key to encryption.keys. If it was destroyed on purpose, erase the data that needs it',
   key_unavailable: 'Fix the function in the option encryption, or the service that it asks',
-  key_wrong: 'Restore the secret that this id had, and give a new secret a new id',
+  key_wrong:
+    'The sender has encrypted it with another secret of the same id. Correct the process whose secret has changed, and give a new secret a new id',
   value_changed: 'Find out who has written to the storage, and restore or erase that data',
   key_required: 'Give that process the option encryption, with a current key',
   value_plain:

@@ -1,5 +1,10 @@
 /** Reports the sessions of the nodes' database that are waiting or block another session. */
-import type { LastingEvent, LockingSession, LockQueues } from '../../core/storage/index.ts'
+import {
+  howToEnd,
+  type LastingEvent,
+  type LockingSession,
+  type LockQueues,
+} from '../../core/storage/index.ts'
 import {
   type Activity,
   type OpenWait,
@@ -57,7 +62,7 @@ function activityOf(
   blocker: LockingSession | undefined,
   ms: number,
 ): Activity {
-  const { blockers, command, pid, program, state, waitedMs } = session
+  const { blockers, command, pid, prepared, program, state, waitedMs } = session
   const isBlocked = blockers.length > 0
   const wait = {
     ...{
@@ -74,9 +79,13 @@ function activityOf(
     ...{ id: waitIds.session(pid), kind: 'session', name: program, ms, holds: [] },
     ...(session.isOfNode && { reason: 'lock_waits' }),
     waits: isBlocked ? [wait] : eventWaits(session),
-    text: `${isBlocked ? (command ?? 'a statement') : `a ${holder}`} of ${program} (pid ${pid})`,
+    text: prepared
+      ? `the prepared transaction ${prepared.gid} of ${program}`
+      : `${isBlocked ? (command ?? 'a statement') : `a ${holder}`} of ${program} (pid ${pid})`,
     state: state === 'idle' ? 'idle' : 'open',
-    remedy: `If that ${holder} is still open, let it finish or end it with SELECT pg_terminate_backend(${pid}).`,
+    remedy: prepared
+      ? `A prepared transaction outlasts its session. If its transaction manager will not commit it, run ${howToEnd(session)}.`
+      : `If that ${holder} is still open, let it finish or end it with ${howToEnd(session)}.`,
   }
 }
 

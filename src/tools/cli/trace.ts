@@ -28,8 +28,11 @@ interface TraceFlags extends CallFlags, FormatFlags {
   readonly jobs?: number
 }
 
+type KeptTrace = ManagementAnswer<'/timelines/{id}'>
+
 interface ShowFlags extends MonitoringFlags, FormatFlags {
   readonly whole?: boolean
+  readonly beside?: string
 }
 
 export function declareTraceCommands(trace: Command): void {
@@ -58,23 +61,29 @@ export function declareTraceCommands(trace: Command): void {
       '<id>',
       'the id of the trace, its first eight digits, or the id of any request, job or run in it',
     )
+    .option('--beside <id>', 'then show this trace too, to compare the two')
     .option('--whole', 'with json or compact, show the whole trace even for the id of a part')
     .addOption(formatOption('table'))
     .action(showTrace)
 }
 
 async function showTrace(id: string, flags: ShowFlags): Promise<void> {
-  const { format = 'table', whole = format === 'table' } = flags
-  const answer = await askTrace(monitorClient(flags), id, { isWhole: whole })
+  const { beside, format = 'table', whole = format === 'table' } = flags
+  const ask = (one: string) => askTrace(monitorClient(flags), one, { isWhole: whole })
+  const answer = await ask(id)
   if (answer.status !== 200) throw answerFailure(answer)
-  const { body } = answer
-  const trace = body as ManagementAnswer<'/timelines/{id}'>
-  if (format === 'json') printJson(body)
-  else
-    process.stdout.write(
-      `${format === 'table' ? traceText(trace) : compactWaterfall(trace.spans)}\n`,
-    )
+  const trace = answer.body as KeptTrace
+  // The first trace is worth printing even if the second one is no longer kept.
+  const second = beside === undefined ? undefined : await ask(beside)
+  const other = second?.status === 200 ? (second.body as KeptTrace) : undefined
+  const textOf = (one: KeptTrace): string =>
+    format === 'table'
+      ? traceText(other ? { ...one, good: undefined } : one)
+      : compactWaterfall(one.spans)
+  if (format === 'json') printJson({ ...trace, ...(other && { beside: other }) })
+  else process.stdout.write(`${textOf(trace)}\n${other ? `\nBeside it:\n${textOf(other)}\n` : ''}`)
   const lacks = lackLines(trace)
+  if (second && !other) lacks.push(`The trace ${printable(`${beside}`)} could not be read.`)
   if (lacks.length > 0) notice(...lacks)
 }
 

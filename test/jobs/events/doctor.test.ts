@@ -67,3 +67,16 @@ it('follows a loop through children, and does not take their fan-out for one', a
   expect(await problems()).toEqual([expect.stringContaining("'pull' and 'push' keep triggering")])
   expect([...events]).toEqual([undefined])
 })
+
+it('reports the runs that have stopped under the event that has lost its key', async () => {
+  const { fabric, node, problems } = await monitored()
+  node.workflow('renew', (run) => run.step('extend', () => 'done'), {
+    on: { event: 'invoice.paid', key: 'id' },
+  })
+  let [count, field] = [0, 'id']
+  fabric.env(0).timers.every(500, () => void node.events.send('invoice.paid', { [field]: ++count }))
+  expect(await problems()).toEqual([])
+  field = 'invoice'
+  for (let round = 0; round < 2; round++)
+    expect(await problems()).toEqual([expect.stringContaining("does not reach workflow 'renew'")])
+})

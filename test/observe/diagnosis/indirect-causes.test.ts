@@ -132,5 +132,5 @@ it('does not take the retries of a step that throws for an overload', async () =
   isBroken = true
   const [problem] = await problemsAfter(70)
   expect(problem?.summary).toMatch(/out of cards.*have risen/)
-  expect(problem?.remedy).toBe('Fix the cause of this error.')
+  expect(problem?.remedy).toMatch(/^Fix this error where it arises\. Run mpreg trace show [^.]+\.$/)
 })

@@ -143,7 +143,7 @@ export class AcceptedPeer {
     const link = newLink(connection, identity)
     this.#link = link
     const isFirst = core.register(link)
-    core.sendStatus(link)
+    core.greet(link, body)
     core.receiveStatus(link, body)
     this.#answer(u, 'STATUS')
     if (isFirst) core.established(link)

@@ -175,6 +175,7 @@ export class DialedConnection {
     this.#link = link
     const isFirst = core.register(link)
     core.receiveStatus(link, body)
+    core.announceLimit(link, body)
     if (isFirst) core.established(link)
     this.#resolve(link)
     const waiting = this.#early

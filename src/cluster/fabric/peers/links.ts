@@ -16,7 +16,12 @@ import {
   type OutboundObject,
   SendBufferFullError,
 } from '../../../core/transport/index.ts'
-import { compareCodePoints, errorLine } from '../../../core/wire/index.ts'
+import {
+  compareCodePoints,
+  errorLine,
+  exceedsBytes,
+  type SizeLimit,
+} from '../../../core/wire/index.ts'
 import {
   REFERENCE_FRAME_BYTES_HARD_MAX,
   REFERENCE_FRAME_BYTES_MAX,
@@ -117,6 +122,8 @@ interface PeerState {
   accepted: OwnedLink | undefined
   instanceId: string
   extensions: ReadonlySet<string>
+  /** The largest frame that the peer reads, if it has said so. */
+  readBytesMax: number | undefined
   roundTripMs: number | undefined
   lastRoundTripMs: number | undefined
   /** When the round trip was last measured, in monotonic milliseconds. */
@@ -141,6 +148,8 @@ export interface PeerSender {
   has(nodeId: string, extension: PeerExtension): boolean
   /** Returns the size, in bytes, that a frame to the peer should not exceed. */
   frameBytesMax(nodeId: string): number
+  /** Returns that size with the node that sets it, unless it is the fixed one of a Python node. */
+  sizeLimit(nodeId: string): SizeLimit | undefined
   /**
    * Returns the round-trip time of the peer's link in milliseconds, smoothed if it is measured
    * repeatedly. Returns undefined before the first measurement.
@@ -180,11 +189,14 @@ export type MeshLinks = Pick<
 >
 
 export interface LinkTableOptions {
+  readonly nodeId: string
   /**
    * The largest frame sent to any peer, in bytes. A lower limit applies to nodes of the Python
    * implementation that dialed this node.
    */
   readonly frameBytesMax: number
+  /** The size above which every connection of this node refuses a frame by itself. */
+  readonly writtenBytesMax: number
   readonly breaker?: {
     readonly failureThreshold?: number
     readonly recoveryTimeoutMs?: number
@@ -299,6 +311,12 @@ export class LinkTable implements PeerSender {
         this.#noteTooLarge(nodeId, `larger than ${limit}`)
         return false
       }
+      // The peer would close the link, and so fail everything else that is on its way.
+      const { readBytesMax = Number.POSITIVE_INFINITY } = peer
+      if (readBytesMax < this.#options.writtenBytesMax && exceedsBytes(frame.text, readBytesMax)) {
+        this.#noteTooLarge(nodeId, `larger than its peer_message_bytes_max of ${readBytesMax}`)
+        return false
+      }
       if (transmit(link.connection, frame)) {
         peer.breaker.onSuccess()
         peer.sent++
@@ -333,9 +351,16 @@ export class LinkTable implements PeerSender {
     const { frameBytesMax } = this.#options
     const peer = this.#peers.get(nodeId)
     const link = bestOf(peer)
-    if (peer === undefined || link === undefined || !hasPythonFrameLimit(peer, link))
-      return frameBytesMax
-    return Math.min(REFERENCE_FRAME_BYTES_MAX, frameBytesMax)
+    if (peer === undefined || link === undefined) return frameBytesMax
+    const ofPeer = hasPythonFrameLimit(peer, link) ? REFERENCE_FRAME_BYTES_MAX : peer.readBytesMax
+    return Math.min(ofPeer ?? frameBytesMax, frameBytesMax)
+  }
+
+  sizeLimit(nodeId: string): SizeLimit | undefined {
+    const bytesMax = this.frameBytesMax(nodeId)
+    if (bytesMax === this.#peers.get(nodeId)?.readBytesMax) return { node: nodeId, bytesMax }
+    const isOwn = bytesMax === this.#options.frameBytesMax && this.isConnected(nodeId)
+    return isOwn ? { node: this.#options.nodeId, bytesMax } : undefined
   }
 
   roundTripMs(nodeId: string): number | undefined {
@@ -428,6 +453,7 @@ export class LinkTable implements PeerSender {
       accepted: undefined,
       instanceId,
       extensions: NONE,
+      readBytesMax: undefined,
       roundTripMs: undefined,
       lastRoundTripMs: undefined,
       roundTripAtMs: undefined,
@@ -498,6 +524,11 @@ export class LinkTable implements PeerSender {
     if (sameMembers(peer.extensions, extensions)) return
     peer.extensions = extensions.length === 0 ? NONE : new Set(extensions)
     this.#sortedWith.clear()
+  }
+
+  learnLimit(nodeId: string, readBytesMax: number): void {
+    const peer = this.#peers.get(nodeId)
+    if (peer !== undefined && readBytesMax >= 1) peer.readBytesMax = readBytesMax
   }
 
   /** Records a measured round-trip time, in milliseconds. */
@@ -580,13 +611,4 @@ function roundTripOf({ accepted, dialed, roundTripMs }: PeerState): number | und
  */
 function sameMembers(set: ReadonlySet<string>, list: readonly string[]): boolean {
   return set.size === list.length && list.every((item) => set.has(item))
-}
-
-/**
- * Returns true if a text takes more than `bytes` bytes in UTF-8. A character takes one to three
- * bytes, so most texts need not be encoded.
- */
-function exceedsBytes(text: string, bytes: number): boolean {
-  if (text.length > bytes) return true
-  return text.length * 3 > bytes && new TextEncoder().encode(text).byteLength > bytes
 }

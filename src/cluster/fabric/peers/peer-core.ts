@@ -84,6 +84,7 @@ export class PeerCore {
     other_messages: 0,
   }
   readonly #identity: StatusIdentity
+  readonly #frameBytes: StatusBody['frame_bytes']
   /** Maps the alternative URLs under which nodes are dialed to their node ids. */
   readonly #aliases = new Map<string, string>()
 
@@ -94,7 +95,11 @@ export class PeerCore {
     this.deps = deps
     this.options = options
     this.#identity = { ...self, extensions: options.extensions ?? PEER_EXTENSIONS }
-    this.links = new LinkTable(env, { frameBytesMax: Number.POSITIVE_INFINITY, ...options })
+    const { frameBytesMax = Number.POSITIVE_INFINITY, writtenBytesMax = frameBytesMax } = options
+    const limits = { nodeId: self.nodeId, frameBytesMax, writtenBytesMax }
+    this.links = new LinkTable(env, { ...options, ...limits })
+    const isLimited = Number.isFinite(writtenBytesMax) && this.#identity.extensions.length > 0
+    this.#frameBytes = isLimited ? { read: frameBytesMax, written: writtenBytesMax } : undefined
     this.directory = new Directory({
       nodeId: self.nodeId,
       isConnected: (nodeId) => this.links.isConnected(nodeId),
@@ -145,18 +150,31 @@ export class PeerCore {
     }
   }
 
-  ownStatus(): StatusFrame {
-    const { local } = this.deps
-    return statusFrame(
-      this.env,
-      statusBody(
-        this.#identity,
-        local,
-        Math.max(1, this.directory.size),
-        { ...this.traffic },
-        this.env.clock.wall(),
-      ),
+  ownStatus(more?: Pick<StatusBody, 'frame_bytes'>): StatusFrame {
+    const body = statusBody(
+      this.#identity,
+      this.deps.local,
+      Math.max(1, this.directory.size),
+      { ...this.traffic },
+      this.env.clock.wall(),
     )
+    return statusFrame(this.env, { ...body, ...more })
+  }
+
+  /** Answers the first STATUS of a dialer. One with extensions also learns this node's limit. */
+  greet(link: OwnedLink, { extensions = [] }: StatusBody): void {
+    const sizes = extensions.length > 0 ? this.#frameBytes : undefined
+    this.sendStatus(link, this.ownStatus(sizes && { frame_bytes: sizes }))
+  }
+
+  /**
+   * A dialer does not know yet whether a Python node will answer, so its first STATUS has no limit.
+   * It sends another if the peer could write more than it reads.
+   */
+  announceLimit(link: OwnedLink, { frame_bytes: ofPeer }: StatusBody): void {
+    const own = this.#frameBytes
+    if (own !== undefined && ofPeer !== undefined && ofPeer.written > own.read)
+      this.sendStatus(link, this.ownStatus({ frame_bytes: own }))
   }
 
   sendStatus(
@@ -221,6 +239,7 @@ export class PeerCore {
     const { status, restarted } = this.statuses.set(body)
     if (link.instanceId === '') link.instanceId = status.instance_id
     this.links.learn(nodeId, status.instance_id, status.extensions)
+    if (body.frame_bytes !== undefined) this.links.learnLimit(nodeId, body.frame_bytes.read)
     if (restarted) {
       this.events.publish({
         type: 'instance_restarted',

@@ -65,7 +65,7 @@ export interface PeersDeps {
   readonly diagnostics: Pick<Diagnostics, 'enabled' | 'line'>
 }
 
-export interface PeersOptions extends Partial<LinkTableOptions> {
+export interface PeersOptions extends Partial<Omit<LinkTableOptions, 'nodeId'>> {
   readonly gossipIntervalSeconds: number
   /** Called for every peer that was refused. */
   readonly onRefused?: (refusal: RefusalRecord) => void

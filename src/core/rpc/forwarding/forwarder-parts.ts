@@ -1,7 +1,7 @@
 /** The interfaces that call forwarding needs from the node that sends, relays or runs a call. */
 import type { Tracer } from '../../base/index.ts'
 import type { WorkOrigins } from '../../telemetry/index.ts'
-import type { OutboundFrame } from '../../wire/index.ts'
+import type { OutboundFrame, SizeLimit } from '../../wire/index.ts'
 import type { Executor } from '../execution/executor.ts'
 import type { Registry } from '../functions/registry.ts'
 import type { CallerTrust } from './caller-names.ts'
@@ -29,6 +29,8 @@ export interface ForwarderLinks {
   has(nodeId: string, extension: 'roles/1' | 'bundles/1'): boolean
   /** Returns the size in bytes that a frame to the node should not exceed. */
   frameBytesMax(nodeId: string): number
+  /** Returns that size with the node that sets it, if a setting does. */
+  sizeLimit?(nodeId: string): SizeLimit | undefined
 }
 
 /** Routing of calls to nodes that this node has no link to. */
@@ -90,6 +92,8 @@ export interface CallObserver {
   onOutcome?: ((outcome: CallOutcome) => void) | undefined
   /** Called when another node refuses a call because of its operator's rules. */
   onRefused?: ((refused: RefusedCall) => void) | undefined
+  /** Called when the request or the answer of a call is too large for a link. */
+  onTooLarge?: ((fun: string, limit: SizeLimit) => void) | undefined
   /** Called when a call has failed because it found no path to another cluster. */
   onUnrouted?: ((fun: string, cluster: string) => void) | undefined
   /** Called when a call to another cluster has succeeded. */

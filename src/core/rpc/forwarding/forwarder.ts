@@ -19,6 +19,7 @@ import {
   type Command,
   commandOf,
   encodeCall,
+  exceededLimit,
   type FabricHeaders,
   type FabricMessage,
   type FabricRpcCancel,
@@ -61,6 +62,7 @@ import { ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.t
 import { type HeaderRefusal, mayLeaveCluster, nextHeaders } from './headers.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { OutgoingCalls, type OutgoingCallsSnapshot } from './outgoing-calls.ts'
+import { oversizedRequest } from './oversized-calls.ts'
 import type { Plan } from './plan.ts'
 import { reportIn } from './remote-partial-results.ts'
 import { Replies } from './replies.ts'
@@ -237,14 +239,7 @@ export class Forwarder {
             metadata: metadataOfHops((observer.tracer as Tracer).note(hops, 'return')),
           }
     this.#counts.relayed++
-    const at = path.indexOf(place.nodeId)
-    this.#replies.sendBack(
-      passedOn(message, passed, scan),
-      message.message_id,
-      headers.routing_path,
-      replyTo,
-      at > 0 ? path[at - 1] : undefined,
-    )
+    this.#replies.relay(passedOn(message, passed, scan), message.message_id, headers, glance)
   }
 
   /** Finds a node that has the request's function, and forwards the request to it. */
@@ -385,7 +380,8 @@ export class Forwarder {
       const error = headers === 'loop' ? 'fabric_route_loop' : 'fabric_hop_budget_exhausted'
       return this.#replies.reply(inbound, request, failure(errorValue({ error, command })))
     }
-    const isSent = links.send(hop, passedOn(message, headers, scan))
+    const frame = passedOn(message, headers, scan)
+    const isSent = links.send(hop, frame)
     if (this.#log.debugOn && isWorthLogging(command))
       loggingFor({ traceKey: traceKeyOfForwarded(inbound.metadata, requestId) }, () =>
         this.#log.debug(
@@ -393,7 +389,15 @@ export class Forwarder {
         ),
       )
     if (isSent) this.#counts.relayed++
-    else this.#replies.reply(inbound, request, failure(errorValue(notFound(command))))
+    else this.#replies.reply(inbound, request, failure(this.#unsent(command, frame, hop)))
+  }
+
+  /** Returns the error for a request that the link to the next hop has refused. */
+  #unsent(command: string, { text }: OutboundFrame, hop: string): RawJson {
+    if (exceededLimit(this.#parts.links.sizeLimit?.(hop), text) === undefined)
+      return errorValue(notFound(command))
+    const error = oversizedRequest(this.#parts, command, Buffer.byteLength(text), hop)
+    return errorValue(failureOf(command, error, undefined))
   }
 
   #countRefusal(reason: HeaderRefusal): void {

@@ -55,6 +55,7 @@ import type { ForwarderParts } from './forwarder-parts.ts'
 import { originHeaders } from './headers.ts'
 import { originMember } from './origin-metadata.ts'
 import { OutgoingCall } from './outgoing-call.ts'
+import { oversizedRequest, withFunction } from './oversized-calls.ts'
 import { canForward } from './plan.ts'
 import { forbidden, knownUser } from './remote-caller.ts'
 import { PARTS_AHEAD, PartialResultReceiver } from './remote-partial-results.ts'
@@ -272,7 +273,7 @@ export class OutgoingCalls {
     const characters = call.args.text.length + call.kwargs.text.length
     const nowMs = this.#env.clock.monotonic()
     const problem =
-      tooLarge(call, characters, hop, links.frameBytesMax(hop)) ??
+      tooLarge(this.#parts, call, characters, hop) ??
       running.abortReason ??
       (running.deadlineMs <= nowMs
         ? new NodeLostError('the call timed out before it was sent')
@@ -451,14 +452,13 @@ export class OutgoingCalls {
    */
   #refused(call: OutgoingCall, answered: RawJson | null): void {
     const value = answered ?? errorValue({ error: 'fabric_rpc_failed', request_id: call.requestId })
-    const {
-      error,
-      error_type: type,
-      reason,
-      refused_by: by,
-    } = (value.parse() ?? {}) as Readonly<Record<string, unknown>>
+    const members = (value.parse() ?? {}) as Readonly<Record<string, unknown>>
+    const { error, error_type: type, reason, refused_by: by } = members
     // An error with a type was thrown by a function that ran, so the call must not run again.
-    if (type !== undefined) return this.#resolve(call, value, 'failed')
+    if (type !== undefined) {
+      const named = withFunction(this.#parts, call.command.fun, value, members)
+      return this.#resolve(call, named, 'failed')
+    }
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
       this.#parts.observer.onRefused?.({ fun: command.fun, target, reason, by })
@@ -592,17 +592,15 @@ export class OutgoingCalls {
  *   more and is rarely needed.
  */
 function tooLarge(
-  { args, kwargs }: OutgoingCall,
+  parts: ForwarderParts,
+  { args, command, kwargs }: OutgoingCall,
   characters: number,
   hop: string,
-  bytesMax: number,
 ): RangeError | undefined {
+  const bytesMax = parts.links.frameBytesMax(hop)
   if (characters * 3 + ENVELOPE_BYTES <= bytesMax) return undefined
   const bytes = Buffer.byteLength(args.text) + Buffer.byteLength(kwargs.text) + ENVELOPE_BYTES
-  if (bytes <= bytesMax) return undefined
-  return new RangeError(
-    `the arguments have about ${bytes} bytes, more than the link to ${hop} carries; send less`,
-  )
+  return bytes <= bytesMax ? undefined : oversizedRequest(parts, command.fun, bytes, hop)
 }
 
 function isMeasured({ running }: OutgoingCall): boolean {

@@ -3,6 +3,7 @@
 import { type Env, type LogScope, loggingFor } from '../../base/index.ts'
 import {
   encodeCall,
+  exceededLimit,
   type FabricHeaders,
   type FabricMessage,
   type FabricRpcResponse,
@@ -21,10 +22,12 @@ import {
   failure,
   glanceAt,
   pathText,
+  type ResponseGlance,
 } from './fabric-calls.ts'
 import { type ForwarderCounts, type ForwarderParts, hopTo } from './forwarder-parts.ts'
 import { originHeaders } from './headers.ts'
-import { roomId } from './remote-partial-results.ts'
+import { oversizedAnswer } from './oversized-calls.ts'
+import { reportIn, roomId } from './remote-partial-results.ts'
 import { traceKeyOfForwarded } from './trace-key-metadata.ts'
 
 /** A link whose send buffer is full may refuse a longer answer, and still carry its failure. */
@@ -73,13 +76,11 @@ export class Replies {
     const besides = ENVELOPE_BYTES + 3 * (hops?.length ?? 0)
     const fits =
       text.length * 3 + besides < bytesMax || Buffer.byteLength(text) + besides < bytesMax
-    let given = outcome
-    if (!fits) {
-      // Report the oversized answer immediately. Otherwise the caller would wait until its
-      // deadline.
-      const error = `the answer has about ${Buffer.byteLength(text)} bytes, more than the link to ${predecessor} carries (${bytesMax}); ask for less`
-      given = failure(errorValue({ error, command, error_type: 'MessageTooLargeError' }))
-    }
+    // Report an oversized answer immediately. Otherwise the caller would wait until its deadline.
+    let given =
+      fits || predecessor === undefined
+        ? outcome
+        : failure(oversizedAnswer(this.#parts, command, Buffer.byteLength(text), predecessor))
     let answer = this.#answerTo(headers, request, given, hops)
     const { links } = this.#parts
     const isLarge = fits && text.length > LARGE_ANSWER_CHARACTERS
@@ -148,17 +149,45 @@ export class Replies {
   }
 
   /**
+   * Relays an answer towards its caller. If it is too large for the next link, its call fails.
+   * @param headers The headers with which the answer leaves this node.
+   */
+  relay(frame: OutboundFrame, id: string, headers: FabricHeaders, answer: ResponseGlance): void {
+    const { links, place } = this.#parts
+    const { reply_to, request_id: answerId, routing_path } = answer
+    const predecessor = routing_path[routing_path.indexOf(place.nodeId) - 1]
+    if (predecessor === undefined) return this.#sendBack(frame, id, headers.routing_path, reply_to)
+    if (links.isConnected(predecessor) && links.send(predecessor, frame)) return
+    if (exceededLimit(links.sizeLimit?.(predecessor), frame.text) === undefined)
+      return this.#sendBack(frame, id, headers.routing_path, reply_to)
+    const payload = encodeCall({
+      kind: 'rpc-response',
+      // A call whose partial results are lost has failed as a whole.
+      request_id: reportIn(answerId)?.requestId ?? answerId,
+      ...failure(
+        oversizedAnswer(this.#parts, undefined, Buffer.byteLength(frame.text), predecessor),
+      ),
+      responder: place.nodeId,
+      reply_to,
+      reply_cluster: headers.target_cluster,
+      routing_path,
+    })
+    const message = answerMessage(payload, answerId, headers, this.#env.clock.wall())
+    this.#sendMessage(message, reply_to, predecessor)
+  }
+
+  /**
    * Sends an answer to the neighbour that the request came from or, failing that, to the requester
    * by any other route.
    * @param id The id of the message, for the log.
    * @param visited The nodes that the answer has already passed through.
    */
-  sendBack(
+  #sendBack(
     frame: OutboundFrame,
     id: string,
     visited: readonly string[],
     replyTo: string,
-    predecessor: string | undefined,
+    predecessor?: string,
   ): void {
     const { links, routes } = this.#parts
     const isPredecessorLinked = predecessor !== undefined && links.isConnected(predecessor)
@@ -174,7 +203,7 @@ export class Replies {
 
   #sendMessage(message: FabricMessage, replyTo: string, predecessor: string | undefined): void {
     const { headers, message_id: id } = message
-    this.sendBack(fabricFrame(message), id, headers.routing_path, replyTo, predecessor)
+    this.#sendBack(fabricFrame(message), id, headers.routing_path, replyTo, predecessor)
   }
 
   /** @param hops The trace reports of the nodes on the path, if the request is traced. */

@@ -13,6 +13,6 @@ it('names the application that blocks a node, even beside an older session of a 
   const database = { place: 'shop', query: async () => [{ sessions }] } as unknown as Database
   const error = await new Blockers(database).explain(new PoolTimeoutError())
   expect(error?.message).toBe(
-    'shop cannot be used now: a session (user app, pid 2) has locked the table job. Let it finish, or run SELECT pg_terminate_backend(2)',
+    'shop cannot be used now: a session (user app, pid 2) has locked the table job. Let it finish, or run SELECT pg_terminate_backend(2) as user app or one with the role pg_signal_backend',
   )
 })

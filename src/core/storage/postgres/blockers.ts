@@ -6,6 +6,7 @@ import { StorageError } from '../errors.ts'
 import type { DatabaseLock } from '../storage.ts'
 import { PoolTimeoutError } from './connection-pool.ts'
 import type { Database } from './database.ts'
+import { howToEnd } from './ending-sessions.ts'
 import { type LockingSession, type LockQueues, readLockQueues } from './lock-queues.ts'
 import { sqlStateOf } from './postgres-error.ts'
 
@@ -87,13 +88,14 @@ function intruderIn(queues: LockQueues): LockingSession | undefined {
   )
 }
 
-function lockText({ heldTable, pid, program, user }: LockingSession): string {
-  const name = program === `user ${user}` ? 'a session' : program
+function lockText({ heldTable, pid, prepared, program, user }: LockingSession): string {
+  if (prepared) return `a prepared transaction (user ${user}) has locked the table ${heldTable}`
+  const name = program.replace(`user ${user}`, 'a session')
   return `${name} (user ${user}, pid ${pid}) has locked the table ${heldTable}`
 }
 
-function remedyText({ pid }: LockingSession): string {
-  return `Let it finish, or run SELECT pg_terminate_backend(${pid})`
+function remedyText(blocker: LockingSession): string {
+  return `Let it finish, or run ${howToEnd(blocker)}`
 }
 
 /** Whether a statement, a lock or the wait for a connection of the pool timed out. */

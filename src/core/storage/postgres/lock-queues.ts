@@ -15,9 +15,13 @@ export type LastingEvent = (typeof LASTING_EVENTS)[number]
 
 /** Without the role `pg_read_all_stats`, a session of another user has no state, kind or age. */
 export interface LockingSession {
+  /** A prepared transaction has no process, so it has its negated transaction id here. */
   readonly pid: number
   readonly program: string
   readonly user: string | null
+  readonly isOfSuperuser?: boolean
+  /** Set for a prepared transaction: its name as an SQL literal, and the name of its database. */
+  readonly prepared?: { readonly gid: string; readonly database: string } | null
   readonly isOfDatabase: boolean
   readonly isOfNode: boolean
   readonly state: string | null
@@ -42,28 +46,58 @@ const COMMAND = [
   '(?:ALTER|CREATE|DROP) (?:TABLE|INDEX|UNIQUE INDEX)',
   'SELECT|INSERT|UPDATE|DELETE|MERGE|COPY|LOCK|TRUNCATE|VACUUM|REINDEX|CLUSTER|REFRESH',
 ].join('|')
+/** Migration tools put comments or a BEGIN before a statement. PostgreSQL does not backtrack. */
+const PREAMBLE = '(?:[[:space:]]|--[^\\n]*\\n|/[*](?:[^*]|[*]+[^*/])*[*]+/|BEGIN[[:space:]]*;)*'
+/** These poolers give their own name to sessions that serve other programs. */
+const POOLERS = '^(supavisor|pgbouncer|pgcat|pgpool|odyssey)'
+/** The columns of `pg_locks` that identify what is locked. */
+const lockedIn = (row: string): string =>
+  ['locktype', 'database', 'relation', 'transactionid', 'classid', 'objid', 'objsubid']
+    .map((column) => `${row}.${column}`)
+    .join(', ')
 
 /**
  * A statement that waits for a row holds a tuple lock, and only that lock names the table. The
  * column `waitstart` is read through JSON, because PostgreSQL 13 does not have it.
+ *
+ * The locks of a prepared transaction have no pid, and `pg_blocking_pids` calls it 0. Its lock on
+ * its own transaction id leads to its other locks.
  */
 const READ_QUEUES = `
-  WITH locks AS MATERIALIZED (SELECT * FROM pg_locks),
+  WITH listed AS MATERIALIZED (SELECT * FROM pg_locks),
+  prepared AS MATERIALIZED (
+    SELECT -xact.transaction::text::bigint AS pid, virtualtransaction, xact.prepared AS since,
+      owner, xact.database AS datname,
+      jsonb_build_object('gid', quote_literal(gid), 'database', xact.database) AS prepared
+    FROM pg_prepared_xacts xact JOIN listed
+      ON listed.pid IS NULL AND granted AND transactionid = xact.transaction),
+  locks AS MATERIALIZED (
+    SELECT coalesce(listed.pid, prepared.pid) AS pid, ${lockedIn('listed')}, mode, granted,
+      CASE WHEN NOT granted THEN (to_jsonb(listed)->>'waitstart')::timestamptz END AS since
+    FROM listed LEFT JOIN prepared
+      ON listed.pid IS NULL AND listed.virtualtransaction = prepared.virtualtransaction),
   awaited AS MATERIALIZED (SELECT * FROM locks WHERE NOT granted OR locktype = 'tuple'),
   activity AS MATERIALIZED (
-    SELECT *, application_name LIKE 'mpreg %' AS "isOfNode",
+    SELECT pid::bigint, state, usename, datname, application_name, query, xact_start, query_start,
+      application_name LIKE 'mpreg %' AS "isOfNode", NULL::jsonb AS prepared,
       CASE WHEN state = 'active' AND backend_type = 'client backend'
         AND lower(wait_event) = ANY ('{${LASTING_EVENTS}}') THEN lower(wait_event) END AS "waitEvent"
-    FROM pg_stat_activity),
+    FROM pg_stat_activity
+    UNION ALL
+    SELECT pid, NULL, owner, datname, '', NULL, since, NULL, false, prepared, NULL FROM prepared),
   waiter AS MATERIALIZED (
-    SELECT pid, locktype, since, pg_blocking_pids(pid) AS blockers
+    SELECT pid, locktype, since, array_remove(pids, 0)::bigint[] || ARRAY(
+      SELECT DISTINCT holder.pid FROM locks holder
+      WHERE 0 = ANY (pids) AND holder.pid < 0
+        AND (${lockedIn('holder')}) IS NOT DISTINCT FROM (${lockedIn('first')})) AS blockers
     FROM (
-      SELECT pid, locktype, since,
-        row_number() OVER (PARTITION BY "isOfNode" ORDER BY since) AS place
-      FROM awaited JOIN activity USING (pid),
-        LATERAL (SELECT (to_jsonb(awaited)->>'waitstart')::timestamptz AS since) wait
-      WHERE NOT granted) ranked
-    WHERE place <= ${WAITERS_MAX}),
+      SELECT *, pg_blocking_pids(pid::int) AS pids
+      FROM (
+        SELECT awaited.*, row_number() OVER (PARTITION BY "isOfNode" ORDER BY since) AS place
+        FROM awaited JOIN activity USING (pid)
+        WHERE NOT granted) ranked
+      WHERE place <= ${WAITERS_MAX}
+      OFFSET 0) first),
   held AS MATERIALIZED (
     SELECT DISTINCT ON (pid) pid, relname::text AS "heldTable",
       mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
@@ -76,8 +110,12 @@ const READ_QUEUES = `
     SELECT pid, state, usename::text AS "user", "isOfNode", "heldTable", "waitEvent",
       is_strong IS TRUE AS "excludesWriters",
       datname = current_database() AS "isOfDatabase",
-      coalesce(nullif(application_name, ''), 'user ' || usename, 'PostgreSQL') AS program,
-      substring(upper(left(query, 200)) FROM '^[[:space:]]*(${COMMAND})') AS command,
+      prepared, (SELECT rolsuper FROM pg_roles WHERE rolname = usename) IS TRUE AS "isOfSuperuser",
+      coalesce(
+        CASE WHEN application_name ~* '${POOLERS}'
+          THEN 'user ' || usename || ' through ' || application_name END,
+        nullif(application_name, ''), 'user ' || usename, 'PostgreSQL') AS program,
+      substring(upper(left(query, 4096)) FROM '^${PREAMBLE}(${COMMAND})') AS command,
       extract(epoch FROM now() - xact_start) * 1000 AS "transactionMs",
       extract(epoch FROM now() - coalesce(since, query_start)) * 1000 AS "waitedMs",
       coalesce(blockers, '{}') AS blockers,

@@ -25,7 +25,11 @@ export const commands = {
   workShow: ({ by, kind, name }: ProblemWork): string =>
     shellCommand('mpreg work show', name, ['--kind', kind, ...(by ? ['--by', by] : [])]),
   investigate: about('mpreg investigate'),
-  traceShow: about('mpreg trace show'),
+  traceCompare: (bad: string, good: string | undefined): string =>
+    shellCommand('mpreg trace show', bad, good === undefined ? [] : ['--beside', good]),
+  /** An uncaught exception is stored as a line of this level. */
+  lastException: (node: string): string =>
+    shellCommand('mpreg logs --node', node, ['--level', 'CRITICAL']),
   workList: 'mpreg work list',
   workOpen: 'mpreg work open',
   workResources: 'mpreg work resources',

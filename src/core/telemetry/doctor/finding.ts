@@ -55,7 +55,7 @@ export interface Finding {
   /** Set if some cases of this work are bad, so that comparing them may show the cause. */
   readonly badCases?: BadCases | undefined
   /** The ids of a bad and a good trace of that work. */
-  readonly traces?: Problem['traces']
+  readonly traces?: (NonNullable<Problem['traces']> & { readonly slowPart?: SlowPart }) | undefined
   /** Set if more of `work` arrives than before, so that its senders may show the cause. */
   readonly hasSurged?: boolean
   /** Set if this work may be stuck, so that following its waits may show the cause. */
@@ -126,6 +126,13 @@ export interface Finding {
    * The last few times that the fault was observed, in Unix seconds. Absent for an ongoing fault.
    */
   readonly seenAt?: readonly number[]
+}
+
+/** Where the requests to a slow dependency spend their time, according to the kept traces. */
+export interface SlowPart {
+  readonly is: 'lookup_ms' | 'connect_ms' | 'tls_ms' | 'statement' | 'all_statements' | 'answer'
+  /** The summary of the one slow statement. */
+  readonly statement?: string | undefined
 }
 
 /** The unfinished work at which a chain of waits begins. */

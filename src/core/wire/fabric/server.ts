@@ -34,6 +34,11 @@ const Status = Type.Object({
   extensions: Type.Optional(Type.Array(Type.String())),
   /** The URL of the sender's HTTP service. Python nodes neither send nor read this field. */
   monitoring_url: Type.Optional(Type.String()),
+  /**
+   * The sizes of the largest frames that the sender reads, and that it may write. Only a peer that
+   * has announced extensions is sent them.
+   */
+  frame_bytes: Type.Optional(Type.Object({ read: Type.Number(), written: Type.Number() })),
 })
 
 export const GOODBYE_REASONS = [

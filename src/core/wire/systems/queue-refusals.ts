@@ -24,8 +24,11 @@ const TEXTS = {
   key_full: (key: string, limit: number) =>
     `Queue at maximum capacity for fair_key ${JSON.stringify(key)}: max_size_per_key is ${limit}`,
   duplicate_message: () => DUPLICATE_TEXT,
-  message_too_large: (bytesMax: number) =>
-    `Message has more bytes than could leave its node again (${bytesMax}): send a reference to the data, or raise both client_message_bytes_max and peer_message_bytes_max`,
+  /** @param node The node whose limit keeps the message from reaching its queue. */
+  message_too_large: (bytesMax: number, node?: string) =>
+    node === undefined
+      ? `Message has more bytes than could leave its node again (${bytesMax}): send a reference to the data, or raise both client_message_bytes_max and peer_message_bytes_max`
+      : `Message has more bytes than a link to its queue carries (${bytesMax}): send a reference to the data, or raise peer_message_bytes_max on ${node}`,
   queue_not_fair: (queue: string) =>
     `Queue ${queue} does not serve keys in turn${fairKeyAdvice(queue)}`,
   queue_paused: () => 'Queue is paused, and stores no fire_and_forget messages',

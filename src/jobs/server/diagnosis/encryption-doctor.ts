@@ -49,6 +49,15 @@ function workOf(queue: string): string {
   return workflow === undefined ? `Messages of queue '${queue}'` : `Runs of workflow '${workflow}'`
 }
 
+/** A ciphertext shows that two secrets differ, but not which of them is the right one. */
+function remedyFor(fault: EncryptionFault, key: string, node: string): string {
+  if (fault === 'key_required')
+    return `${ENCRYPTION_REMEDIES[fault]}. Then send the refused work again.`
+  if (fault === 'key_wrong')
+    return `If ${node} still reads older work, keep its secret, because another would lock that work. Then give the sender that secret for '${key}', and send the waiting work again. Otherwise restore the secret that ${node} had, and the work continues by itself.`
+  return `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`
+}
+
 const keyUnusable = rule({
   code: 'encryption_key_unusable',
   find: (exam: Examination<EncryptionFacts>) =>
@@ -66,12 +75,9 @@ const keyUnusable = rule({
   summary: ({ by, fault, key, queue }) =>
     fault === 'key_required'
       ? `Node ${by.node_id} refuses new work for queue '${queue}', because it ${encryptionFaultText(fault, key)}.`
-      : `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}.`,
+      : `${workOf(queue)} cannot go on at node ${by.node_id}, because it ${encryptionFaultText(fault, key)}${fault === 'key_wrong' ? ', or their sender had' : ''}.`,
   evidence: ({ by, example }) => [`${by.node_id}: the latest case is ${example}`],
-  remedy: ({ fault }) =>
-    fault === 'key_required'
-      ? `${ENCRYPTION_REMEDIES[fault]}. Then send the refused work again.`
-      : `${ENCRYPTION_REMEDIES[fault]}. Stored work waits without using its attempts, and then continues by itself.`,
+  remedy: ({ by, fault, key }) => remedyFor(fault, key, by.node_id),
   command: ({ by, queue }) => commands.queueInfo(queue, by.node_id),
 })
 

@@ -5,6 +5,7 @@ import {
   type Examination,
   type FactsOf,
   factsOf,
+  faults,
   rule,
   shellCommand,
   subjects,
@@ -67,6 +68,13 @@ const eventUntaken = rule({
   subject: ({ name }) => name,
   subjects: ({ by }) => [subjects.queue(by.cluster_id, EVENTS_QUEUE)],
   since: ({ since }) => since,
+  // The starts of that workflow stop, and that in turn explains its runs and steps.
+  causes: ({ same }) =>
+    same.flatMap(({ keyless }) =>
+      keyless === undefined
+        ? []
+        : faults.unheard({ kind: 'message', name: workflowQueue(keyless), operation: 'send' }),
+    ),
   summary: ({ event, keyless }) =>
     keyless === undefined
       ? `Event '${event}' is still being sent, but no workflow takes it any more.`

@@ -19,6 +19,7 @@ import {
   type QueueEntry,
   type QueueRefusal,
   queueRefusal,
+  type SizeLimit,
 } from '../../../core/wire/index.ts'
 import {
   type DeathRecord,
@@ -155,6 +156,7 @@ export class QueueFederation {
     this.subscriptions = new GlobalSubscriptions(deps, this.#log)
     this.serveOwnQueues()
     this.#stopObserving = catalog.observe((change) => this.#catalogChanged(change))
+    deps.fabric.router.observeOversized((message, limit) => this.#refuseOversized(message, limit))
   }
 
   /** Lets subscriptions reach the node's own queues. Call it again when they are turned on. */
@@ -413,6 +415,19 @@ export class QueueFederation {
     void this.subscriptions
       .deliver(request)
       .then((error) => this.#acknowledge(from, origin, request, error))
+  }
+
+  /** Fails a send that a link cannot carry, which would otherwise be repeated until it gives up. */
+  #refuseOversized(message: FabricMessage, { bytesMax, node }: SizeLimit): void {
+    const { fabric } = this.#deps
+    const request =
+      message.message_type === 'queue' ? fabric.router.read(message, queuePayloads) : undefined
+    if (request?.kind !== 'queue_request') return
+    const refusal = queueRefusal('message_too_large', bytesMax, node)
+    const visited = message.headers.routing_path.filter((one) => one !== fabric.nodeId)
+    const [origin, from] = [visited[0], visited.at(-1)]
+    if (origin === undefined || from === undefined) this.#sends.refuse(request, refusal)
+    else this.#acknowledge(from, origin, request, refusal.text, refusal.code)
   }
 
   #acknowledged(

@@ -77,6 +77,8 @@ export class RemoteSends {
   readonly #deadlines: DeadlineQueue<RemoteSend>
   readonly #pins: SendPins
   /** Set while there are pending sends. */
+  /** Why the latest send has not left. One without an acknowledgement learns it only from here. */
+  #unsentBecause: QueueRefusal | string | null = null
   #cancelFailureCheck: Cancel | undefined
   readonly counts = {
     total_federated_messages: 0,
@@ -119,9 +121,9 @@ export class RemoteSends {
       send.hasLeft = this.#pins.get(send.pinKey) !== undefined
       const { ack_token: token } = request
       if (token === null) {
+        this.#unsentBecause = 'fabric_queue_send_failed'
         this.#transmit(send)
-        const problem = send.hop === undefined ? 'fabric_queue_send_failed' : null
-        resolve(this.#resultOf(request, problem))
+        resolve(this.#resultOf(request, send.hop === undefined ? this.#unsentBecause : null))
         return
       }
       if (this.#pending.size >= SENDS_MAX) {
@@ -158,6 +160,13 @@ export class RemoteSends {
       if (size >= send.request.required_cluster_acks) this.#settle(send, null)
     }
     return true
+  }
+
+  /** Fails a send that another attempt would not help. */
+  refuse({ ack_token: token }: QueueRequest, refusal: QueueRefusal): void {
+    this.#unsentBecause = refusal
+    const send = token === null ? undefined : this.#pending.get(token)
+    if (send !== undefined) this.#settle(send, failureOf(send, refusal))
   }
 
   linkLost(nodeId: string): void {
@@ -233,6 +242,7 @@ export class RemoteSends {
   }
 
   #waitAfterTry(send: RemoteSend): void {
+    if (this.#pending.get(send.request.ack_token as string) === undefined) return
     const pauseMs = RETRY_MS * 2 ** Math.min(send.tries - 1, 5)
     this.#wait(send, send.hop === undefined ? pauseMs : ACK_TIMEOUT_MS)
   }

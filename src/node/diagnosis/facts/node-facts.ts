@@ -104,6 +104,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
         fabric.routingOnDemand.ifCreated?.snapshot().trust.signatures.config.requireSignatures ??
         false,
       send_buffer_bytes_max: settings.sendBufferBytesMax,
+      peer_message_bytes_max: settings.peerMessageBytesMax,
     },
     process: {
       cpu_percent: usage?.cpu_usage_percent ?? null,
@@ -316,6 +317,7 @@ function linkFacts(
     last_disconnect_at: history?.last_lost_at ?? null,
     last_disconnect_why: history?.last_why ?? null,
     last_disconnect_reason: history?.last_reason ?? null,
+    ...(typeof history?.last_code === 'number' && { last_disconnect_code: history.last_code }),
     rtt_ms: roundTripMs ?? null,
   }
 }

@@ -392,6 +392,8 @@ export class Fabric {
           ...[...settings.coordinationMembers, ...settings.raftMembers].map(comparableNodeUrl),
         ],
         frameBytesMax: settings.peerMessageBytesMax,
+        // A listener writes up to the larger limit, because it also serves clients.
+        writtenBytesMax: Math.max(settings.peerMessageBytesMax, settings.clientMessageBytesMax),
         requirePeerIdentity: isCredentialRequired(settings),
         // Usually all nodes share one token. Its name proves that the holder is a node, but not
         // which one.

@@ -13,8 +13,8 @@ import {
   originHeaders,
   Placements,
 } from '../../../core/rpc/index.ts'
-import { remoteCall } from '../../../core/telemetry/index.ts'
-import { hubFrame } from '../../../core/wire/index.ts'
+import { type RefusalKind, remoteCall } from '../../../core/telemetry/index.ts'
+import { hubFrame, type SizeLimit } from '../../../core/wire/index.ts'
 import type { HubCalls } from '../../../federation/hub-calls/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
 import { type Admission, createAdmission } from '../sessions/admission.ts'
@@ -82,6 +82,7 @@ export class RemoteCalls {
     })
     this.pubsub = this.#createPubsub(onCopyRefused)
     this.router = this.#createRouter()
+    this.router.observeOversized(({ topic }, limit) => this.#recordTooLarge('route', topic, limit))
     this.#stopObserving = [
       peers.events.observe((event) => {
         if (event.type === 'connection_lost') this.forwarder.linkLost(event.node_url)
@@ -195,10 +196,16 @@ export class RemoteCalls {
         onOutcome: meters && ((outcome) => meters.callEnded(outcome)),
         onRefused: ({ by, fun, reason, target }) =>
           refusals.record('remote_call', remoteCall(fun, target), reason, by),
+        onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
         onUnrouted: (fun, cluster) => this.unrouted.record(fun, cluster),
         onRouted: (fun, cluster) => this.unrouted.succeeded(fun, cluster),
       },
     })
+  }
+
+  #recordTooLarge(kind: RefusalKind, subject: string, { bytesMax, node }: SizeLimit): void {
+    const detail = `larger than the ${bytesMax} bytes that peer_message_bytes_max allows on ${node}`
+    this.#host.refusals.record(kind, subject, 'message_too_large', detail, undefined, { node })
   }
 
   #createHubCalls(): HubCalls | undefined {
@@ -233,6 +240,7 @@ export class RemoteCalls {
       links: this.links,
       tracer,
       onRefused,
+      onTooLarge: (topic, limit) => this.#recordTooLarge('publication', topic, limit),
       deliver: (message) => exchange.publish(message),
       routes: {
         nextHeaders(inbound, correlationId) {

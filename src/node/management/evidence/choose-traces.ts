@@ -1,7 +1,13 @@
 /** Chooses the trace that shows a problem best, and a good one to compare it with. */
 import { type NestedStep, POOL_STEP } from '../../../core/base/index.ts'
-import { isSlow, shownSubject, type TraceExamples } from '../../../core/telemetry/index.ts'
+import {
+  isSlow,
+  type SlowPart,
+  shownSubject,
+  type TraceExamples,
+} from '../../../core/telemetry/index.ts'
 import type { KeptSpan, WorkSubject } from '../../../core/wire/index.ts'
+import { slowPartOf } from '../../../observe/diagnosis/index.ts'
 
 export interface BadWork extends WorkSubject {
   readonly symptom?: string | undefined
@@ -17,7 +23,11 @@ export function chooseTraces(
   work: BadWork,
   spans: readonly KeptSpan[],
   usual: TraceExamples['usual'],
-): { readonly bad: KeptSpan | undefined; readonly good: KeptSpan | undefined } {
+): {
+  readonly bad: KeptSpan | undefined
+  readonly good: KeptSpan | undefined
+  readonly slowPart?: SlowPart | undefined
+} {
   const { kind, lost, since, symptom } = work
   const isSlower = ({ ms, subject }: KeptSpan): boolean =>
     isSlow(ms, usual.of(subject)) ||
@@ -49,7 +59,14 @@ export function chooseTraces(
       !(isWait ? isSlower(span) : isSlow(span.ms, usual.of(span.subject))) &&
       (bad === undefined || kind !== 'dependency' || span.name === bad.name),
   )
-  return { bad, good }
+  if (kind !== 'dependency' || symptom !== 'slow') return { bad, good }
+  const timed = (span: KeptSpan) =>
+    requestsOf(span, work)
+      // A wait for the pool is no request to the server, unless it has opened a connection.
+      .filter(({ connection, name }) => name === work.name || connection !== undefined)
+      .map((step) => ({ ...step, ms: stepMs(step, span) }))
+  const recent = own.filter((span) => span.at + span.ms / 1000 >= since)
+  return { bad, good, slowPart: slowPartOf(candidates.flatMap(timed), recent.flatMap(timed)) }
 }
 
 /** A dependency has no spans, so the work that has used it stands for it. */

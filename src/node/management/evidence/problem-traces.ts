@@ -36,10 +36,11 @@ export class ProblemTraces {
   offer(work: BadWork, known: Finding['traces'] = {}): Finding['traces'] {
     const { examples } = this.#deps
     const all = examples.all()
-    const { bad, good } = chooseTraces(work, all, examples.usual)
+    const { bad, good, slowPart } = chooseTraces(work, all, examples.usual)
     const found = {
       ...(bad && !known.bad && { bad: this.#hold(bad, all) }),
       ...(good && !known.good && { good: this.#hold(good, all) }),
+      ...(slowPart && { slowPart }),
       ...known,
     }
     return (found.bad ?? found.good) === undefined ? undefined : found

@@ -7,6 +7,7 @@
 import type { Clock } from '../../../core/base/index.ts'
 import { type Finding, factsOf, findingKey } from '../../../core/telemetry/index.ts'
 import { type CaseDifference, FIRST_RELEASE } from '../../../core/wire/index.ts'
+import { withSlowPart } from '../../../observe/diagnosis/index.ts'
 import type { CaseCollector } from '../../diagnosis/index.ts'
 import {
   type CaseDelivery,
@@ -55,11 +56,15 @@ const REPORTS_MAX = 50
 const RECENT_SECONDS = 300
 
 const { listOf, optional, record, text, time } = factsOf
+const slowPart = optional(record({ is: text, statement: optional(text) }))
 const delivery = record<CaseDelivery>({
   nodeId: text,
   sentAt: time,
   reports: listOf(
-    record({ id: text, traces: optional(record({ bad: optional(text), good: optional(text) })) }),
+    record({
+      id: text,
+      traces: optional(record({ bad: optional(text), good: optional(text), slowPart })),
+    }),
   ),
 })
 
@@ -89,7 +94,7 @@ export class CaseFindings implements CaseCollector {
       if (isDue) inquiry.round ??= this.#begin(badCases, finding.since, inquiry)
       const { round } = inquiry
       if (round !== undefined && this.#isOver(round)) this.#compare(round, finding.summary, inquiry)
-      const traced = inquiry.traces ? { ...finding, traces: inquiry.traces } : finding
+      const traced = inquiry.traces ? withSlowPart({ ...finding, traces: inquiry.traces }) : finding
       if (inquiry.sentence === undefined) return traced
       const { detail = '', unexplained: _, ...rest } = traced
       return { ...rest, detail: `${detail} ${inquiry.sentence}`.trim() }

@@ -19,7 +19,7 @@ import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts
 import { listed, timeText } from './amounts.ts'
 import { remedyForAnswer, shiftText } from './answer-wording.ts'
 import { type Degradation, effectOf, endedWorkOf, isRouteRefusal, loopOf } from './degradation.ts'
-import { ACCEPT } from './next-steps.ts'
+import { ACCEPT, remedyForWait } from './next-steps.ts'
 import { callerText, isHandler, operationsOf } from './wording.ts'
 
 export interface AccountWords {
@@ -79,11 +79,11 @@ export function accountWords(
 }
 
 function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {
-  const { cause } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [], shown)
+  const { cause, remedy: ofTime } = timeWords(accountOfTime(books, 'acquire')?.terms ?? [], shown)
   const { holder } = accountOfLoad(books, stagesOf(kind, 'acquire'))
-  if (cause !== undefined || holder === undefined) return { cause, evidence: [] }
+  if (cause !== undefined || holder === undefined) return { cause, remedy: ofTime, evidence: [] }
   const isLock = kind === 'lock'
-  const remedy = `Find out who sends the additional work to ${callerText(holder.name)}, and limit its rate${isLock ? '' : ', or give it a separate pool'}. ${ACCEPT}`
+  const remedy = `Limit the rate of the additional work that reaches ${callerText(holder.name)}${isLock ? '' : ', or give it a separate pool'}. ${ACCEPT}`
   return {
     cause: holderText(holder, isLock),
     ...(!holdsLonger(holder) && { remedy }),
@@ -183,7 +183,8 @@ function timeWords(terms: readonly TimeTerm[], shown: Shown): AccountWords {
   if (largest.share >= 0.5 && largest.is !== 'rest') {
     const term = largest.is === 'child' ? { ...largest, line: shown(largest.line) } : largest
     const cause = `Most of the added time is ${termText(term)}.`
-    const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : undefined
+    const ofWait = largest.is === 'wait' ? remedyForWait(largest.reason) : undefined
+    const remedy = largest.is === 'child' && largest.grewBy === 'count' ? REPEATED : ofWait
     return { cause, remedy, evidence: evidence.slice(1) }
   }
   const innocent = terms.flatMap((term) =>

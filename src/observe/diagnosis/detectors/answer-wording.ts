@@ -1,5 +1,5 @@
 /** Says how the answers of a dependency have changed, and what to do about that. */
-import { ANSWERS, remedyForError } from '../../../core/telemetry/index.ts'
+import { ANSWERS, FIRST_LOOK, remedyForError } from '../../../core/telemetry/index.ts'
 import { rounded } from '../../../core/wire/index.ts'
 import type { AnswerShift } from '../accounts/answers.ts'
 
@@ -29,6 +29,6 @@ export function remedyForAnswer(kind: string): string {
   return (
     REMEDIES.get(kind) ??
     remedyForError(kind) ??
-    `Look up what ${kind} means for that server, and compare these requests with what it accepts.`
+    `The doctor does not know why that server answers ${kind}. ${FIRST_LOOK}`
   )
 }

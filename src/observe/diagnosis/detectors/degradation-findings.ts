@@ -28,6 +28,7 @@ import {
 } from './degradation.ts'
 import { type Harm, harmOf, isCompletion, isUnconfirmed, mayLevelOff } from './harm.ts'
 import { adviceFor, evidenceWork, profileFor } from './next-steps.ts'
+import { withOddOneOut } from './odd-one-out.ts'
 import { similarTopic } from './similar-topic.ts'
 import { isRequester } from './slices.ts'
 import { statedFaults } from './stated-faults.ts'
@@ -300,7 +301,7 @@ function remedyOf(
   return [
     isUndone && !undoes && UNDO,
     mayBeOverload && RETRIES,
-    ofAccount ?? adviceFor(degradation).remedy,
+    withOddOneOut(degradation, ofAccount ?? adviceFor(degradation).remedy),
   ]
     .filter(Boolean)
     .join(' ')

@@ -1,6 +1,12 @@
 /** Gives a degradation its code, and says what the operator should do and look at next. */
 
-import { type Finding, remedyForError } from '../../../core/telemetry/index.ts'
+import {
+  FIRST_LOOK,
+  type Finding,
+  NO_LEAD,
+  remedyForError,
+  UNKNOWN_ERROR,
+} from '../../../core/telemetry/index.ts'
 import type { DegradationCode } from '../../../core/wire/index.ts'
 import {
   DUPLICATE_SEND,
@@ -10,6 +16,7 @@ import {
   WAIT_FOR_DEADLOCKED_POOL,
   WAIT_FOR_EXIT,
   WAIT_FOR_LOOKUP,
+  WAIT_FOR_NEW_CONNECTION,
   WAIT_FOR_POOL,
   WAIT_FOR_SOCKET,
   type WorkSplit,
@@ -32,27 +39,28 @@ const acceptable = (code: DegradationCode, remedy: string): Advice => ({
 const lost = (remedy: string): Advice => ({ code: 'work_lost', remedy })
 const strained = (remedy: string): Advice => ({ code: 'database_strained', remedy })
 
-const SLOWER = acceptable(
+const SLOWER = acceptable('work_slower', NO_LEAD)
+const SLOWER_BY_ITSELF = acceptable(
   'work_slower',
-  'Find out what this work waits for. To see a client that is not measured yet as a dependency, wrap its requests in node.measure. Pass a bundled driver to measureDriver.',
+  `${NO_LEAD} If it waits for a client that is not measured yet, wrap those requests in node.measure, or pass a bundled driver to measureDriver.`,
 )
 const UNHEARD = acceptable(
   'topic_unheard',
   'Correct the name of the topic, or start its subscriber.',
 )
-const STUCK = acceptable('work_stuck', 'Check what this work waits for, starting with the oldest.')
+const STUCK = acceptable('work_stuck', NO_LEAD)
 const LEAK = acceptable(
   'resource_growing',
   'Find what the application keeps or leaves open, and restart the node before it reaches the limit.',
 )
 
 const BY_SYMPTOM: Readonly<Record<Symptom, Advice>> = {
-  failures: { code: 'work_failing', remedy: 'Fix the cause of this error.' },
+  failures: { code: 'work_failing', remedy: UNKNOWN_ERROR },
   time: SLOWER,
-  own_time: SLOWER,
+  own_time: SLOWER_BY_ITSELF,
   wait: acceptable(
     'work_waiting',
-    'Find out why the work ahead of it takes longer, or add capacity.',
+    `Make the work ahead of it faster, or add capacity. ${FIRST_LOOK}`,
   ),
   bytes: acceptable('work_larger', 'Find out what has been added, or split the data into pages.'),
   loads: acceptable(
@@ -69,8 +77,10 @@ const BY_SYMPTOM: Readonly<Record<Symptom, Advice>> = {
   ),
   expired: lost('Make the consumers faster, start more of them, or raise the time to live.'),
   dropped: lost('Make the receiver faster, send it less, or use a queue, which keeps messages.'),
-  refused: lost('Fix the cause of this error, or raise the limit that it names.'),
-  abandoned: lost('Compare the timeout of the callers with the time that the work takes.'),
+  refused: lost(`If this error names a limit, send less or raise it. ${FIRST_LOOK}`),
+  abandoned: lost(
+    `Compare the timeout of the callers with the time that the work takes. ${FIRST_LOOK}`,
+  ),
   no_subscriber: UNHEARD,
   unheard: UNHEARD,
   age: STUCK,
@@ -97,29 +107,16 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
   'database scanned_rows': strained('Check that the queries on that table have an index.'),
   'database time': acceptable(
     'work_slower',
-    'Check the load and the disks of the database server, and the network to it.',
+    `Look at the load of the database server. ${FIRST_LOOK}`,
   ),
   'storage time': acceptable('work_slower', 'Check the disk or the database that the node uses.'),
-  'dependency time': acceptable('work_slower', 'Check that service, and the network to it.'),
-  'dependency failures': acceptable(
-    'work_failing',
-    'Check what this error means for that service. It may concern the requests, the credentials, a quota, the network or the service itself.',
-  ),
+  'dependency failures': acceptable('work_failing', NO_LEAD),
   'dependency hold': acceptable(
     'work_slower',
     'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
   ),
-  'route refused': lost(
-    'Compare what its clients send with what the route expects, such as a secret, a format or a rate. If the route throws an exception, its investigation shows where.',
-  ),
-  'run time': acceptable(
-    'work_slower',
-    'Check what the runs have waited for, and which steps are slow.',
-  ),
-  'dependency age': acceptable(
-    'work_stuck',
-    'Check that service, and give the requests to it a timeout.',
-  ),
+  'route refused': lost(`Compare what its clients send with what the route expects. ${FIRST_LOOK}`),
+  'dependency age': acceptable('work_stuck', `${NO_LEAD} Give these requests a timeout.`),
   'resource time': acceptable(
     'event_loop_delayed',
     'Make the blocking code faster, split it into smaller steps, or run it in a worker thread.',
@@ -139,17 +136,12 @@ const UNSENT = acceptable(
   'work_stuck',
   'Read or discard the body of every response, because it keeps its socket until then. If the service is slow, raise maxSockets.',
 )
-const POOL_REMEDY =
-  'Find the caller that holds connections longest, and check that each one is released. If the time goes into new connections, check the idle timeout of the pool, and how fast the server accepts them. Otherwise enlarge the pool.'
+const POOL_REMEDY = `Find the caller that holds connections longest, and check that each one is released. If they all need that time, enlarge the pool. ${FIRST_LOOK}`
 const DEADLOCKED: Advice = {
   code: 'work_stuck',
   remedy:
     'Make that caller send its queries through the connection or transaction that it holds, and not through the pool. If these waits have no timeout, only a restart ends them.',
 }
-const SOME_REQUESTS = acceptable(
-  'work_failing',
-  'The service answers other requests, so check what these ones ask of it, and their timeout.',
-)
 const BLOCKED = acceptable('work_slower', 'Give the blocking commands a connection of their own.')
 const DUPLICATED = acceptable(
   'work_stopped',
@@ -159,17 +151,14 @@ const DUPLICATED = acceptable(
 const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
   [WAIT_FOR_SOCKET, UNSENT],
   [WAIT_FOR_LOOKUP, { code: 'work_stuck', remedy: 'Check the name servers of this machine.' }],
-  [
-    WAIT_FOR_EXIT,
-    acceptable('work_stuck', 'Find out why it does not exit, and give it a timeout.'),
-  ],
+  [WAIT_FOR_EXIT, acceptable('work_stuck', `Give that program a timeout. ${FIRST_LOOK}`)],
   [WAIT_FOR_POOL, acceptable('work_stuck', POOL_REMEDY)],
   [WAIT_FOR_DEADLOCKED_POOL, DEADLOCKED],
   [
     WAIT_FOR_BUSY_POOL,
     acceptable(
       'work_stuck',
-      'Look in that database for a lock that these queries wait for, or a slow statement.',
+      `Look in that database for a lock that these queries wait for. ${FIRST_LOOK}`,
     ),
   ],
   [
@@ -177,6 +166,12 @@ const BY_WAIT: ReadonlyMap<string | undefined, Advice> = new Map([
     { code: 'work_stuck', remedy: 'Check that this server is running, and can be reached.' },
   ],
 ])
+
+/** Returns the advice for work whose added time is spent in this wait, if there is any. */
+export function remedyForWait(reason: string): string | undefined {
+  if (reason !== WAIT_FOR_NEW_CONNECTION) return BY_WAIT.get(reason)?.remedy
+  return `Raise the idle timeout of the pool, so that it needs fewer new connections. ${FIRST_LOOK} ${ACCEPT}`
+}
 
 export function adviceFor(degradation: Degradation): Advice {
   const { error, series, symptom } = degradation
@@ -190,9 +185,9 @@ export function adviceFor(degradation: Degradation): Advice {
 function adviceForSymptom({
   flood,
   ignoredSignal,
+  isNested,
   reading,
   reason,
-  scope,
   series,
   symptom,
 }: Degradation): Advice {
@@ -202,12 +197,12 @@ function adviceForSymptom({
   if (ignoredSignal !== undefined) return IGNORED
   if (flood !== undefined && series.kind === 'message') return FLOODED
   const { kind, operation } = series
-  const isOfSenders = scope?.label === 'caller' || scope?.label === 'release'
-  if (kind === 'dependency' && operation === undefined && symptom === 'failures' && isOfSenders)
-    return SOME_REQUESTS
   if (kind === 'dependency' && operation === 'acquire')
     return acceptable(BY_SYMPTOM[symptom].code, POOL_REMEDY)
-  return BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`] ?? BY_SYMPTOM[symptom]
+  const ofKind = BY_KIND[`${kind} ${operation}`] ?? BY_KIND[`${kind} ${symptom}`]
+  return (
+    ofKind ?? (symptom === 'time' && isNested === false ? SLOWER_BY_ITSELF : BY_SYMPTOM[symptom])
+  )
 }
 
 /** Returns the measurements that show a degradation, split by the label that explains most. */

@@ -200,6 +200,7 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
     ],
     effects: [
       ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
+      ...when(effect === 'stopped' && series.operation === 'send', faults.unheard(series)),
       ...when(isStorage && !hasOwnError(degradation), faults.databaseStrained(clusterId)),
       ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
       ...when(isUnauthorized(degradation), faults.tokenRefused(clusterId)),

@@ -2,9 +2,11 @@
  * Finds a lead for a problem whose cause may reach it on a path that is not measured. Statements
  * often run in the nodes' database, which says what has changed there, and a refused token is often
  * renewed in the background. Nothing links the two but the time, so a lead is stated beside the
- * problem, and never as its cause. The same holds for a fault of its node whose size is unknown.
+ * problem, and never as its cause. The same holds for a fault of its node whose size is unknown,
+ * and for another fault of the only node on which some work is bad.
  */
 import { type Finding, faultText, suspected } from '../../../core/telemetry/index.ts'
+import { isDegradation, isFigure } from '../../../core/wire/index.ts'
 
 const LEADS: ReadonlySet<string | undefined> = new Set(['contention', 'scanned_rows'])
 const CODES: ReadonlySet<string> = new Set([
@@ -25,6 +27,8 @@ interface LeadCandidates {
   readonly timed: readonly Finding[]
   /** The key is the text of the effect with which a finding suspects them. */
   readonly suspects: ReadonlyMap<string, Finding>
+  /** The faults that one node has, and no other. */
+  readonly peculiar: readonly Finding[]
 }
 
 export function leadsAmong(findings: Iterable<Finding>): LeadCandidates {
@@ -32,7 +36,18 @@ export function leadsAmong(findings: Iterable<Finding>): LeadCandidates {
   const suspects = all.flatMap((one) =>
     (one.causes ?? []).map((fault) => [faultText(suspected(fault)), one] as const),
   )
-  return { timed: all.filter(isTimed), suspects: new Map(suspects) }
+  const byCode = Map.groupBy(all.filter(isOfItsNode), ({ code }) => code)
+  const peculiar = [...byCode.values()].flatMap((alike) =>
+    alike.every(({ node }) => node === alike[0]?.node) ? alike : [],
+  )
+  return { timed: all.filter(isTimed), suspects: new Map(suspects), peculiar }
+}
+
+/** A fault that states its size or its times has been held against the work, and did not fit. */
+function isOfItsNode(one: Finding): boolean {
+  const isTested = (one.acted ?? one.explainsMs ?? one.explainsCases) !== undefined
+  const isListed = !one.minor && one.severity !== 'info'
+  return one.subject === one.node && isListed && !isTested && !isDegradation(one) && !isFigure(one)
 }
 
 function isTimed(lead: Finding): boolean {
@@ -46,7 +61,20 @@ function failsInBackground({ causes = [], code, minor, work }: Finding): boolean
 }
 
 export function leadFor(finding: Finding, leads: LeadCandidates): Finding | undefined {
-  return timedLeadFor(finding, leads.timed) ?? suspectFor(finding, leads)
+  return (
+    timedLeadFor(finding, leads.timed) ?? suspectFor(finding, leads) ?? peculiarTo(finding, leads)
+  )
+}
+
+function peculiarTo(finding: Finding, { peculiar }: LeadCandidates): Finding | undefined {
+  const { causes = [], nodes = [], profile, waits } = finding
+  if (!isDegradation(finding) || nodes.length !== 1) return undefined
+  if (profile !== undefined || waits?.is_cause) return undefined
+  const caused = new Set(causes.map(faultText))
+  return peculiar.find(
+    ({ effects = [], node }) =>
+      node === nodes[0] && !effects.some((effect) => caused.has(faultText(effect))),
+  )
 }
 
 function suspectFor(finding: Finding, { suspects }: LeadCandidates): Finding | undefined {
@@ -92,8 +120,11 @@ export function leadText(lead: Finding): string {
   return `${when}, ${summary} ${detail}`.trim()
 }
 
-export function remedyWithLead({ remedy }: Finding, lead: Finding): string {
-  return failsInBackground(lead)
-    ? `If ${lead.subject} issues the refused tokens, repair that service first. Otherwise: ${remedy}`
+export function remedyWithLead({ nodes = [], remedy }: Finding, lead: Finding): string {
+  if (failsInBackground(lead))
+    return `If ${lead.subject} issues the refused tokens, repair that service first. Otherwise: ${remedy}`
+  const isOfOddNode = isOfItsNode(lead) && nodes.length === 1 && nodes[0] === lead.node
+  return isOfOddNode
+    ? `Only that node is affected, so fix its other problem first. ${lead.remedy} If this one remains: ${remedy}`
     : remedy
 }

@@ -21,6 +21,7 @@ import {
   vagueness,
   verdictOf,
   WORK_INTERVAL_SECONDS,
+  withTraces,
 } from '../../../core/telemetry/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../../core/wire/index.ts'
 import { isDegradation, isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
@@ -145,7 +146,7 @@ export class ProblemBook {
         ...root.consequences,
       ])
       const updated = entryOf(root, members, entry, now)
-      if (traces !== undefined) updated.problem = { ...updated.problem, traces }
+      if (traces !== undefined) updated.problem = withTraces(updated.problem, traces)
       seen.set(idPrefix, updated)
       for (const other of [...members, ...root.consequences]) causes.set(findingId(other), idPrefix)
     }

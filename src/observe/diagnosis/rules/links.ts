@@ -9,6 +9,7 @@ import {
   plainError,
   subjects,
 } from '../../../core/telemetry/index.ts'
+import { type LinkBreak, linkBreakWords } from './link-breaks.ts'
 import { refusesLinks } from './lost-nodes.ts'
 import { causesOfLinks, effectsOfWay } from './reachability.ts'
 
@@ -18,6 +19,7 @@ interface Flapping {
   readonly lines: readonly string[]
   /** When each end last saw the link break, in Unix seconds. */
   readonly brokeAt: readonly number[]
+  readonly breaks: readonly LinkBreak[]
 }
 
 /**
@@ -38,16 +40,17 @@ export function linkFaults(exam: Examination): Finding[] {
   return [...byNode].map(([node, links]): Finding => {
     const others = links.map(({ ends }) => (ends[0] === node ? ends[1] : ends[0]))
     const most = Math.max(...links.map(({ reconnects }) => reconnects))
+    const { cause, isOwnDoing, remedy } = linkBreakWords(links.flatMap(({ breaks }) => breaks))
+    const summary = `The ${others.length === 1 ? 'link' : 'links'} between ${node} and ${others.join(', ')} keep${others.length === 1 ? 's' : ''} breaking: restored ${most} times in 10 minutes.`
     return {
       severity: 'warning',
       code: 'link_flapping',
       node,
       subject: others.length === 1 ? pair(node, others[0] as string) : node,
-      summary: `The ${others.length === 1 ? 'link' : 'links'} between ${node} and ${others.join(', ')} keep${others.length === 1 ? 's' : ''} breaking: restored ${most} times in 10 minutes.`,
+      summary: cause === undefined ? summary : `${summary} ${cause}`,
       subjects: [node, ...others].map((id) => subjects.node(id)),
       evidence: links.flatMap(({ lines }) => lines),
-      remedy:
-        'Check the network between the two (loss, a proxy or firewall with a short idle time, a cable), and the load of both: a blocked process loses its links.',
+      remedy,
       command: commands.explainPeer(others[0] as string),
       causes: [
         ...causesOfLinks(exam, [node, ...others]),
@@ -56,14 +59,16 @@ export function linkFaults(exam: Examination): Finding[] {
         ...(others.length > 1 ? others.map((other) => faults.linkBroken(node, other)) : []),
       ],
       seenAt: links.flatMap(({ brokeAt }) => brokeAt),
-      effects: [
-        faults.linksBreaking(node),
-        ...others.flatMap((other) => [
-          faults.linksBreaking(other),
-          faults.linkBroken(node, other),
-          ...effectsOfWay(exam, node, other),
-        ]),
-      ],
+      effects: isOwnDoing
+        ? others.map((other) => faults.linkBroken(node, other))
+        : [
+            faults.linksBreaking(node),
+            ...others.flatMap((other) => [
+              faults.linksBreaking(other),
+              faults.linkBroken(node, other),
+              ...effectsOfWay(exam, node, other),
+            ]),
+          ],
     }
   })
 }
@@ -96,6 +101,7 @@ function flappingLinks(exam: Examination): Flapping[] {
         ends: known?.ends ?? [by, nodeId],
         reconnects: Math.max(known?.reconnects ?? 0, link.reconnects_10m),
         lines: [...(known?.lines ?? []), line],
+        breaks: [...(known?.breaks ?? []), { by: node, peer: nodeId, link }],
         brokeAt: [...(known?.brokeAt ?? []), link.last_disconnect_at ?? node.wall_clock],
       })
     }

@@ -110,7 +110,8 @@ const crashing = rule({
     ]
   },
   remedy:
-    'Check the end of the log and the exit code of its last process. Likely causes: an uncaught error, a lack of memory, or a supervisor that kills it as unhealthy.',
+    'Check the end of the log and the exit code of its last process. If the node stores its evidence, this command prints the uncaught exception with its stack. A process that was killed leaves none.',
+  command: ({ node, worst }) => commands.lastException(worst.moved?.name ?? node),
   many: 'nodes keep restarting',
   causes: ({ exam, node, worst }) =>
     [node, ...(worst.moved?.from.toReversed() ?? [])].flatMap((id) => [
@@ -137,7 +138,7 @@ const stopped = rule({
     `Node ${node} is restarted again and again: within ${duration(worst.firstAgo)} it shut down cleanly and restarted ${worst.restarts} times, the last time ${duration(worst.lastAgo)} ago.`,
   evidence: ({ loops }) => linesOf(loops, 'shut down cleanly'),
   remedy:
-    'Find out what stops it: a supervisor with a failing health check, a repeated deployment, or a drained machine. Its log has the signal and the time.',
+    'It is told to stop, so read the events of its supervisor at those times. Its own log has the signal and the time.',
   many: 'nodes keep restarting',
 })
 

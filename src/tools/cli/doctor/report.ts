@@ -185,10 +185,11 @@ function healthyText(findings: readonly ListedFinding[]): string {
     : `healthy, apart from planned work: ${planned.length} silenced`
 }
 
-/** Returns the command that opens the bad trace of a problem, if it has one. */
+/** Returns the command that opens the traces of a problem, unless that is its own command. */
 export function traceCommands(problem: Problem | undefined): string[] {
-  const id = problem?.traces?.bad
-  return id === undefined ? [] : [commands.traceShow(id)]
+  const { bad, good } = problem?.traces ?? {}
+  const command = bad === undefined ? undefined : commands.traceCompare(bad, good)
+  return command === undefined || command === problem?.command ? [] : [command]
 }
 
 /** Formats a finding as several lines of text. */

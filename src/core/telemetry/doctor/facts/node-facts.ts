@@ -40,6 +40,7 @@ const settings = record({
   fabric_route_ttl_seconds: number,
   require_signatures: flag,
   send_buffer_bytes_max: number,
+  peer_message_bytes_max: optional(number),
 })
 
 const stall = record({
@@ -121,6 +122,8 @@ const link = record({
   last_disconnect_at: orNull(time),
   last_disconnect_why: orNull(text),
   last_disconnect_reason: orNull(text),
+  /** The WebSocket close code. Absent if not reported. */
+  last_disconnect_code: optional(number),
   rtt_ms: orNull(number),
 })
 export type PeerLinkFacts = FactsOf<typeof link>
