@@ -59,6 +59,8 @@ it("continues a client's trace, and leads to the line, the log and a good reques
   expect(stdout).toMatch(/^Log:\n.* web DEBUG +server: request failed/m)
   const [, good = ''] = /A good one took .*: mpreg trace show (\w+)/.exec(stdout) ?? []
   expect((await run('trace', 'show', good)).stdout).toMatch(/^GET \/buy\/:item succeeded/)
+  const both = await run('trace', 'show', traceId, '--beside', good)
+  expect(both.stdout).toMatch(/^GET \S+ failed .*\nBeside it:\nGET \S+ succeeded/s)
 
   const { spans } = JSON.parse((await run('trace', 'show', traceId, '--json')).stdout)
   const lines = await run('logs', '--id', spans[1].id, '--json')

@@ -1320,7 +1320,7 @@ describe('a diagnosis', () => {
       'b: has been up for 11 s',
       'a: linked to 3 new processes of it since 25 s ago, each after one that exited unexpectedly; the last 10 s ago',
     ])
-    expect(found?.command).toBe('mpreg explain peer b')
+    expect(found?.command).toBe('mpreg logs --node b --level CRITICAL')
   })
 
   it('reports the text of an alert, and where to find more', () => {

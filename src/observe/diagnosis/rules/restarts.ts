@@ -110,7 +110,7 @@ const crashing = rule({
     ]
   },
   remedy:
-    'Check the end of the log and the exit code of its last process. If the node stores its evidence, this command prints the uncaught exception with its stack. A process that was killed leaves none.',
+    'Check the end of the log and the exit code of its last process. If the node stores its evidence, an operator can print the uncaught exception with this command. A process that was killed leaves none.',
   command: ({ node, worst }) => commands.lastException(worst.moved?.name ?? node),
   many: 'nodes keep restarting',
   causes: ({ exam, node, worst }) =>
