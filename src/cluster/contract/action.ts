@@ -83,6 +83,8 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    * depend on, unless an administrator forces it.
    */
   readonly takesNodeOut?: boolean
+  /** Returns the setting whose value the action replaces, so that the doctor can name the action. */
+  replaces?(input: Readonly<Record<string, unknown>>): string
   /**
    * Whether the action changes state that all nodes share. It then runs on the node that receives
    * the request, and the resource's name is the same in all clusters.

@@ -3,7 +3,7 @@
  * middleware.
  */
 import type { NestedWork, TraceSpan, User, WorkScope, WorkSite } from '../base/index.ts'
-import type { WorkMeter, WorkOrigin } from '../telemetry/index.ts'
+import type { Decision, WorkMeter, WorkOrigin } from '../telemetry/index.ts'
 import type { KeptSpan, PassedNode, RpcErrorObject } from '../wire/index.ts'
 import type { Reporter } from './execution/partial-results.ts'
 
@@ -178,6 +178,8 @@ export class RunningCall implements Call, WorkScope {
   path: readonly string[] | undefined
   /** The nodes that have the function, and why the call did not run on them. */
   passedOver: readonly PassedNode[] | undefined
+  /** Why another node has refused the call, or has not passed it on. */
+  refusal: Decision | undefined
   traceKey: string
   site: WorkSite | undefined
   nested: NestedWork | undefined

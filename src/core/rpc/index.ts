@@ -42,7 +42,7 @@ export type {
   RemotePlacement,
 } from './forwarding/command-targets.ts'
 export * from './forwarding/forwarder.ts'
-export type { CallOutcome } from './forwarding/forwarder-parts.ts'
+export type { CallOutcome, LostCall } from './forwarding/forwarder-parts.ts'
 export {
   type HeaderPlace,
   type HeaderRefusal,

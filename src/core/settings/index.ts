@@ -46,5 +46,6 @@ export type {
   SettingsInput,
   Subsystem,
 } from './schema.ts'
+export { settingFields } from './schema.ts'
 export * from './shown-settings.ts'
 export * from './watched-file.ts'

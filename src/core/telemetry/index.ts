@@ -121,6 +121,7 @@ export {
 export {
   isCauseUnknown,
   isHopLost,
+  isKeptOut,
   type RouteBreak,
   routeBreak,
   routeBreakWords,
@@ -151,6 +152,13 @@ export {
 } from './doctor/latest-acknowledgement.ts'
 export { isOnLoopback } from './doctor/loopback.ts'
 export { pair } from './doctor/pair.ts'
+export {
+  type Decision,
+  type DecisionWords,
+  decisionWords,
+  type RefusalReasonName,
+  settingOf,
+} from './doctor/refusal-reasons.ts'
 export { restartLoop } from './doctor/restart-loop.ts'
 export { doctorOf, type Rule, refusalColumns, rule } from './doctor/rule.ts'
 export { isPastable, shellCommand } from './doctor/shell-command.ts'

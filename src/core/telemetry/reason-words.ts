@@ -1,3 +1,5 @@
+import { decisionWords } from './doctor/refusal-reasons.ts'
+
 /**
  * The human-readable text for each stable reason code. Each text continues a sentence after a
  * colon.
@@ -49,17 +51,6 @@ const WORDS: Readonly<Record<string, string>> = {
   no_fabric_path: 'no way is known',
   path_mismatch: 'the known way does not begin here',
   no_peer_for_next_hop: 'no link leads to the next cluster on the way',
-  // refusals
-  function_blocked: 'its rules block the function',
-  function_not_allowed: 'its rules do not list the function',
-  cluster_not_admitted: 'it does not let that cluster in',
-  rate_limited: 'there are too many in a minute',
-  own_id_in_use: 'it has the same node id',
-  identity_required: 'it shows no credential',
-  identity_in_use: 'another node uses its credential',
-  invalid_id: 'its node id or cluster id is not valid',
-  too_many_peers: 'there are as many links as there may be',
-  topic_refused: 'a rule forbids it',
 }
 
 /** Removes the class name prefix from an error line. */
@@ -72,5 +63,6 @@ export function plainError(line: string): string {
  * instead of underscores.
  */
 export function reasonWords(code: string): string {
-  return Object.hasOwn(WORDS, code) ? (WORDS[code] as string) : code.replaceAll('_', ' ')
+  if (Object.hasOwn(WORDS, code)) return WORDS[code] as string
+  return decisionWords({ reason: code, node: '' })?.cause ?? code.replaceAll('_', ' ')
 }

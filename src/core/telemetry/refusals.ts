@@ -35,6 +35,10 @@ export type RefusalKind =
    * detail says which node refused.
    */
   | 'remote_call'
+  /** A message that a queue's node has refused because of a setting. The subject is the queue. */
+  | 'send'
+  /** Like `route`, for the questions that nodes ask each other by themselves. */
+  | 'own_route'
   /** A rejected publication. The subject is the topic. */
   | 'publication'
   /**
@@ -73,12 +77,19 @@ export interface WantedFunction {
 
 /** What the doctor needs to know from the detail of a refusal. */
 export interface RefusalParticulars {
-  /** The node that connected, that sent the route, or that offers or offered the function. */
+  /**
+   * The node that connected, that sent the route, that offers or offered the function, or whose
+   * setting has refused the work.
+   */
   readonly node?: string | undefined
   /** The name that this node gave itself. */
   readonly name?: string | undefined
   /** A more exact code than the reason. */
   readonly code?: string | undefined
+  /** The cluster that a setting keeps out. */
+  readonly cluster?: string | undefined
+  /** The function, if the subject is more than its name. */
+  readonly work?: string | undefined
   /** The version that `node` offers. It is set together with `former_version`. */
   readonly version?: string | undefined
   /** A version that would have served the call, and that `former_node` no longer offers. */

@@ -43,6 +43,7 @@ export const discoveryActions = [
   }),
   action({
     name: 'namespace-policy',
+    replaces: () => 'discovery_policy_rules',
     title: 'Replace namespace rules',
     description:
       'Replace the rules that control who can see the functions, queues and services of a node. Omitted inputs keep their current values',

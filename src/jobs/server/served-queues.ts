@@ -98,6 +98,7 @@ export class ServedQueues implements QueueApi {
         clock: env.clock,
         events,
         work,
+        refusals: host.refusals,
         systemName: settings.name,
         subscriptions: () => this.registry.totals().active_subscriptions,
         waiting: () => this.registry.depth(),

@@ -193,8 +193,12 @@ export interface FunctionQuestion {
 export interface ExplainViews {
   /** Asks another node of the cluster, for a system that is switched off at this one. */
   elsewhere?(kind: string, name: string): Promise<object | undefined>
-  function(name: string, question: FunctionQuestion): object | undefined
-  route(cluster: string): object | Promise<object> | undefined
+  function(
+    name: string,
+    question: FunctionQuestion,
+    timeoutMs?: number,
+  ): object | Promise<object> | undefined
+  route(cluster: string, timeoutMs?: number): object | Promise<object> | undefined
   peer(nodeId: string): object | undefined
   topic(topic: string): object | undefined
 }

@@ -39,6 +39,8 @@ type FunctionFlags = ExplainFlags & {
   readonly targetCluster?: string
 }
 
+const WALK_SHARE = 0.9
+
 const kinds = [
   [
     'route',
@@ -162,9 +164,12 @@ async function showExplanation(
   { format = 'table', ...flags }: ExplainFlags,
   question: Question,
 ): Promise<void> {
+  // The node must answer before the command gives up, also if a hop does not.
+  const walkMs = Math.ceil(WALK_SHARE * flags.timeout * 1000)
+  const walks = kind === 'route' || kind === 'function'
   const { failure, text } = await explained(
     monitorClient(flags),
-    { kind, question },
+    { kind, question: walks ? { ...question, timeout_ms: String(walkMs) } : question },
     format,
     completing,
   )

@@ -4,8 +4,11 @@
  */
 import { type Clock, copiedText, type NestedStep } from '../../base/index.ts'
 import {
+  type Decision,
+  decisionWords,
   keptAttributes,
   keptTraceKey,
+  reasonWords,
   SLOW_CALL_MS,
   type TraceExamples,
 } from '../../telemetry/index.ts'
@@ -15,6 +18,7 @@ import {
   errorLine,
   type KeptSpan,
   messageWithCause,
+  type PassedNode,
   RPC_CODES,
   RpcError,
   type RpcErrorObject,
@@ -164,7 +168,8 @@ export class CallExamples {
   }
 }
 
-function routeOf({ passedOver = [], path = [] }: RunningCall, isAnswered: boolean): CallRoute {
+function routeOf(call: RunningCall, isAnswered: boolean): CallRoute {
+  const { passedOver = [], path = [], refusal } = call
   // The path comes from the frame of the answer.
   const through = path
     .slice(1, -1)
@@ -174,7 +179,16 @@ function routeOf({ passedOver = [], path = [] }: RunningCall, isAnswered: boolea
   const passed_over = passedOver
     .slice(0, RELAYS_MAX)
     .map((one) => ({ ...one, why: copiedText(one.why, TEXT_CHARACTERS_MAX) }))
-  return { through, passed_over, is_answered: isAnswered }
+  const route = { through, passed_over, is_answered: isAnswered }
+  return refusal === undefined ? route : { ...route, refused_by: refuserOf(refusal) }
+}
+
+function refuserOf(decision: Decision): PassedNode {
+  const { cause = reasonWords(decision.reason), setting } = decisionWords(decision) ?? {}
+  return {
+    node_id: copiedText(decision.node, TEXT_CHARACTERS_MAX),
+    why: copiedText(setting ? `${cause} (${setting})` : cause, TEXT_CHARACTERS_MAX),
+  }
 }
 
 /** Whether a request that ended in this way is worth listing. */

@@ -94,8 +94,8 @@ export interface CallObserver {
   onRefused?: ((refused: RefusedCall) => void) | undefined
   /** Called when the request or the answer of a call is too large for a link. */
   onTooLarge?: ((fun: string, limit: SizeLimit) => void) | undefined
-  /** Called when a call has failed because it found no path to another cluster. */
-  onUnrouted?: ((fun: string, cluster: string) => void) | undefined
+  /** Called when a call to another cluster has found no path, or has got no answer. */
+  onUnrouted?: ((lost: LostCall) => void) | undefined
   /** Called when a call to another cluster has succeeded. */
   onRouted?: ((fun: string, cluster: string) => void) | undefined
 }
@@ -154,4 +154,13 @@ export function hopTo(
   return links.isConnected(target) && !visited.includes(target)
     ? target
     : routes.nextHop(target, visited)
+}
+
+export interface LostCall {
+  readonly fun: string
+  readonly cluster: string
+  /** The node that has the function. */
+  readonly target: string
+  /** Set if the call has timed out, which its function may have caused too. */
+  readonly isUnanswered: boolean
 }

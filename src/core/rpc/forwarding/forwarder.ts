@@ -356,6 +356,7 @@ export class Forwarder {
       visited: path.length > 0 ? path : headers.federation_path,
       remainingHops: Math.min(hopsMax, headers.hop_budget ?? hopsMax, remaining ?? hopsMax),
       visitedNodes: [...headers.routing_path, nodeId],
+      fun: glance.command,
     })
   }
 

@@ -231,7 +231,11 @@ export class OutgoingCalls {
     const plan =
       cluster === place.clusterId
         ? undefined
-        : routes.plan({ targetCluster: cluster, visitedNodes: [place.nodeId] })
+        : routes.plan({
+            targetCluster: cluster,
+            visitedNodes: [place.nodeId],
+            fun: call.command.fun,
+          })
     call.plan = plan
     if (isLinked) return this.#sendOver(call, target)
     if (plan !== undefined && canForward(plan)) return this.#sendOver(call, plan.next_peer_url)
@@ -284,6 +288,7 @@ export class OutgoingCalls {
       return this.#retryElsewhere(call, 'unsent', cannotCarryUser(command.fun))
     call.requestId = this.#env.random.ulid()
     call.hop = hop
+    running.refusal = undefined
     running.forwardedTo = call.target
     running.forwardedAs = call.requestId
     call.isIndirect = call.plan === undefined && hop !== call.target
@@ -462,7 +467,12 @@ export class OutgoingCalls {
     if (typeof by === 'string' && typeof reason === 'string') {
       const { command, target } = call
       this.#parts.observer.onRefused?.({ fun: command.fun, target, reason, by })
-    } else if (isMisrouted(error) || NOT_FORWARDED.has(error)) this.#reportUnrouted(call)
+      call.running.refusal = { reason, node: by, cluster: this.#parts.place.clusterId }
+    } else if (isMisrouted(error) || NOT_FORWARDED.has(error)) {
+      this.#reportUnrouted(call)
+      const node = call.running.path?.at(-1)
+      if (node !== undefined && typeof reason === 'string') call.running.refusal = { reason, node }
+    }
     if (call.isIndirect && isMisrouted(error)) this.#retryDirectly(call, value)
     else if (error === 'fabric_route_not_found') this.#notExecuted(call, 'not_found', value)
     else this.#resolve(call, value, 'failed')
@@ -528,6 +538,7 @@ export class OutgoingCalls {
     this.#sendCancel(call)
     // If the whole request timed out, the other node was too slow, so the call counts as a failure.
     const isTimeOut = reason instanceof RpcError && reason.rpcCode === RPC_CODES.timedOut
+    if (isTimeOut) this.#reportUnrouted(call, true)
     if (isTimeOut) this.#fail(call, reason)
     else this.#cancelled(call, reason)
   }
@@ -567,9 +578,10 @@ export class OutgoingCalls {
     loggingFor(running, () => this.#log.debug(message))
   }
 
-  #reportUnrouted({ cluster, command }: OutgoingCall): void {
+  #reportUnrouted({ cluster, command, target }: OutgoingCall, isUnanswered = false): void {
     const { observer, place } = this.#parts
-    if (cluster !== place.clusterId) observer.onUnrouted?.(command.fun, cluster)
+    if (cluster !== place.clusterId)
+      observer.onUnrouted?.({ fun: command.fun, cluster, target, isUnanswered })
   }
 
   #reportOutcome(call: OutgoingCall, error: Error | undefined): void {

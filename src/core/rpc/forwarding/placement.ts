@@ -292,6 +292,13 @@ export class Placements implements RemoteFunctions {
   }
 
   #notFound(selector: Selector, caller: Caller): NotFoundExplanation {
+    const explanation = this.#whyNoneOffered(selector, caller)
+    const withdrawn = this.#parts.absence.withdrawn?.(selector, caller)
+    if (withdrawn === undefined) return explanation
+    return { ...explanation, summary: `${explanation.summary}; ${withdrawn}` }
+  }
+
+  #whyNoneOffered(selector: Selector, caller: Caller): NotFoundExplanation {
     const { absence, catalog, place, registry } = this.#parts
     const own = registry.explain(selector, caller)
     const others = catalog

@@ -129,6 +129,8 @@ export interface PlanRequest {
   readonly remainingHops?: number | null
   /** The nodes that have already had the message. It is not sent to them again. */
   readonly visitedNodes?: readonly string[]
+  /** The function, if the message is a call. */
+  readonly fun?: string
 }
 
 /** Returns true if the plan has a node to forward the message to. */

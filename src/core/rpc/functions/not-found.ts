@@ -3,6 +3,7 @@
  * candidate that the caller may see, or says that there is none.
  */
 import type { Caller } from '../call.ts'
+import type { Selector } from './registry.ts'
 
 export interface Candidate {
   readonly function_id: string
@@ -32,6 +33,8 @@ export interface Absence {
    * registered one.
    */
   whyAbsent(name: string, caller: Caller): string | undefined
+  /** Returns a clause about a node that would run the call if it had not withdrawn the function. */
+  withdrawn?(selector: Selector, caller: Caller): string | undefined
   /** Returns how to enable a function that nodes provide only on request. */
   remedy?(name: string): string | undefined
   /**

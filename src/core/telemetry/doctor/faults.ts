@@ -45,6 +45,10 @@ export const faults = {
   nodeCutOff: about('cut'),
   /** The node seems to be gone, because its links are refused. */
   nodeKeptOut: about('kept-out'),
+  /** The node has no link at all, so it knows only its own functions and queues. */
+  nodeAlone: about('alone'),
+  /** One setting or action of the node refuses work, which may be of several kinds. */
+  refusedBy: (nodeId: string, setting: string) => about('refused-by')(`${nodeId} ${setting}`),
   /** The node accepts connections, but does not answer. */
   nodeFrozen: about('frozen'),
   nodeRestarting: about('restarting'),
@@ -133,6 +137,9 @@ export const faults = {
   /** Every message waits in this line, or is refused because of its length. */
   backlog: ofQueue('backlog'),
   queueDivided: ofQueue('divided'),
+
+  /** The subject is the name of a queue, to which a setting lets no message through. */
+  sendsRefused: about('sends-refused'),
 
   // The subject of these faults is the name of a program.
   consumerLost: about('consumer-lost'),

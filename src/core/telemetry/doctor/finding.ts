@@ -207,6 +207,7 @@ export const FINDING_CODES = [
   'node_restarting',
   'url_shared',
   'peer_refused',
+  'node_detached',
   'monitoring_unreachable',
   'certificate_expiring',
   'certificate_expired',
@@ -225,6 +226,7 @@ export const FINDING_CODES = [
   // policy
   'policy_blocks_peer',
   'policy_blocks_function',
+  'message_too_large',
   'policy_blocks_route',
   'publication_refused',
   // routes and keys

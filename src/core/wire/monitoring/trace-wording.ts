@@ -104,6 +104,7 @@ function routingSentences(span: TraceRow): string[] {
   return [
     ...(way.length > 0 ? [`It was sent to ${span.node_name} ${way.join(', ')}.`] : []),
     ...passed_over.map(({ node, why }) => `${node} was passed over, because it ${why}.`),
+    ...(span.refused_by ? [`${span.refused_by.node} refused it: ${span.refused_by.why}.`] : []),
     ...(end === undefined ? [] : [ENDS[end] ?? 'The view ends here.']),
   ]
 }

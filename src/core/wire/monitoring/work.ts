@@ -226,6 +226,8 @@ export interface CallRoute {
   /** The ids of the nodes that have relayed the call. */
   readonly through: readonly string[]
   readonly passed_over: readonly PassedNode[]
+  /** The node that has refused the call or not passed it on. Its `why` is a whole clause. */
+  readonly refused_by?: PassedNode | undefined
   /** Whether the other node has answered, and records its calls, so that it has a span too. */
   readonly is_answered: boolean
 }

@@ -23,6 +23,7 @@ import {
 import type { RoutedGraph } from '../graph/graph-monitor.ts'
 import type { PathConditions } from '../graph/path-conditions.ts'
 import { type Path, PathRouter } from '../graph/path-router.ts'
+import type { Neighbor } from '../neighbor.ts'
 import { LinkStateAdvertiser } from './advertiser.ts'
 import {
   type Area,
@@ -279,6 +280,14 @@ export class LinkState {
         ({ cluster_id }) => linked.has(cluster_id) && !this.#topology.hasAdvertised(cluster_id),
       )
       .map((one) => ({ ...one, allowed_areas: [...(this.#areaPolicy.accepted ?? [])] }))
+  }
+
+  /** Returns the other clusters among these neighbours that no update of this node lists. */
+  unadvertised(neighbors: readonly Neighbor[]): string[] {
+    const listed = [...this.#areaPolicy.group(neighbors).values()].flat()
+    return neighbors
+      .filter((one) => one.clusterId !== this.#options.clusterId && !listed.includes(one))
+      .map(({ clusterId }) => clusterId)
   }
 
   /** Returns the link-state information that is included in a trace of path-vector routes. */

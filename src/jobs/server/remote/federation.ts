@@ -10,6 +10,7 @@
 
 import type { CatalogChange } from '../../../cluster/fabric/index.ts'
 import { copiedText, type LogScope, matchesTopicGlob } from '../../../core/base/index.ts'
+import type { RefusalLedger } from '../../../core/telemetry/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
@@ -61,6 +62,7 @@ export interface QueueFederationDeps extends QueueContext {
   claim(queue: string): void
   /** Returns the queues with this name in this cluster whose nodes are unreachable. */
   absent(queue: string): readonly UnavailableQueue[]
+  readonly refusals?: Pick<RefusalLedger, 'record'>
 }
 
 export interface RemoteSendInit {
@@ -316,7 +318,12 @@ export class QueueFederation {
     if (fun !== undefined && refusal !== undefined) {
       this.#counts.requests_refused++
       const problem = `Cluster ${clusterId} refuses ${fun} from other clusters: ${refusal}`
-      if (payload.kind === 'queue_request') this.#acknowledge(from, origin, payload, problem)
+      if (payload.kind !== 'queue_request') return
+      const cluster = headers.source_cluster ?? undefined
+      this.#deps.refusals?.record('send', payload.queue_name, refusal, problem, undefined, {
+        cluster,
+      })
+      this.#acknowledge(from, origin, payload, problem)
       return
     }
     switch (payload.kind) {
@@ -424,6 +431,8 @@ export class QueueFederation {
       message.message_type === 'queue' ? fabric.router.read(message, queuePayloads) : undefined
     if (request?.kind !== 'queue_request') return
     const refusal = queueRefusal('message_too_large', bytesMax, node)
+    const { code, text } = refusal
+    this.#deps.refusals?.record('send', request.queue_name, code, text, undefined, { node })
     const visited = message.headers.routing_path.filter((one) => one !== fabric.nodeId)
     const [origin, from] = [visited[0], visited.at(-1)]
     if (origin === undefined || from === undefined) this.#sends.refuse(request, refusal)

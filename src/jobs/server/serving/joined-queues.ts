@@ -93,6 +93,7 @@ export class JoinedQueues {
           ?.claims?.claim(name)
           .catch(() => {}),
       absent: (name) => this.absent.of(name),
+      refusals: host.refusals,
     })
     this.clusters = new OnDemandSends({
       ...common,

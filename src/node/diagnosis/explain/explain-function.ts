@@ -10,6 +10,8 @@ import { parseConstraint } from '../../../core/base/index.ts'
 import { resolveAlias, type Selector, type WeighedEndpoint } from '../../../core/rpc/index.ts'
 import {
   commands,
+  type DecisionWords,
+  decisionWords,
   duration,
   type ExplainedCandidate,
   type ExplainedReason,
@@ -20,6 +22,7 @@ import {
   type Refusal,
   reasonWords,
   remoteCall,
+  settingOf,
   wantedSince,
 } from '../../../core/telemetry/index.ts'
 import type { FunctionEntry } from '../../../core/wire/index.ts'
@@ -53,7 +56,8 @@ function explainPlacement(
   const selector = selectorOf(name, question)
   if (typeof selector === 'string') return unanswered(name, 'invalid_constraint', selector)
   const { candidates: weighed, chosen, why } = running.remote.placements.explain(selector)
-  if (weighed.length === 0) return notFound(running, name)
+  const drained = chosen === undefined ? running.removed.drainedFor(selector) : undefined
+  if (weighed.length === 0) return withDrain(notFound(running, name), drained)
   const candidates = inOrderOfChoice(
     weighed.map((one) =>
       candidateOf(running, selector, one, one.entry === chosen ? why : undefined),
@@ -72,12 +76,9 @@ function explainPlacement(
           .map(({ text }) => text)
           .join(' and ')}`,
     )
-    return {
-      ...base,
-      verdict: 'no_candidate_qualifies',
-      reason: `${weighed.length} known, none qualifies: ${each.join('; ')}`,
-      since: refusedSince(running, selector),
-    }
+    const reason = `${weighed.length} known, none qualifies: ${each.join('; ')}`
+    const since = refusedSince(running, selector)
+    return withDrain({ ...base, verdict: 'no_candidate_qualifies', reason, since }, drained)
   }
   const noWay = wayProblem(running, chosen.cluster_id)
   if (noWay !== undefined) {
@@ -99,6 +100,20 @@ function explainPlacement(
     reason: `${reason}; but such calls ${text}: ${code}`,
     since: null,
     next: ['mpreg doctor', ...base.next],
+  }
+}
+
+function withDrain(
+  explanation: Explanation,
+  drained: { node_id: string } | undefined,
+): Explanation {
+  if (drained === undefined) return explanation
+  const { node_id: node } = drained
+  const { cause, remedy } = decisionWords({ reason: 'drained', node }) as DecisionWords
+  return {
+    ...explanation,
+    reason: `${explanation.reason}; ${node} has it, but is drained. ${remedy}`,
+    candidates: [...explanation.candidates, unfitCandidate(node, 'drained', cause, {})],
   }
 }
 
@@ -233,12 +248,6 @@ function shareText({ failureRate, latencyMs, outstanding, share }: ReplicaRating
   return `gets ${percent(share)} of this node's calls: ${latency}, ${outstanding} open, ${percent(failureRate)} failing`
 }
 
-const KEPT_OUT_BY: Readonly<Record<string, string>> = {
-  function_blocked: 'federation_config.security_policy',
-  function_not_allowed: 'federation_config.security_policy',
-  namespace_denied: 'namespace policy',
-}
-
 /**
  * Explains a function that no node in the catalog has: it was blocked by a rule, has disappeared,
  * or was never announced.
@@ -254,7 +263,7 @@ function notFound({ fabric, host, removed }: RunningFabric, name: string): Expla
       ...unanswered(name, 'blocked', reason),
       since: latest.first_at,
       candidates: keptOut.map(({ count, detail, last_at, reason: code }) => {
-        const text = `is kept out by this node's ${KEPT_OUT_BY[code] ?? 'rules'}`
+        const text = `is kept out by this node's ${settingOf(code) ?? 'rules'}`
         return unfitCandidate(detail, code, text, { refused_total: count, last_at })
       }),
       next: [...rules, 'mpreg doctor'],

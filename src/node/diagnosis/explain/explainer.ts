@@ -24,7 +24,7 @@ import { unfitCandidate } from '../../host/index.ts'
 import { explainFunction, type FunctionQuestion } from './explain-function.ts'
 import { explainPeer } from './explain-peer.ts'
 import { whySkipped } from './skipped-routes.ts'
-import { withWalk } from './walked-route.ts'
+import { type WalkLimit, withAdmission, withWalk } from './walked-route.ts'
 
 /** The API that applications use as `node.explain`. */
 export interface Explainer {
@@ -42,9 +42,10 @@ export interface Explainer {
   /**
    * Like `of`, but works for every kind that a system declares, including those that query other
    * nodes. Rejects with `InvalidOptionError` if no system declares the kind. The kind `route` asks
-   * each hop on the way to a cluster.
+   * each hop on the way to a cluster. The kind `function` asks each hop up to the chosen node
+   * whether it would admit the call.
    */
-  ask(kind: string, name: string): Promise<Explanation>
+  ask(kind: string, name: string, question?: FunctionQuestion & WalkLimit): Promise<Explanation>
 }
 
 export function createExplainer(running: RunningFabric): Explainer {
@@ -70,8 +71,12 @@ export function createExplainer(running: RunningFabric): Explainer {
     topic: (topic) => explainTopic(running, topic),
     queue: (name) => of('queue', name),
     of,
-    ask: async (kind, name) =>
-      kind === 'route' ? withWalk(running, explainRoute(running, name, [])) : ofSystem(kind, name),
+    async ask(kind, name, question = {}) {
+      if (kind === 'route') return withWalk(running, explainRoute(running, name, []), question)
+      if (kind !== 'function') return ofSystem(kind, name)
+      const own = explainFunction(running, name, question)
+      return withAdmission(running, own, { fun: own.name, timeoutMs: question.timeoutMs })
+    },
   }
 }
 

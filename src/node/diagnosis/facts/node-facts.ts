@@ -8,6 +8,7 @@ import type {
 import { SOFTWARE_VERSION } from '../../../core/base/index.ts'
 import { runtimeFacts } from '../../../core/platform/runtime.ts'
 import type { Registry } from '../../../core/rpc/index.ts'
+import { settingFields } from '../../../core/settings/index.ts'
 import type {
   AlertFacts,
   AlertMetric,
@@ -104,6 +105,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
         fabric.routingOnDemand.ifCreated?.snapshot().trust.signatures.config.requireSignatures ??
         false,
       send_buffer_bytes_max: settings.sendBufferBytesMax,
+      ...operatorsChoices(running),
       peer_message_bytes_max: settings.peerMessageBytesMax,
     },
     process: {
@@ -144,6 +146,17 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     ...(meters && { failures: meters.failures.list() }),
     ...(hanging && { hanging }),
     alerts: telemetry === undefined ? [] : crossedThresholds(telemetry, wanted),
+  }
+}
+
+function operatorsChoices({ fabric, host }: RunningFabric): Partial<NodeFacts['settings']> {
+  const seconds = host.settings.rpcRequestTimeoutSeconds
+  const isShort = seconds < (settingFields.rpcRequestTimeoutSeconds.default ?? 0)
+  const replaced = Array.from(host.replacedSettings, ([setting, action]) => ({ setting, action }))
+  return {
+    ...(isShort && { rpc_request_timeout_seconds: seconds }),
+    ...(replaced.length > 0 && { replaced }),
+    ...(fabric.isDetached && { is_detached: true }),
   }
 }
 

@@ -6,9 +6,11 @@ import {
   type BrokenRouteFacts,
   isCauseUnknown,
   isHopLost,
+  isKeptOut,
   particularsOf,
   RECENT_SECONDS,
   type Refusal,
+  type RouteBreak,
 } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { isQuestionRefused } from './hop-questions.ts'
@@ -25,6 +27,12 @@ interface Failure extends Series {
   readonly name?: string
   /** Set if the call was refused because this node of the cluster is no longer heard. */
   readonly offeredBy?: string | undefined
+  /** The node to which the call was sent. */
+  readonly target?: string
+  /** Set if the calls have timed out, so that only a known cause blames the route. */
+  readonly isUnanswered?: boolean
+  /** Set if the function has expired, and was not withdrawn by its node. */
+  readonly hasExpired?: boolean
 }
 
 interface Walk extends WalkedRoute {
@@ -66,8 +74,12 @@ export class BrokenRoutes {
     const due = [...failures]
       .filter(([to, failed]) => !this.#walking.has(to) && isDue(this.#walks.get(to), failed, now))
       .sort(([a], [b]) => walkedAt(a) - walkedAt(b))
-    for (const [cluster] of due.slice(0, WALKS_AT_ONCE_MAX - this.#walking.size))
-      void this.#walk(cluster, now)
+    for (const [cluster, failed] of due.slice(0, WALKS_AT_ONCE_MAX - this.#walking.size))
+      void this.#walk(
+        cluster,
+        now,
+        failed.find(({ name }) => name !== undefined),
+      )
   }
 
   facts(): BrokenRouteFacts[] {
@@ -76,28 +88,30 @@ export class BrokenRoutes {
     return [...this.#failures()].flatMap(([cluster, failed]) => {
       const { end, hadRoute, hops = [] } = this.#walks.get(cluster) ?? {}
       if (end === undefined) return []
-      if (!hadRoute && this.#hasRoute(cluster) && end.reason !== 'expired') return []
+      if (!hadRoute && this.#hasRoute(cluster) && !keepsExpiring(end)) return []
       const calls = failed.flatMap((failure) => {
         // A route that keeps expiring lets some calls through.
-        const series = end.reason === 'expired' ? failure : failure.series
-        if (series === undefined) return []
-        const { name, offeredBy } = failure
+        const series = keepsExpiring(end) ? failure : failure.series
+        const { name } = failure
+        if (series === undefined || name === undefined || !explains(end, failure)) return []
         const { count, first_at, last_at } = series
-        // The rules for lost nodes report a function whose own node or cluster has gone.
-        const isBehind = offeredBy === undefined || (isHopLost(end) && end.cluster_id !== cluster)
         const isOver = isCauseUnknown(end) && now - last_at > UNEXPLAINED_SECONDS
-        return name === undefined || !isBehind || isOver ? [] : { name, count, first_at, last_at }
+        return isOver ? [] : { name, count, first_at, last_at }
       })
       const path = hops.map((hop) => hop.node_id)
       return { cluster_id: cluster, path, end, calls: calls.slice(0, FUNCTIONS_MAX) }
     })
   }
 
-  async #walk(cluster: string, at: number): Promise<void> {
+  /** @param call The call that has failed last. */
+  async #walk(cluster: string, at: number, call: Failure | undefined): Promise<void> {
     this.#walking.add(cluster)
     try {
       const hadRoute = this.#hasRoute(cluster)
-      const walked = await walkRoute(this.#running, cluster)
+      const walked = await walkRoute(this.#running, cluster, {
+        fun: call?.name,
+        node: call?.offeredBy ?? call?.target,
+      })
       const before = this.#walks.get(cluster)
       const repeats = before && endsAlike(before, walked) ? before.repeats + 1 : 0
       this.#walks.set(cluster, { ...walked, at, hadRoute, repeats })
@@ -136,16 +150,31 @@ export class BrokenRoutes {
   #failureOf(refusal: Refusal): Failure | undefined {
     const { count, first_at, kind, last_at, reason, subject } = refusal
     const series = { count, first_at, last_at }
-    if (kind === 'route') return { cluster: subject, ...series }
+    if (kind === 'route' || kind === 'own_route') return { cluster: subject, ...series }
     if (kind !== 'call' || (reason !== 'gone' && reason !== 'node')) return undefined
     const { fabric, removed } = this.#running
     const { node: offeredBy = '' } = particularsOf(refusal)
     const last = removed.lastOf(subject)
-    if (last !== undefined && last.how !== 'expiry') return undefined
     const cluster = (last ?? fabric.catalog.node(offeredBy))?.cluster_id
     if (cluster === undefined) return undefined
-    return { cluster, name: subject, offeredBy, ...series, series }
+    const hasExpired = last === undefined || last.how === 'expiry'
+    return { cluster, name: subject, offeredBy, hasExpired, ...series, series }
   }
+}
+
+function keepsExpiring({ reason }: RouteBreak): boolean {
+  return reason === 'expired' || reason === 'link_state_expired'
+}
+
+function explains(
+  end: RouteBreak,
+  { cluster, hasExpired, isUnanswered, offeredBy }: Failure,
+): boolean {
+  if (isUnanswered) return end.reason === 'answer_out_of_hops'
+  if (offeredBy === undefined) return true
+  if (end.reason === 'catalog_expired') return hasExpired === true
+  // The rules for lost nodes report a function whose own node or cluster has gone.
+  return isKeptOut(end) || (hasExpired === true && isHopLost(end) && end.cluster_id !== cluster)
 }
 
 function endsAlike({ end: a }: WalkedRoute, { end: b }: WalkedRoute): boolean {

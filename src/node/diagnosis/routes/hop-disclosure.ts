@@ -1,6 +1,7 @@
 /** Applies this node's export policies to reports that it gives or relays to another cluster. */
 import type { RunningFabric } from '../../host/index.ts'
-import { type Hop, type HopAnswer, type HopReport, ownHop } from './hop-report.ts'
+import { ownHop } from './hop-decisions.ts'
+import type { Hop, HopAnswer, HopReport } from './hop-report.ts'
 
 interface Disclosure {
   /** The node that has written the report. */
@@ -21,7 +22,7 @@ export function disclosed(
   const self = ownHop(running)
   if (target !== self.cluster_id && routes.hides(target, reader))
     return { end: { ...self, reason: 'unseen', detail: 'whose export policy hides the rest' } }
-  const { next, ...report } = answer.report
+  const { link_state_fault: fault, next, ...report } = answer.report
   // The announcements of an exported route name the clusters on its path anyway.
   const known = [
     reader,
@@ -35,6 +36,8 @@ export function disclosed(
     report: {
       ...report,
       ...(next && isShown(next) && { next }),
+      ...(fault &&
+        isShown({ ...fault, cluster_id: fault.detail ?? reader }) && { link_state_fault: fault }),
       rejected: report.rejected.filter(({ peer }) => peer === undefined || isShown(peer)),
       neighbors: report.neighbors.filter(isShown),
     },

@@ -2,11 +2,12 @@
  * Carries a question to one hop of a route. The question lists its own path, and each node hands it
  * to a linked neighbour, because the routes that an ordinary query needs may be the broken ones.
  */
-import { isObject } from '../../../core/base/index.ts'
+import { isObject, memberAt } from '../../../core/base/index.ts'
 import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { type RouteBreak, routeBreak } from '../../../core/telemetry/index.ts'
 import { RawJson, REPORT_FUNCTION, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import { clusterRefusal, ownHop } from './hop-decisions.ts'
 import { disclosed } from './hop-disclosure.ts'
 import {
   type Hop,
@@ -14,12 +15,11 @@ import {
   type HopQuestion,
   hopQuestion,
   hopReport,
-  ownHop,
   reportHop,
 } from './hop-report.ts'
 
 export const PATH_NODES_MAX = 32
-export const HOP_TIMEOUT_MS = 2_500
+const HOP_TIMEOUT_MS_MAX = 60_000
 /** Each relay waits this much less than the one before, so the last one names a silent node. */
 const RELAY_MS = 50
 const ANSWER_CHARACTERS_MAX = 50_000
@@ -27,7 +27,13 @@ const REFUSES = 'which refuses the question'
 
 /** Returns whether a node has refused the question, for example because a quota is used up. */
 export function isQuestionRefused(end: RouteBreak | undefined): boolean {
-  return end?.reason === 'unseen' && end.detail === REFUSES
+  return end?.reason === 'rate_limited' || (end?.reason === 'unseen' && end.detail === REFUSES)
+}
+
+/** Earlier releases know only the reason and the detail. */
+export function outOfTime(hop: Hop): RouteBreak {
+  const detail = 'where the walk reached its limit of time or questions'
+  return { ...hop, reason: 'unseen', detail, is_out_of_time: true }
 }
 
 /** Answers or relays the question of another node. Resolves with undefined if it is invalid. */
@@ -44,8 +50,8 @@ export async function answerHop(
   if (new Set(ids).size < ids.length || at < 1 || path[at - 1]?.cluster_id !== askingCluster)
     return undefined
   const { cluster_id: origin } = path[0] as Hop
-  if (!running.remote.allowsCluster(origin))
-    return { end: { ...self, reason: 'not_allowed', detail: origin } }
+  const refusal = clusterRefusal(running, origin)
+  if (refusal !== undefined) return { end: refusal }
   const reader = path.slice(0, at).findLast((one) => one.cluster_id !== self.cluster_id)?.cluster_id
   if (reader === undefined) return askHop(running, question)
 
@@ -75,7 +81,7 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
   if (link.extensions.length === 0) return unseen('which is a Python node')
   const entry = reportEntry(running, next)
   if (entry === undefined) return unseen('which has no monitoring or runs an older release')
-  const timeoutMs = Math.min(question.timeout_ms, HOP_TIMEOUT_MS)
+  const timeoutMs = Math.min(question.timeout_ms, HOP_TIMEOUT_MS_MAX)
   try {
     const said = await remote.callNode(
       entry,
@@ -83,12 +89,22 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
       ownCall(host.env, ownCaller(host.settings.clusterId), REPORT_FUNCTION, timeoutMs),
     )
     const text = said instanceof RawJson ? said.parse() : said
-    if (typeof text !== 'string') return unseen(REFUSES)
+    if (typeof text !== 'string') {
+      // The question has the same quota as a call only if both come from this cluster.
+      const isOfCall = path[0]?.cluster_id === host.settings.clusterId
+      return isOfCall && memberAt(text, 'reason') === 'rate_limited'
+        ? { end: { ...ends, reason: 'rate_limited', detail: host.settings.clusterId } }
+        : unseen(REFUSES)
+    }
     if (text === 'null') return unseen('which runs an older release')
     return readAnswer(text) ?? unseen('whose answer cannot be read')
   } catch (error) {
     const isLate = error instanceof RpcError && error.rpcCode === RPC_CODES.timedOut
-    return isLate ? { end: { ...ends, reason: 'silent' } } : unseen('which could not be asked')
+    if (!isLate) return unseen('which could not be asked')
+    // A node that still answers its probes is only busy.
+    return fabric.membership.stateOf(next.node_id) === 'alive'
+      ? { end: outOfTime(ends) }
+      : { end: { ...ends, reason: 'silent' } }
   }
 }
 

@@ -5,8 +5,17 @@ import {
   particularsOf,
   type RouteBreak,
   routeBreak,
+  settingOf,
 } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import {
+  admissionRefusal,
+  catalogFault,
+  clusterRefusal,
+  linkStateFault,
+  ownHop,
+  withAction,
+} from './hop-decisions.ts'
 import { linkRefusalOf } from './link-refusal.ts'
 
 const { flag, listOf, number, optional, record, text } = factsOf
@@ -21,6 +30,8 @@ export const hopQuestion = record({
   /** The hops that the call would have left. Absent at its origin. */
   hops_left: optional(number),
   timeout_ms: number,
+  /** The function of the call, for the nodes that admit only some. */
+  fun: optional(text),
 })
 export type HopQuestion = FactsOf<typeof hopQuestion>
 
@@ -39,6 +50,11 @@ export const hopReport = record({
   rejected: listOf(routeBreak),
   /** Set if the next hop of its latest route has gone. */
   lost: optional(routeBreak),
+  /** Set if it uses only link-state routes, so that the other routes do not matter. */
+  is_link_state_only: optional(flag),
+  link_state_fault: optional(routeBreak),
+  /** Why its functions vanish from the catalog of the node that asks. */
+  catalog_fault: optional(routeBreak),
   /** The cluster of the next hop of its latest route. */
   last_cluster: optional(text),
   expired_seconds_ago: optional(number),
@@ -56,15 +72,6 @@ export type HopAnswer = { readonly report: HopReport } | { readonly end: RouteBr
 const NEIGHBORS_MAX = 32
 /** A rejection is current if it has happened within this many announce intervals. */
 const REJECTED_INTERVALS = 3
-const IMPORT_SETTINGS: Readonly<Record<string, string>> = {
-  policy: 'fabric_route_policy',
-  policy_metrics: 'fabric_route_policy',
-  neighbor_policy: 'fabric_route_neighbor_policies',
-}
-
-export function ownHop({ host, nodeId }: RunningFabric): Hop {
-  return { node_id: nodeId, cluster_id: host.settings.clusterId }
-}
 
 /** Answers a question whose path ends at this node. This has no side effects. */
 export function reportHop(running: RunningFabric, question: HopQuestion): HopAnswer {
@@ -76,8 +83,9 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
   const neighbors = routing
     .neighbors()
     .map(({ clusterId, nodeId }) => ({ node_id: nodeId, cluster_id: clusterId }))
-  if (!running.remote.allowsCluster(target))
-    return { end: { ...self, reason: 'not_allowed', detail: target } }
+  const origin = (path[0] ?? self).cluster_id
+  const refusal = clusterRefusal(running, target) ?? admissionRefusal(running, origin, question)
+  if (refusal !== undefined) return { end: refusal }
   const isDirect = path.length === 1 && neighbors.some((one) => one.cluster_id === target)
   if (!settings.fabricRoutingEnabled && !isTarget && !isDirect)
     return { end: { ...self, reason: 'routing_off' } }
@@ -96,6 +104,8 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
   const previous = path.at(-2)
   const withheld = previous && withheldFrom(running, target, previous)
   const expiredAgo = routing.lostRoutes.expiredSecondsAgo(target)
+  const ofLinkState = linkStateFault(running, neighbors)
+  const ofCatalog = catalogFault(running, path.length - 1)
   const rank = (one: Hop): number =>
     2 * Number(one.cluster_id === target || one.node_id === last?.nodeId) +
     Number(one.cluster_id !== self.cluster_id)
@@ -109,6 +119,9 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
       ...(withheld && { withheld }),
       rejected: rejections(running, target, neighbors).slice(0, NEIGHBORS_MAX),
       ...(lost && { lost }),
+      ...(routing.linkStateMode === 'only' && { is_link_state_only: true }),
+      ...(ofLinkState && { link_state_fault: ofLinkState }),
+      ...(ofCatalog && { catalog_fault: ofCatalog }),
       ...(last && { last_cluster: last.clusterId }),
       ...(expiredAgo !== undefined && { expired_seconds_ago: expiredAgo }),
       lifetime_seconds: isTarget ? settings.fabricRouteTtlSeconds : table.ttlSecondsMax,
@@ -143,14 +156,10 @@ function withheldFrom(running: RunningFabric, target: string, peer: Hop): RouteB
   const link = { ...ownHop(running), peer }
   if (routes.withdrawn.has(target)) return { ...link, reason: 'withdrawn' }
   if (peer.cluster_id === link.cluster_id) return undefined
-  switch (routes.exportRefusal(target, peer.cluster_id)) {
-    case 'export_policy':
-      return { ...link, reason: 'not_exported', detail: 'fabric_route_export_policy' }
-    case 'export_neighbor_policy':
-      return { ...link, reason: 'not_exported', detail: 'fabric_route_export_neighbor_policies' }
-    default:
-      return undefined
-  }
+  const refusal = routes.exportRefusal(target, peer.cluster_id)
+  if (refusal !== 'export_policy' && refusal !== 'export_neighbor_policy') return undefined
+  const detail = `fabric_route_export_${refusal === 'export_policy' ? 'policy' : 'neighbor_policies'}`
+  return withAction(running, { ...link, reason: 'not_exported', detail }, detail)
 }
 
 function rejections(
@@ -161,14 +170,19 @@ function rejections(
   const { routing } = running.fabric
   const { env, settings } = running.host
   const since = env.clock.wall() - REJECTED_INTERVALS * settings.fabricRouteAnnounceIntervalSeconds
-  return routing.refusedAnnouncements(target).flatMap((refusal): RouteBreak[] => {
+  const dampened = routing.routes.table.dampened(target).flatMap(({ advertiser, reason }) => {
+    const peer = neighbors.find((one) => one.cluster_id === advertiser)
+    const state = reason === 'hold_down' ? 'held_down' : reason
+    return peer === undefined ? [] : ({ ...ownHop(running), peer, reason: state } as const)
+  })
+  const refused = routing.refusedAnnouncements(target).flatMap((refusal): RouteBreak[] => {
     const peer = neighbors.find((one) => one.node_id === particularsOf(refusal).node)
     if (peer === undefined || refusal.last_at < since) return []
     const link = { ...ownHop(running), peer }
     if (refusal.reason === 'signature') return [{ ...link, reason: 'unsigned' }]
-    const setting = IMPORT_SETTINGS[refusal.reason]
-    return [
-      { ...link, reason: setting ? 'filtered' : 'refused', detail: setting ?? refusal.reason },
-    ]
+    const detail = settingOf(refusal.reason)
+    if (detail === undefined) return [{ ...link, reason: 'refused', detail: refusal.reason }]
+    return [withAction(running, { ...link, reason: 'filtered', detail }, detail)]
   })
+  return [...dampened, ...refused]
 }

@@ -8,8 +8,9 @@
  */
 import type { RouteBreak } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { askHop, HOP_TIMEOUT_MS, isQuestionRefused, PATH_NODES_MAX } from './hop-questions.ts'
-import { type Hop, type HopReport, ownHop } from './hop-report.ts'
+import { ownHop } from './hop-decisions.ts'
+import { askHop, isQuestionRefused, outOfTime, PATH_NODES_MAX } from './hop-questions.ts'
+import type { Hop, HopReport } from './hop-report.ts'
 
 export interface WalkedRoute {
   /** The nodes that have answered on the way to the cluster or to the break, this node first. */
@@ -21,6 +22,15 @@ export interface WalkedRoute {
   readonly arrives: boolean
   readonly end: RouteBreak | undefined
   readonly questions: number
+}
+
+export interface WalkOptions {
+  /** The function of the call, and the node of the destination that has it or had it. */
+  readonly fun?: string | undefined
+  readonly node?: string | undefined
+  /** Whether to ask the other nodes of the destination too, each of which admits calls by itself. */
+  readonly asksSiblings?: boolean
+  readonly timeoutMs?: number | undefined
 }
 
 /** A node that has answered. */
@@ -37,15 +47,23 @@ interface Ending {
   readonly arrives?: true
 }
 
-type Links = 'last route' | 'all'
+type Links = 'last route' | 'all' | 'link state'
 
 const WALK_MS = 4_500
-/** A node that gets less time than this cannot be called silent. */
+/** A question that has less time than this is not asked. */
 const ANSWER_MS_MIN = 1_000
+const HOP_MS_MIN = 2_500
+/** One hop may use this share of a longer walk. */
+const HOP_SHARE = 0.2
 const QUESTIONS_MAX = 100
+const SIBLINGS_MAX = 8
 
-export async function walkRoute(running: RunningFabric, target: string): Promise<WalkedRoute> {
-  const walk = new RouteWalk(running, target)
+export async function walkRoute(
+  running: RunningFabric,
+  target: string,
+  options: WalkOptions = {},
+): Promise<WalkedRoute> {
+  const walk = new RouteWalk(running, target, options)
   const { arrives = false, end, last } = await walk.follow()
   return { hops: trailOf(last).map(({ hop }) => hop), arrives, end, questions: walk.questions }
 }
@@ -54,22 +72,26 @@ class RouteWalk {
   questions = 0
   readonly #running: RunningFabric
   readonly #target: string
+  readonly #options: WalkOptions
   readonly #deadlineMs: number
+  readonly #hopMs: number
   /** The nodes that cannot be passed, which are asked only once. */
   readonly #closed = new Map<string, Ending>()
 
-  constructor(running: RunningFabric, target: string) {
+  constructor(running: RunningFabric, target: string, options: WalkOptions) {
+    const { timeoutMs = WALK_MS } = options
     this.#running = running
     this.#target = target
-    this.#deadlineMs = running.host.env.clock.monotonic() + WALK_MS
+    this.#options = options
+    this.#deadlineMs = running.host.env.clock.monotonic() + timeoutMs
+    this.#hopMs = Math.max(HOP_MS_MIN, HOP_SHARE * timeoutMs)
   }
 
   /** Goes where a call would go, which includes the guesses of nodes that have no route. */
   async follow(): Promise<Ending> {
     let step = await this.#visit(ownHop(this.#running), undefined)
     while ('report' in step) {
-      if (step.hop.cluster_id === this.#target)
-        return { last: step, arrives: true, end: hasJustExpired(step) ? expiry(step) : undefined }
+      if (step.hop.cluster_id === this.#target) return this.#enter(step)
       const next = nextOfCall(step, this.#target)
       const { has_route: hasRoute, withheld } = step.report
       if (next === undefined && hasRoute && withheld)
@@ -81,9 +103,52 @@ class RouteWalk {
     if (start === undefined && step.end !== undefined) return step
     if (start === undefined || start.report.is_too_far || hopsLeftAfter(start) < 0)
       return { last: step.last, end: outOfHops(trail) }
-    const found = (await this.#search(start, 'last route')) ?? (await this.#search(start, 'all'))
+    const found = start.report.is_link_state_only
+      ? await this.#searchLinkState(start)
+      : ((await this.#search(start, 'last route')) ?? (await this.#search(start, 'all')))
     const hidden = [...this.#closed.values()].find(({ end }) => isHidden(end))
     return found ?? hidden ?? { last: start, end: { ...start.hop, reason: 'no_route' } }
+  }
+
+  /** Goes on from the first node of the destination to those that may run the call. */
+  async #enter(first: Visit): Promise<Ending> {
+    const { asksSiblings, node } = this.#options
+    const siblings = first.report.neighbors.filter(
+      ({ cluster_id, node_id }) =>
+        cluster_id === this.#target && (asksSiblings || node_id === node),
+    )
+    const steps = await Promise.all(
+      siblings.slice(0, SIBLINGS_MAX).map((hop) => this.#visit(hop, first)),
+    )
+    const ends = steps.flatMap((step) => ('end' in step && step.end ? step.end : []))
+    const refusal = ends.find((end) => !isHidden(end) && end.reason !== 'unlinked')
+    // Other nodes of the destination may still run a call that is not meant for this one.
+    if (refusal) return { last: first, end: refusal, ...(asksSiblings && { arrives: true }) }
+    const visits = [first, ...steps.filter((step) => 'report' in step)]
+    const runner = visits.find(({ hop }) => hop.node_id === node)
+    const end = runner && (answerFault(runner) ?? runner.report.catalog_fault)
+    if (end) return { last: runner, end }
+    return {
+      last: runner ?? first,
+      arrives: true,
+      end: hasJustExpired(first) ? expiry(first) : undefined,
+    }
+  }
+
+  /** Updates travel over all links, so the nearest node that stops them is the one at fault. */
+  async #searchLinkState(start: Visit): Promise<Ending | undefined> {
+    const seen = new Set(trailOf(start).map(({ hop }) => hop.node_id))
+    for (let level = [start]; level.length > 0; ) {
+      for (const last of level) {
+        const end = last.report.lost ?? last.report.link_state_fault
+        if (end !== undefined) return { last, end }
+      }
+      const steps = await Promise.all(
+        level.flatMap((from) => this.#visitNeighbors(from, 'link state', seen)),
+      )
+      level = steps.filter((step) => 'report' in step)
+    }
+    return [...this.#closed.values()].find(({ end }) => !isHidden(end))
   }
 
   async #search(start: Visit, links: Links): Promise<Ending | undefined> {
@@ -108,7 +173,8 @@ class RouteWalk {
   #visitNeighbors(from: Visit, links: Links, seen: Set<string>): Promise<Visit | Ending>[] {
     const { has_route: hasRoute, last_cluster: lastCluster, neighbors } = from.report
     return neighbors.flatMap((hop) => {
-      const isWanted = hop.cluster_id === lastCluster || (links === 'all' && !hasRoute)
+      const isWanted =
+        hop.cluster_id === lastCluster || (links === 'all' ? !hasRoute : links === 'link state')
       if (!isWanted || seen.has(hop.node_id)) return []
       seen.add(hop.node_id)
       return this.#visit(hop, from)
@@ -124,16 +190,19 @@ class RouteWalk {
       .find((one) => isQuestionRefused(one?.end))
     if (refusal !== undefined) return refusal
     const leftMs = this.#deadlineMs - this.#running.host.env.clock.monotonic()
-    if (leftMs < ANSWER_MS_MIN || this.questions >= QUESTIONS_MAX || path.length > PATH_NODES_MAX) {
-      const detail = 'where the walk reached its limit of time or questions'
+    if (leftMs < ANSWER_MS_MIN) return this.#close(hop, from, outOfTime(hop))
+    if (this.questions >= QUESTIONS_MAX || path.length > PATH_NODES_MAX) {
+      const detail = 'where the walk reached its limit of questions'
       return this.#close(hop, from, { ...hop, reason: 'unseen', detail })
     }
+    const { fun } = this.#options
     this.questions++
     const answer = await askHop(this.#running, {
       target: this.#target,
       path,
       ...(from && { hops_left: hopsLeftAfter(from) }),
-      timeout_ms: Math.min(leftMs, HOP_TIMEOUT_MS),
+      timeout_ms: Math.min(leftMs, this.#hopMs),
+      ...(fun !== undefined && { fun }),
     })
     if ('end' in answer) return this.#close(hop, from, answer.end)
     return { hop, report: answer.report, from }
@@ -175,6 +244,14 @@ function nextOfCall(visit: Visit, target: string): Hop | undefined {
 function outOfHops(trail: readonly Visit[]): RouteBreak {
   const { hop, report } = trail.reduce((a, b) => (b.report.hops_max < a.report.hops_max ? b : a))
   return { ...hop, reason: 'out_of_hops', detail: `${report.hops_max}` }
+}
+
+/** An answer carries the limit of the node that has run the call, and each relay uses one hop. */
+function answerFault(runner: Visit): RouteBreak | undefined {
+  const relays = trailOf(runner).length - 2
+  return relays > runner.report.hops_max
+    ? { ...runner.hop, reason: 'answer_out_of_hops' }
+    : undefined
 }
 
 /** Returns why the route that this node has does not get to the node before it. */

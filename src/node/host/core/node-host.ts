@@ -137,6 +137,8 @@ export class NodeHost {
   readonly executor: Executor
   readonly systems: Systems
   readonly drain: Drain
+  /** The settings whose values an operator has replaced, each with the name of that action. */
+  readonly replacedSettings = new Map<string, string>()
   readonly release: string | undefined
   readonly sharesQueues: boolean
   readonly storesHistory: boolean

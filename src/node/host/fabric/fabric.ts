@@ -619,11 +619,19 @@ export class Fabric {
     // A federation refusal applies to all nodes of the cluster, whereas other refusals apply to one
     // node.
     const isOfCluster = reason === 'federation'
-    refusals.record('peer', isOfCluster ? cluster : url, reason, `${url}: ${message}`)
     const decision = isOfCluster ? this.peers.federationAllows(cluster, url) : undefined
+    const code = decision && this.#federationReason(decision)
+    const subject = isOfCluster ? cluster : url
+    refusals.record('peer', subject, reason, `${url}: ${message}`, undefined, { node: url, code })
     // If the policy allows the node but it was refused anyway, it connected without TLS or without
     // a certificate.
     meters?.peerRefused(decision?.allowed === true ? 'rejected_insecure' : decision?.verdict)
+  }
+
+  #federationReason({ allowed, reason }: ReturnType<Peers['federationAllows']>): string {
+    if (!allowed) return reason
+    const { requireMutualAuthentication } = this.#host.settings.federationConfig.securityPolicy
+    return requireMutualAuthentication ? 'certificate_required' : 'tls_required'
   }
 }
 

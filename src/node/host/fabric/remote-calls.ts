@@ -68,6 +68,8 @@ export class RemoteCalls {
           command === '' ? cluster : command,
           reason,
           `from cluster ${cluster}`,
+          undefined,
+          { cluster },
         ),
     )
     this.hops = new NextHops(env, fabric, settings.clusterId)
@@ -195,9 +197,13 @@ export class RemoteCalls {
         origins: meters && this.#host.work.origins,
         onOutcome: meters && ((outcome) => meters.callEnded(outcome)),
         onRefused: ({ by, fun, reason, target }) =>
-          refusals.record('remote_call', remoteCall(fun, target), reason, by),
+          refusals.record('remote_call', remoteCall(fun, target), reason, by, undefined, {
+            node: by,
+            work: fun,
+            cluster: settings.clusterId,
+          }),
         onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
-        onUnrouted: (fun, cluster) => this.unrouted.record(fun, cluster),
+        onUnrouted: (lost) => this.unrouted.record(lost),
         onRouted: (fun, cluster) => this.unrouted.succeeded(fun, cluster),
       },
     })

@@ -1,5 +1,6 @@
 /** Reloads routing settings while the node is running. */
 
+import { snakeCase } from '../../../core/base/index.ts'
 import {
   type RoutingSettings,
   type RoutingSettingsOptions,
@@ -41,6 +42,7 @@ export function takeUpRouting(
   settings: RoutingSettings,
 ): string {
   fabric.routing.reconfigure(settings)
+  for (const name of Object.keys(settings)) host.replacedSettings.delete(snakeCase(name))
   const names = Object.keys(settings).join(', ') || 'none'
   host.env.log.scope('fabric.route_control').info(`routing settings applied: ${names}`)
   return names

@@ -17,6 +17,7 @@ import type { Refusal } from '../../../core/telemetry/index.ts'
 import {
   createEd25519,
   type LinkStateUpdate,
+  NODE_QUESTIONS,
   ROUTE_SENDER_TEXT,
   type RouteKeyAnnouncement,
 } from '../../../core/wire/index.ts'
@@ -140,7 +141,7 @@ export class Routing {
     if (next === null && reason !== 'no_target_cluster' && reason !== 'already_local') {
       const way = path.length > 0 ? `the way is ${path.join(' > ')}, ` : ''
       this.#deps.host.refusals.record(
-        'route',
+        NODE_QUESTIONS.has(request.fun ?? '') ? 'own_route' : 'route',
         plan.target_cluster,
         reason,
         `${way}hops left: ${left}`,

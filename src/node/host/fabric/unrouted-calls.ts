@@ -1,5 +1,6 @@
-/** Remembers which of this node's calls found no path to their cluster, here or at a later hop. */
+/** Remembers which of this node's calls to other clusters have found no path, or got no answer. */
 import { type Clock, copiedText } from '../../../core/base/index.ts'
+import type { LostCall } from '../../../core/rpc/index.ts'
 import { RECENT_SECONDS } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 
@@ -10,9 +11,8 @@ interface Failures {
   readonly count: number
 }
 
-interface UnroutedCall extends Failures {
+interface UnroutedCall extends Failures, Omit<LostCall, 'fun'> {
   readonly name: string
-  readonly cluster: string
   /** The failures since a call last reached the cluster. */
   series: Failures | undefined
 }
@@ -30,7 +30,7 @@ export class UnroutedCalls {
     this.#clock = clock
   }
 
-  record(fun: string, cluster: string): void {
+  record({ cluster, fun, isUnanswered, target }: LostCall): void {
     if (NODE_QUESTIONS.has(fun)) return
     const name = copiedText(fun)
     const key = `${cluster}\n${name}`
@@ -38,7 +38,7 @@ export class UnroutedCalls {
     const known = this.#calls.get(key)
     const series = extended(known?.series, now)
     this.#calls.delete(key)
-    this.#calls.set(key, { name, cluster, ...extended(known, now), series })
+    this.#calls.set(key, { name, cluster, target, isUnanswered, ...extended(known, now), series })
     this.#failing.add(cluster)
     if (this.#calls.size > FUNCTIONS_MAX)
       this.#calls.delete(this.#calls.keys().next().value as string)

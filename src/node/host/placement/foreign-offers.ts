@@ -14,6 +14,8 @@ import { unfitCandidate } from './unfit-candidate.ts'
 
 /** `ForeignOffers` plus the method that records them. */
 export interface ForeignOfferBook extends ForeignOffers {
+  /** Why this node does not allow a cluster. */
+  readonly reason: 'cluster_isolated' | 'cluster_not_allowed'
   /**
    * Records an entry, or the removal of an entry, that was rejected because its cluster is not
    * allowed.
@@ -90,6 +92,10 @@ export function createForeignOffers(
 
     of,
     remedy,
+    reason:
+      federationConfig.federationMode === 'strict_isolation'
+        ? 'cluster_isolated'
+        : 'cluster_not_allowed',
 
     explain(kind, name) {
       const found = of(kind, name)

@@ -63,6 +63,12 @@ export function createNotFoundReasons({
       return `'${name}' is known elsewhere, but is blocked here ${ruleText(keptOut.reason, policy.ruleFor(name)?.namespace)}`
     },
 
+    withdrawn(selector, caller) {
+      const drained = placement.fabric?.removed.drainedFor(selector)
+      const isShown = drained && policy.viewer(selector.fun, viewers.of(caller, {})).allowed
+      return isShown ? `${drained.node_id} has it, but is drained` : undefined
+    },
+
     remedy: (name) =>
       definitions.find(({ functions = {} }) => Object.hasOwn(functions, name))?.whereNone,
 

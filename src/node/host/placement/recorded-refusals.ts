@@ -4,7 +4,6 @@
  */
 
 import type { NamespacePolicy } from '../../../cluster/authorization/index.ts'
-import type { ForeignOffers } from '../../../cluster/contract/index.ts'
 import {
   type Candidate,
   mismatches,
@@ -12,6 +11,7 @@ import {
   type Selector,
 } from '../../../core/rpc/index.ts'
 import type { Refusal, RefusalLedger, WantedFunction } from '../../../core/telemetry/index.ts'
+import type { ForeignOfferBook } from './foreign-offers.ts'
 import type { RemovedFunctions } from './removed-functions.ts'
 
 export interface RefusalSources {
@@ -19,7 +19,7 @@ export interface RefusalSources {
   /** Undefined until the node has started. */
   readonly removed: RemovedFunctions | undefined
   readonly policy: NamespacePolicy
-  readonly foreign: ForeignOffers
+  readonly foreign: ForeignOfferBook
 }
 
 /**
@@ -59,6 +59,12 @@ export function recordNotFound(
   sources: RefusalSources,
 ): void {
   const { foreign, refusals, removed } = sources
+  const drained = removed?.drainedFor(selector)
+  if (drained !== undefined) {
+    const particulars = { node: drained.node_id }
+    refusals.record('call', fun, 'drained', summary, wantedBy(selector), particulars)
+    return
+  }
   const nearest = candidates.reduce<Candidate | undefined>(
     (best, candidate) =>
       best === undefined || candidate.reasons.length < best.reasons.length ? candidate : best,
@@ -66,7 +72,7 @@ export function recordNotFound(
   )
   if (nearest !== undefined) {
     const code = mismatches(nearest, selector)[0]?.code ?? 'node'
-    const former = code === 'version' ? removed?.lastEndpointOf(fun) : undefined
+    const former = code === 'version' ? removed?.endpointsOf(fun)[0] : undefined
     const wouldFit =
       former !== undefined &&
       former.how !== 'policy' &&
@@ -91,13 +97,18 @@ export function recordNotFound(
   const [keptOut] = refusalsAtCatalog(fun, sources)
   if (keptOut !== undefined) {
     const rules = keptOut.reason === 'namespace_denied' ? 'namespace_policy' : 'policy'
-    refusals.record('call', fun, rules, `${keptOut.reason}: ${keptOut.detail}`)
+    refusals.record('call', fun, rules, `${keptOut.reason}: ${keptOut.detail}`, undefined, {
+      code: keptOut.reason,
+    })
     return
   }
   const last = removed?.lastOf(fun)
   const [offer] = foreign.of('functions', fun)
   if (last === undefined && offer !== undefined)
-    refusals.record('call', fun, 'cluster_not_allowed', summary)
+    refusals.record('call', fun, 'cluster_not_allowed', summary, undefined, {
+      code: foreign.reason,
+      cluster: offer.cluster_id,
+    })
   else if (last === undefined) refusals.record('call', fun, 'unknown', summary)
   else
     refusals.record(

@@ -5,10 +5,15 @@
 
 import type { Catalog, CatalogChange, ChangeSource } from '../../../cluster/fabric/index.ts'
 import type { Cancel, Clock } from '../../../core/base/index.ts'
+import { mismatches, type Selector } from '../../../core/rpc/index.ts'
+import { DRAINED_LABEL } from '../../../core/telemetry/index.ts'
+import { REPORT_FUNCTION } from '../../../core/wire/index.ts'
 
 export interface RemovedFunction {
   readonly name: string
   readonly version: string
+  readonly function_id: string
+  readonly resources: readonly string[]
   readonly node_id: string
   readonly cluster_id: string
   /** When the function was removed, in Unix seconds. */
@@ -22,11 +27,17 @@ export interface RemovedFunction {
 
 /** The maximum number of names remembered. The name that was removed first is dropped first. */
 const NAMES_MAX = 1_000
+const ENDPOINTS_PER_NAME_MAX = 8
+/** Beyond this many, the endpoints that were announced longest ago count as having no resources. */
+const RESOURCES_MAX = 10_000
 
 export class RemovedFunctions {
   readonly #clock: Pick<Clock, 'wall'>
   readonly #catalog: Pick<Catalog, 'functionsNamed'>
-  readonly #removed = new Map<string, RemovedFunction>()
+  /** The endpoint that was removed last comes first. */
+  readonly #removed = new Map<string, readonly RemovedFunction[]>()
+  /** A removal has only the key of its endpoint. */
+  readonly #resources = new Map<string, readonly string[]>()
   readonly stop: Cancel
 
   constructor(clock: Pick<Clock, 'wall'>, catalog: Pick<Catalog, 'observe' | 'functionsNamed'>) {
@@ -40,22 +51,49 @@ export class RemovedFunctions {
    * endpoints.
    */
   lastOf(name: string): RemovedFunction | undefined {
-    return this.#catalog.functionsNamed(name).length > 0 ? undefined : this.#removed.get(name)
+    return this.#catalog.functionsNamed(name).length > 0 ? undefined : this.endpointsOf(name)[0]
   }
 
-  /** Like {@link lastOf}, but also if other endpoints of that name remain. */
-  lastEndpointOf(name: string): RemovedFunction | undefined {
-    return this.#removed.get(name)
+  /** Returns the removed endpoints, the latest first, also if others of that name remain. */
+  endpointsOf(name: string): readonly RemovedFunction[] {
+    return this.#removed.get(name) ?? []
+  }
+
+  /** Returns an endpoint that would serve the call if its node had not been drained. */
+  drainedFor(selector: Selector): RemovedFunction | undefined {
+    const isDrained = (id: string): boolean =>
+      this.#catalog
+        .functionsNamed(REPORT_FUNCTION)
+        .some(({ node_id, tags }) => node_id === id && tags.includes(DRAINED_LABEL))
+    return this.endpointsOf(selector.fun).find(
+      (one) => mismatches(one, selector).length === 0 && isDrained(one.node_id),
+    )
   }
 
   #note({ delta, source }: CatalogChange): void {
-    const removed = this.#removed
+    for (const { identity, node_id, resources } of delta.functions)
+      if (resources.length > 0)
+        keep(this.#resources, keyOf(identity, node_id), resources, RESOURCES_MAX)
     for (const { cluster_id, identity, node_id } of delta.function_removals) {
-      const { name, version } = identity
-      const at = this.#clock.wall()
-      removed.delete(name)
-      removed.set(name, { name, version, node_id, cluster_id, at, how: source.kind })
-      if (removed.size > NAMES_MAX) removed.delete(removed.keys().next().value as string)
+      const { function_id, name, version } = identity
+      const resources = this.#resources.get(keyOf(identity, node_id)) ?? []
+      this.#resources.delete(keyOf(identity, node_id))
+      const [at, how] = [this.#clock.wall(), source.kind]
+      const removed = { name, version, function_id, resources, node_id, cluster_id, at, how }
+      const others = this.endpointsOf(name).filter(
+        (one) => one.node_id !== node_id || one.version !== version,
+      )
+      keep(this.#removed, name, [removed, ...others].slice(0, ENDPOINTS_PER_NAME_MAX), NAMES_MAX)
     }
   }
+}
+
+function keyOf({ name, version }: Pick<RemovedFunction, 'name' | 'version'>, node: string): string {
+  return `${name}\n${version}\n${node}`
+}
+
+function keep<T>(map: Map<string, T>, key: string, value: T, max: number): void {
+  map.delete(key)
+  map.set(key, value)
+  if (map.size > max) map.delete(map.keys().next().value as string)
 }

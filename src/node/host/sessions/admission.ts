@@ -74,6 +74,16 @@ export function createAdmission(
     /** Asks only the rules, so it neither counts a refusal nor uses the cluster's rate. */
     allows: (cluster: string, command: string): boolean =>
       cluster === clusterId || ruleAgainst(cluster, command) === undefined,
+    /**
+     * Returns what {@link requestRefusal} would, but neither counts nor uses the cluster's rate.
+     * @param command Without it, only the rules that hold for every function apply.
+     */
+    preview(cluster: string, command: string | undefined): AdmissionRefusal | undefined {
+      if (cluster === clusterId) return undefined
+      if (!allowsCluster(cluster)) return 'cluster_not_admitted'
+      const refusal = command === undefined ? undefined : ruleAgainst(cluster, command)
+      return refusal ?? (rates?.waitMs(cluster) ? 'rate_limited' : undefined)
+    },
     admits(cluster: string | null) {
       if (isOwn(cluster) || allowsCluster(cluster)) return true
       refused.cluster_not_admitted++

@@ -36,6 +36,7 @@ export interface ActionRunnerDeps {
    * service.
    */
   neededBecause(): Promise<string | undefined>
+  readonly replacedSettings?: Map<string, string>
 }
 
 /** Maximum time that the caller waits for a result. The action continues afterwards. */
@@ -140,6 +141,8 @@ export class ActionRunner {
     let outcome: OrderOutcome
     try {
       const done = this.#done(definition, order, await definition.run(source.api(), orderArguments))
+      const setting = done.status === 'unchanged' ? undefined : definition.replaces?.(order.input)
+      if (setting) this.#deps.replacedSettings?.set(setting, `${order.subject} ${order.action}`)
       outcome =
         plan === undefined
           ? done

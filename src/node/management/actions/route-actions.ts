@@ -116,6 +116,7 @@ export const routeActions = [
   }),
   action({
     name: 'link-state',
+    replaces: () => 'fabric_link_state_mode',
     title: 'Use the map of links',
     description:
       'Set whether a node ignores link-state routes, prefers them, or uses only them. A restart restores the configured mode',
@@ -151,6 +152,7 @@ export const routeActions = [
   }),
   action({
     name: 'route-policy',
+    replaces: ({ direction }) => `fabric_route${direction === 'export' ? '_export' : ''}_policy`,
     title: 'Change the route policy',
     description:
       'Replace the policy for routes that a node accepts or announces. A restart restores the configured policy',

@@ -69,6 +69,7 @@ export function createOwnActions(deps: OwnActionsDeps): OwnActions {
     table,
     audit,
     neededBecause: () => neededNow(deps),
+    replacedSettings: running.host.replacedSettings,
   })
   const orders = new ActionOrders({
     env,

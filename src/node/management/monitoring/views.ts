@@ -111,7 +111,9 @@ export function nodeViews(deps: ViewsDeps): MonitorViews {
     linkState: () => fabric.routingOnDemand.ifCreated?.linkState?.status(),
     explain: {
       ...node.explain,
-      route: (cluster) => node.explain.ask('route', cluster),
+      function: (name, question, timeoutMs) =>
+        node.explain.ask('function', name, { ...question, timeoutMs }),
+      route: (cluster, timeoutMs) => node.explain.ask('route', cluster, { timeoutMs }),
       peer: (id) => management.explainPeer(id),
       elsewhere: (kind, name) => management.explainElsewhere(kind, name),
     },

@@ -313,6 +313,7 @@ export class FabricTraces implements TraceViews {
     const target = forwarded?.node_id ?? ''
     const cluster = table.row(target)?.cluster_id
     const passed = route?.passed_over.map((one) => ({ node: nameOf(one.node_id), why: one.why }))
+    const refuser = route?.refused_by
     const end = runner === undefined ? survey.whyEnded(target) : undefined
     // A node keeps no span of a call that was fast and succeeded.
     const isEndWorthNaming = end !== undefined && (end !== 'not_kept' || span.error !== '')
@@ -320,7 +321,8 @@ export class FabricTraces implements TraceViews {
       ...(cluster && cluster !== table.row(node_id)?.cluster_id && { other_cluster: cluster }),
       ...(route?.through.length && { through: route.through.map(nameOf) }),
       ...(passed?.length && { passed_over: passed }),
-      ...(isEndWorthNaming && { end_of_view: end }),
+      ...(refuser && { refused_by: { node: nameOf(refuser.node_id), why: refuser.why } }),
+      ...(isEndWorthNaming && !refuser && { end_of_view: end }),
     }
   }
 

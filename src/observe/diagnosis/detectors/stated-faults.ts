@@ -330,8 +330,10 @@ function toRules(degradation: Degradation, context: FaultContext, hasChild: bool
       effects: when(!isDeadline && isTrouble, faults.callsFailing(name)),
     }
   }
-  if (isInvalidSend(degradation)) return { causes: [], effects: [] }
-  return toRulesOfQueue(degradation, clusterId, { hasChild, isTraced })
+  const refusal = when(series.operation === 'send' && isTrouble, faults.sendsRefused(name))
+  if (isInvalidSend(degradation)) return { causes: [], effects: refusal }
+  const { causes, effects } = toRulesOfQueue(degradation, clusterId, { hasChild, isTraced })
+  return { causes, effects: [...refusal, ...effects] }
 }
 
 function toRulesOfQueue(

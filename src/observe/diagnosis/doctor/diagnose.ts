@@ -24,7 +24,7 @@ import {
   examine,
   readSuspicion,
 } from '../../../core/telemetry/index.ts'
-import { callRules } from '../rules/calls.ts'
+import { callRules, shortDeadlines } from '../rules/calls.ts'
 import { skewedClocks } from '../rules/clocks.ts'
 import { crossedThresholds } from '../rules/crossed-thresholds.ts'
 import {
@@ -72,6 +72,7 @@ const CALL_RULES: readonly Rule[] = [
   failingFunctions,
   hangingFunctions,
   functionsThatHung,
+  shortDeadlines,
   logLost,
   alertUndelivered,
 ]

@@ -25,6 +25,7 @@ import {
   timesOf,
   timesRefused,
 } from '../../../core/telemetry/index.ts'
+import { callersLine, currentRefusals } from './decisions.ts'
 
 interface CallFault {
   readonly severity: Severity
@@ -35,12 +36,13 @@ interface CallFault {
    * Whether the cause may be a typo by the caller. If so, a few such calls do not count as a fault.
    */
   readonly maybeSlip: boolean
-  readonly remedy: (name: string) => string
+  /** @param last The node that offered the function last. */
+  readonly remedy: (name: string, last: string | undefined) => string
 }
 
 /**
- * The faults by refusal reason. Other rules handle the reasons that concern routes and nodes
- * instead of functions.
+ * The faults by refusal reason. decisions.ts handles the reasons that a setting or an action has
+ * brought about.
  */
 const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
   version: {
@@ -71,7 +73,8 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
     code: 'function_gone',
     what: (name) => `for '${name}', which no longer exists`,
     maybeSlip: false,
-    remedy: (name) => `Start the node that offered '${name}' again, or register it elsewhere.`,
+    remedy: (name, last) =>
+      `Start the node that offered '${name}' again, or register it elsewhere.${last === undefined ? '' : ` That was ${last}. If it runs, ask its own doctor why it is not heard: mpreg doctor --url ${last}`}`,
   },
   unknown: {
     severity: 'warning',
@@ -80,33 +83,7 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
     maybeSlip: true,
     remedy: () => 'Correct the name in the caller, or start the node that should offer it.',
   },
-  policy: {
-    severity: 'warning',
-    code: 'policy_blocks_function',
-    what: (name) => `for '${name}', which its own rules block`,
-    maybeSlip: false,
-    remedy: (name) =>
-      `Allow '${name}' in federation_config.security_policy (blocked_functions_cross_federation, allowed_functions_cross_federation) of that node, or stop calling it.`,
-  },
-  cluster_not_allowed: {
-    severity: 'warning',
-    code: 'policy_blocks_function',
-    what: (name) => `for '${name}', which is offered only by clusters that it does not allow`,
-    maybeSlip: false,
-    remedy: (name) =>
-      `Add the cluster that offers '${name}' to federation_config.allowed_foreign_cluster_ids of that node, and the node's cluster to that of the other, or stop calling it.`,
-  },
-  namespace_policy: {
-    severity: 'warning',
-    code: 'policy_blocks_function',
-    what: (name) => `for '${name}', which its namespace rules block`,
-    maybeSlip: false,
-    remedy: (name) =>
-      `Add the cluster that offers '${name}' to the owners of the rule for it (mpreg discovery policy apply), or stop calling it.`,
-  },
 }
-
-const CALLERS_MAX = 3
 
 interface RefusedCall extends Refused {
   /** Whether the call was rare enough to be treated as a typo. */
@@ -135,7 +112,8 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
       ...(replacementOf(refused)?.otherNodes ?? []).map((id) => subjects.node(id)),
     ],
     evidence: (refused) => [refusalLine(refused), ...callersLine(refused)],
-    remedy: (refused) => replacementOf(refused)?.remedy ?? fault.remedy(refused.refusal.subject),
+    remedy: (refused) =>
+      replacementOf(refused)?.remedy ?? fault.remedy(refused.refusal.subject, refused.gone[0]),
     command: ({ refusal }) => commands.explainFunction(refusal.subject, refusal.wanted),
     causes: ({ isSlip, refusal: { subject: name } }) => [
       ...(isSlip ? [] : [faults.callsFailing(name)]),
@@ -145,9 +123,10 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     // Until a function is known to be gone, its calls wait for the node that had it.
     explainsCases: ({ refusal: { count, first_at: since } }) =>
       reason === 'gone' ? { ...DELAYED_CASES, since } : { endings: ['refused' as const], count },
-    effects: ({ gone, refusal }) => [
+    effects: ({ by, gone, refusal }) => [
       ...gone.map(faults.nodeUnavailable),
       ...(reason === 'gone' ? [faults.callsUnrouted(refusal.subject)] : []),
+      ...(reason === 'gone' || reason === 'unknown' ? [faults.nodeAlone(by.node_id)] : []),
     ],
     seenAt: ({ refusal }) => timesOf(refusal),
   }),
@@ -172,7 +151,7 @@ function replacementOf({ by, refusal }: Refused) {
  * in the meantime.
  */
 function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault): RefusedCall[] {
-  const refused = exam.refusals('call').filter(({ refusal }) => refusal.reason === reason)
+  const refused = currentRefusals(exam, ['call']).filter(({ refusal }) => refusal.reason === reason)
   const askedInAll = new Map<string, number>()
   for (const one of refused) {
     const { subject } = one.refusal
@@ -190,7 +169,7 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
       const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
       const asked = isSlip ? `was asked ${times}` : 'is asked'
       const { node = '' } = particularsOf(refusal)
-      const gone = refusal.reason === 'gone' && exam.sightings.has(node) ? [node] : []
+      const gone = refusal.reason === 'gone' && node !== '' ? [node] : []
       return { by, refusal, isSlip, asked, gone }
     })
     .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))
@@ -203,16 +182,6 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
 function isRestarting({ peers, wall_clock: now }: NodeFacts, nodeId: string): boolean {
   const lostAt = peers.find(({ node_id }) => node_id === nodeId)?.link?.last_disconnect_at
   return lostAt != null && now - lostAt < SETTLING_SECONDS
-}
-
-/** Returns an evidence line that lists the callers, which helps to find the faulty application. */
-function callersLine({ by, refusal: { callers = [] } }: RefusedCall): string[] {
-  const more = callers.length - CALLERS_MAX
-  return callers.length === 0
-    ? []
-    : [
-        `${by.node_id}: called by ${callers.slice(0, CALLERS_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
-      ]
 }
 
 /** Returns whether any node now offers a function that satisfies the request. */
@@ -234,3 +203,21 @@ function isOffered(exam: Examination, name: string, wanted: WantedFunction): boo
         resources.every((resource) => one.resources.includes(resource)),
     )
 }
+
+/** Adds a fact to the problem of a function whose calls time out, and is no problem by itself. */
+export const shortDeadlines = rule({
+  code: 'function_timed_out',
+  find: (exam: Examination) =>
+    exam
+      .refusals('timeout')
+      .filter(({ by }) => by.settings.rpc_request_timeout_seconds !== undefined),
+  severity: 'info',
+  minor: true,
+  node: ({ by }) => by.node_id,
+  subject: ({ refusal }) => refusal.subject,
+  summary: ({ refusal }) => `Calls of '${refusal.subject}' time out.`,
+  detail: ({ by }) =>
+    `Node ${by.node_id} gives its calls at most ${by.settings.rpc_request_timeout_seconds} s, because of its rpc_request_timeout_seconds.`,
+  remedy: ({ by }) => `Raise rpc_request_timeout_seconds of ${by.node_id}.`,
+  command: ({ refusal }) => commands.explainFunction(refusal.subject),
+})

@@ -11,8 +11,6 @@ import {
   type Examination,
   faults,
   particularsOf,
-  reasonWords,
-  refusalColumns,
   refusalLine,
   rule,
   subjects,
@@ -42,7 +40,9 @@ export const credentialRefused = rule({
   command: ({ peer }) => commands.explainPeer(peer),
   causes: ({ by, peer }) => causesOfRefusal(by, peer),
   effects: ({ by, peer }) =>
-    causesOfRefusal(by, peer).length > 0 ? [] : [faults.nodeUnavailable(peer)],
+    causesOfRefusal(by, peer).some(({ fault }) => fault === 'kept-out')
+      ? []
+      : [faults.nodeUnavailable(peer)],
 })
 
 function remedyFor(node: string, peer: string): string {
@@ -112,35 +112,3 @@ function mayBeAt(nodeId: string, address: string): boolean {
   const isAddress = /^[\d.]+$|:/.test(host)
   return !isAddress || address === host || address === `::ffff:${host}`
 }
-
-/**
- * The remedy for each reason to refuse a peer. Refusals because a node is leaving or has dialled
- * itself are harmless and are not listed.
- */
-const REFUSAL_REMEDIES: Readonly<Record<string, string>> = {
-  own_id_in_use: 'Give one of the two nodes another address, because both have the same node id.',
-  identity_required:
-    'Give the node that dials a credential (peer_auth_token, peer_api_key or a client certificate).',
-  identity_in_use: 'Give each node a credential of its own.',
-  invalid_id:
-    'Correct cluster_id or the address of the node that dials: an id must not be empty or too long, and must not contain spaces.',
-  too_many_peers: 'Spread the nodes over more clusters: this node has reached its limit of links.',
-  rate_limited:
-    'Raise security_policy.connection_rate_limit_per_cluster, or find out why that cluster reconnects so often.',
-}
-
-export const peerRefused = rule({
-  ...refusalColumns,
-  code: 'peer_refused',
-  find: (exam: Examination) =>
-    exam.refusals('peer').flatMap((refused) => {
-      const remedy = REFUSAL_REMEDIES[refused.refusal.reason]
-      return remedy === undefined ? [] : [{ ...refused, remedy }]
-    }),
-  summary: ({ by, refusal }) =>
-    `Node ${by.node_id} rejects ${refusal.subject}: ${reasonWords(refusal.reason)}.`,
-  subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.node(refusal.subject)],
-  remedy: ({ remedy }) => remedy,
-  command: ({ refusal }) => commands.explainPeer(refusal.subject),
-  causes: ({ by, refusal }) => causesOfRefusal(by, refusal.subject),
-})

@@ -23,7 +23,7 @@ import {
 import { certificateProblemIn } from './certificates.ts'
 import { isCredentialRefused } from './credentials.ts'
 import { livedOn } from './lost-nodes.ts'
-import { causesOfLinks, effectsOfWay } from './reachability.ts'
+import { causesOfLinks, causesOfSolitude, effectsOfWay } from './reachability.ts'
 
 /** The dial reasons of a candidate that is actively being retried. */
 const DIALED: ReadonlySet<string> = new Set(['backing_off', 'dialing', 'awaiting_turn'])
@@ -101,6 +101,7 @@ export const seedUnreachable = rule({
     descriptorsRemedy(by, dial) ??
     `Start the node at ${dial.url}, or correct the address in the setting peers (--peer) of ${by.node_id}.`,
   command: ({ peer }) => commands.explainPeer(peer.node_id),
+  causes: ({ by }) => causesOfSolitude(by),
   effects: ({ by, certificate, dial, peer }) => [
     ...(lacksDescriptors(dial) ? [faults.limitReached(by.node_id)] : []),
     faults.nodeUnavailable(peer.node_id),

@@ -2,7 +2,7 @@
 
 import type { Rule } from '../../../core/telemetry/index.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'
-import { credentialRefused, nodeRefused, peerRefused, pythonNodeRefused } from './credentials.ts'
+import { credentialRefused, nodeRefused, pythonNodeRefused } from './credentials.ts'
 import { linkMissing, linkSilent, seedUnreachable } from './dials.ts'
 import { functionTaken, queueAway, serviceAway } from './lost-queues-and-services.ts'
 import { monitoringUnreachable } from './monitoring.ts'
@@ -25,7 +25,6 @@ export const peerRules: readonly Rule[] = [
   seedUnreachable,
   linkMissing,
   linkSilent,
-  peerRefused,
   nodeRefused,
   pythonNodeRefused,
   nameShared,

@@ -47,15 +47,21 @@ export function causesOfLoss(exam: Examination, nodeId: string): Fault[] {
  * Returns the faults of a former peer that seems to be gone because its link is refused. A peer
  * that other nodes still reach is not missed.
  */
-export function causesOfRefusal({ peers }: NodeFacts, nodeId: string): Fault[] {
-  const peer = peers.find(({ node_id }) => node_id === nodeId)
-  if (peer?.refusal === undefined || peer.liveness === 'alive') return []
+export function causesOfRefusal(by: NodeFacts, nodeId: string): Fault[] {
+  const peer = by.peers.find(({ node_id }) => node_id === nodeId)
+  if (peer?.refusal === undefined || peer.liveness === 'alive') return causesOfSolitude(by)
   const calls = (peer.lost?.functions ?? []).filter(({ refused }) => refused > 0)
   return [
+    ...causesOfSolitude(by),
     faults.nodeKeptOut(nodeId),
     faults.nodeUnavailable(nodeId),
     ...calls.map(({ name }) => faults.failing({ kind: 'call', name })),
   ]
+}
+
+/** A node that gets no link at all cannot know the functions and queues of any other. */
+export function causesOfSolitude({ node_id: id, peers }: NodeFacts): Fault[] {
+  return peers.some(({ linked }) => linked) ? [] : [faults.nodeAlone(id)]
 }
 
 /**

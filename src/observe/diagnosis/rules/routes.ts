@@ -11,6 +11,7 @@ import type {
 import {
   ASKED_TIMES,
   commands,
+  decisionWords,
   duration,
   type Examination,
   type Fault,
@@ -173,8 +174,7 @@ const routeSuppressed = rule({
   evidence: ({ advertiser, node, remaining_seconds: left }) => [
     `${node}: lost the route of ${advertiser} as often as fabric_route_stability allows, and refuses it for another ${duration(left)}`,
   ],
-  remedy: ({ cluster }) =>
-    `Find out why the nodes of ${cluster}, or the links to them, come and go. The route returns by itself when the suppression ends.`,
+  remedy: ({ cluster, node }) => decisionWords({ reason: 'suppressed', node, cluster })?.remedy,
   command: ({ cluster }) => commands.explainRoute(cluster),
   causes: ({ cluster }) => [faults.routeMissing(cluster)],
 })
@@ -212,15 +212,14 @@ const routeBroken = rule({
   code: 'cluster_unreachable',
   find: (exam: Examination): BrokenRoute[] =>
     exam.nodes.flatMap((by) => brokenRoutes(exam, by).map((one) => ({ ...one, exam, by }))),
-  severity: ({ by, calls, cluster_id, exam }) =>
-    calls.length > 0 ||
-    exam.refusals('route').some((one) => one.by === by && one.refusal.subject === cluster_id)
-      ? 'critical'
-      : 'warning',
+  severity: (one) => (hasLostWork(one) ? 'critical' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ cluster_id }) => cluster_id,
-  summary: ({ cluster_id: cluster, end }) =>
-    `Calls do not reach cluster ${cluster}: ${routeBreakWords(end, cluster).cause}.`,
+  summary: (one) => {
+    const { by, cluster_id: cluster, end } = one
+    const lack = hasLostWork(one) ? 'Calls do not reach' : `Node ${by.node_id} has no route to`
+    return `${lack} cluster ${cluster}: ${routeBreakWords(end, cluster).cause}.`
+  },
   subjects: ({ cluster_id, end }) => [
     subjects.cluster(cluster_id),
     subjects.node(end.node_id),
@@ -248,6 +247,14 @@ const routeBroken = rule({
   // All clusters behind one broken hop form one problem, which a called cluster heads.
   effects: (one) => [...effectsOfBreak(one), faultOf(one.end)],
 })
+
+/** The questions that nodes ask each other by themselves are no work of the application. */
+function hasLostWork({ by, calls, cluster_id: cluster, exam }: BrokenRoute): boolean {
+  return (
+    calls.length > 0 ||
+    exam.refusals('route').some((one) => one.by === by && one.refusal.subject === cluster)
+  )
+}
 
 /** Routes that expire because of the same two values are one mistake, on however many nodes. */
 function faultOf({ detail, node_id: node, reason }: BrokenRoute['end']): Fault {
@@ -285,6 +292,7 @@ function effectsOfBreak({ by, cluster_id: cluster, end, exam }: BrokenRoute): Fa
       return [faults.routeMissing(peer.cluster_id)]
     case 'filtered':
     case 'out_of_hops':
+    case 'suppressed':
       return [faults.routeMissing(cluster)]
     case 'refused':
       return [faults.routeMissing(cluster), ...[node, peer.node_id].map(faults.clockWrong)]
@@ -515,8 +523,8 @@ const signatureRefused = rule({
   summary: ({ by, refusal }) =>
     `Node ${by.node_id} rejects the routes of cluster ${refusal.subject}: it cannot verify their signature.`,
   subjects: ({ by, refusal }) => [subjects.node(by.node_id), subjects.cluster(refusal.subject)],
-  remedy: ({ by, refusal: { subject: cluster } }) =>
-    `Give ${by.node_id} the public key cluster ${cluster} signs with (fabric_route_key_registry), or have ${cluster} sign (fabric_route_signer).`,
+  remedy: ({ by, refusal, refusal: { subject: cluster } }) =>
+    `Give ${by.node_id} the public key cluster ${cluster} signs with (fabric_route_key_registry), or have ${cluster} sign (fabric_route_signer).${particularsOf(refusal).code === 'unsigned' ? ` To accept unsigned routes, change fabric_route_security_config of ${by.node_id}.` : ''}`,
   command: ({ refusal }) => commands.explainRoute(refusal.subject),
   causes: ({ refusal }) => [faults.routeMissing(refusal.subject)],
   effects: ({ refusal }) => [faults.signatureInvalid(refusal.subject)],

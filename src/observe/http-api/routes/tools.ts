@@ -5,7 +5,14 @@
 import { monitoringAnswers } from '../../../core/wire/index.ts'
 import type { MonitorContext } from '../context.ts'
 import { RequestRefusal } from '../errors.ts'
-import { type MonitorRoute, namesIn, pathParameter, queryText, requiredQuery } from '../route.ts'
+import {
+  type MonitorRoute,
+  namesIn,
+  pathParameter,
+  queryCount,
+  queryText,
+  requiredQuery,
+} from '../route.ts'
 import type { FunctionQuestion } from '../views.ts'
 import { answer, get } from './answer.ts'
 
@@ -66,23 +73,34 @@ export function toolRoutes(context: MonitorContext): MonitorRoute[] {
   ]
 }
 
+const WALK_MS_MAX = 300_000
+const WALK_QUERY = {
+  timeout_ms: `How long the nodes on the way to another cluster may take to answer, up to ${WALK_MS_MAX}`,
+}
+
+function walkMsOf(request: Parameters<typeof queryText>[0]): number | undefined {
+  return queryText(request, 'timeout_ms') === undefined
+    ? undefined
+    : queryCount(request, 'timeout_ms', WALK_MS_MAX, WALK_MS_MAX)
+}
+
 function explainRoute(
   context: MonitorContext,
   kind: string,
   subject: string,
   description: string,
-  explain: (name: string) => object | Promise<object | undefined> | undefined,
+  explain: (name: string, timeoutMs?: number) => object | Promise<object | undefined> | undefined,
 ): MonitorRoute {
   return {
     method: 'GET',
     path: `/explain/${kind}`,
     description,
-    query: { name: `The ${subject}` },
+    query: { name: `The ${subject}`, ...(kind === 'route' && WALK_QUERY) },
     // All kinds of explanations share one schema.
     answer: monitoringAnswers['/explain/function'],
     async reply(request) {
       const name = requiredQuery(request, 'name')
-      return explained(context, kind, name, await explain(name))
+      return explained(context, kind, name, await explain(name, walkMsOf(request)))
     },
   }
 }
@@ -99,9 +117,10 @@ function explainFunctionRoute(context: MonitorContext, description: string): Mon
       resources: 'Resources that the function must offer, separated by commas',
       function_id: 'Global id that the function must have',
       target_cluster: 'Cluster in which the function must run',
+      ...WALK_QUERY,
     },
     answer: monitoringAnswers['/explain/function'],
-    reply(request) {
+    async reply(request) {
       const name = requiredQuery(request, 'name')
       const given = (parameter: string) => queryText(request, parameter)
       const [constraint, resources, id, cluster] = [
@@ -116,7 +135,8 @@ function explainFunctionRoute(context: MonitorContext, description: string): Mon
         ...(id !== undefined && { function_id: id }),
         ...(cluster !== undefined && { target_cluster: cluster }),
       }
-      return explained(context, 'function', name, context.views.explain.function(name, question))
+      const found = await context.views.explain.function(name, question, walkMsOf(request))
+      return explained(context, 'function', name, found)
     },
   }
 }

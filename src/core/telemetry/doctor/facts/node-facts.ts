@@ -41,6 +41,11 @@ const settings = record({
   require_signatures: flag,
   send_buffer_bytes_max: number,
   peer_message_bytes_max: optional(number),
+  /** Set only if it is shorter than the default. */
+  rpc_request_timeout_seconds: optional(number),
+  /** The settings whose values an operator's action has replaced since the start. */
+  replaced: optional(listOf(record({ setting: text, action: text }))),
+  is_detached: optional(flag),
 })
 
 const stall = record({
@@ -299,6 +304,8 @@ const refusal = record<Refusal>({
       node: optional(text),
       name: optional(text),
       code: optional(text),
+      cluster: optional(text),
+      work: optional(text),
       version: optional(text),
       former_version: optional(text),
       former_node: optional(text),

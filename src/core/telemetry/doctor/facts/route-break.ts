@@ -1,7 +1,8 @@
 /** The place at which a route to another cluster ends, and the words that describe it. */
+import { decisionWords, type RefusalReasonName, undoOf } from '../refusal-reasons.ts'
 import { type FactsOf, factsOf } from './facts-shape.ts'
 
-const { optional, record, text, word } = factsOf
+const { flag, optional, record, text, word } = factsOf
 
 export const routeBreak = record({
   reason: word<
@@ -21,6 +22,7 @@ export const routeBreak = record({
     | 'routing_off'
     | 'unseen'
     | 'no_route'
+    | RefusalReasonName
   >(),
   /** The node at fault. If the cause is unknown, it is the node at which the view ends. */
   node_id: text,
@@ -29,6 +31,10 @@ export const routeBreak = record({
   peer: optional(record({ node_id: text, cluster_id: text })),
   /** The setting, the cluster or the numbers that the sentence for the reason needs. */
   detail: optional(text),
+  /** Set if an operator's action has replaced the setting that decides. */
+  action: optional(text),
+  /** Set if the walk has ended only because its own time was up. */
+  is_out_of_time: optional(flag),
 })
 export type RouteBreak = FactsOf<typeof routeBreak>
 
@@ -39,16 +45,49 @@ export function isHopLost({ reason }: RouteBreak): boolean {
   )
 }
 
+/** Returns whether a node on the way also keeps the function out of its catalog and its gossip. */
+export function isKeptOut({ reason }: RouteBreak): boolean {
+  return KEEPING_OUT.includes(reason)
+}
+
+const KEEPING_OUT: readonly RouteBreak['reason'][] = [
+  'not_allowed',
+  'cluster_isolated',
+  'function_blocked',
+  'function_not_allowed',
+  'namespace_denied',
+]
+
 /** Returns whether the walk has ended without finding a cause. */
 export function isCauseUnknown({ reason }: RouteBreak): boolean {
   return reason === 'unseen' || reason === 'no_route'
 }
 
 /** Returns a clause that names the cause, and a sentence that says what to do. */
-export function routeBreakWords(
+export function routeBreakWords(end: RouteBreak, target: string): RouteBreakWords {
+  const { action, cluster_id: cluster, detail, node_id: node, reason } = end
+  const decided = decisionWords({ reason, node, action, cluster: detail ?? target })
+  if (decided !== undefined)
+    return { ...decided, cause: `at node ${node} of cluster ${cluster}, ${decided.cause}` }
+  if (end.is_out_of_time)
+    return {
+      cause: `the time was up before node ${node} had answered, which says nothing about the route`,
+      remedy: `Allow it more time, as in mpreg explain route ${target} --timeout 120.`,
+    }
+  const words = hopWords(end, target)
+  return { ...words, remedy: undoOf({ action, node }) ?? words.remedy }
+}
+
+interface RouteBreakWords {
+  readonly cause: string
+  readonly remedy: string
+}
+
+/** These reasons concern one link of the route, and so name both of its ends. */
+function hopWords(
   { cluster_id: cluster, detail = '', node_id: id, peer, reason }: RouteBreak,
   target: string,
-): { readonly cause: string; readonly remedy: string } {
+): RouteBreakWords {
   const node = `node ${id} of cluster ${cluster}`
   const next = `${node}, the next hop after ${peer?.node_id},`
   switch (reason) {
@@ -90,7 +129,7 @@ export function routeBreakWords(
     case 'withdrawn':
       return {
         cause: `an operator has withdrawn the route on ${node}`,
-        remedy: `Undo the withdrawal on ${id}, which is listed in its audit log.`,
+        remedy: `Undo the action node withdraw-routes on ${id}, which is listed in its audit log.`,
       }
     case 'filtered':
       return {
@@ -100,7 +139,7 @@ export function routeBreakWords(
     case 'unsigned':
       return {
         cause: `${node} rejects the route that cluster ${peer?.cluster_id} offers, because it has no valid signature`,
-        remedy: `Have ${peer?.cluster_id} sign its routes (fabric_route_signer), and give ${id} its public key (fabric_route_key_registry).`,
+        remedy: `Have ${peer?.cluster_id} sign its routes (fabric_route_signer), and give ${id} its public key (fabric_route_key_registry). Otherwise let fabric_route_security_config of ${id} accept unsigned routes.`,
       }
     case 'refused':
       return {

@@ -8,7 +8,12 @@
 
 import type { Clock } from '../../../../core/base/index.ts'
 import { callerLabel, foldIds } from '../../../../core/base/index.ts'
-import { type EventLog, SystemReader, type WorkTable } from '../../../../core/telemetry/index.ts'
+import {
+  type EventLog,
+  type RefusalLedger,
+  SystemReader,
+  type WorkTable,
+} from '../../../../core/telemetry/index.ts'
 import type { QueueObserver } from '../queue-state.ts'
 import { MessageMeters } from './message-meters.ts'
 
@@ -18,6 +23,7 @@ export interface QueueMeterDeps {
   readonly systemName: string
   readonly events: Pick<EventLog, 'answered' | 'report'>
   readonly work: WorkTable
+  readonly refusals?: Pick<RefusalLedger, 'record'>
   subscriptions(): number
   /** Returns the number of waiting messages in all queues. */
   waiting(): number
@@ -30,6 +36,7 @@ export type QueueMeter = QueueObserver &
 export function createQueueMeter({
   clock,
   events,
+  refusals,
   subscriptions,
   systemName,
   waiting,
@@ -61,6 +68,7 @@ export function createQueueMeter({
       work.meter('queue_outcome', queue).failed('failed for good')
       events.answered(message_id, 'queue', queue, 0, clock.monotonic(), reason)
     },
+    tooLarge: (queue, text) => refusals?.record('send', queue, 'too_large_for_queue', text),
     routed: (queue, { messageId, topic }, { error_message: error, message_id, success: ok }) => {
       meters.sentBy(queue, callerLabel({ kind: 'publication', name: foldIds(topic) }), error)
       events.report({

@@ -37,6 +37,8 @@ export interface QueueObserver {
   sent(queue: string, message: QueueMessage): void
   /** @param processingMs The time since its delivery. */
   acknowledged(queue: string, message: Identified, processingMs: number): void
+  /** A message was refused because the node's settings allow no message of its size. */
+  tooLarge?(queue: string, text: string): void
   /** A message became a dead letter. */
   failed(queue: string, message: Identified, reason: DeadLetterReason): void
   /** A publication on a topic that is routed to the queue was sent to it, or was refused. */
@@ -99,6 +101,7 @@ export class QueueTally {
   refused({ code, text }: QueueRefusal): void {
     if (code === 'queue_closed') return
     this.#counts[code === 'duplicate_message' ? 'messages_duplicate' : 'messages_refused']++
+    if (code === 'message_too_large') this.#observer?.tooLarge?.(this.#name, text)
     if (code === 'queue_full' || code === 'key_full')
       this.#warn(code, `refuses messages: ${text}; add consumers, or raise the limit`)
   }

@@ -1,0 +1,204 @@
+/**
+ * Reports the work and the links that a node has refused. The refusal names its reason and the node
+ * that has decided, so these rules only count it, and say which work it explains.
+ */
+import {
+  commands,
+  type DecisionWords,
+  decisionWords,
+  type Examination,
+  type Fault,
+  type Finding,
+  faults,
+  pair,
+  particularsOf,
+  type Refused,
+  type Rule,
+  refusalLine,
+  subjects,
+  timesOf,
+} from '../../../core/telemetry/index.ts'
+import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
+import { causesOfRefusal } from './reachability.ts'
+
+interface Decided extends Refused, DecisionWords {
+  readonly node: string
+}
+
+type About = Pick<Finding, 'causes' | 'command' | 'subject' | 'subjects' | 'summary'>
+
+/** The ledger has these names for some reasons, because the doctors of earlier releases read them. */
+const EARLIER_REASONS: Readonly<Record<string, string>> = {
+  'call namespace_policy': 'namespace_denied',
+  'peer rate_limited': 'too_many_connections',
+}
+
+export const refusedWork: Rule = {
+  code: 'policy_blocks_function',
+  examine: (exam) =>
+    currentRefusals(exam, ['call', 'remote_call', 'admission', 'send', 'publication'])
+      .flatMap((refused) => decidedOf(refused) ?? [])
+      // Nodes ask each other these questions by themselves, so no application misses the answer.
+      .filter((one) => !NODE_QUESTIONS.has(workOf(one)))
+      .map((one) => findingOf(one, aboutWork(one, exam))),
+}
+
+export const refusedLinks: Rule = {
+  code: 'peer_refused',
+  examine: (exam) =>
+    exam
+      .refusals('peer')
+      .flatMap((refused) => decidedOf(refused) ?? [])
+      .map((one) => findingOf(one, aboutLink(one))),
+}
+
+/** A function can be gone at first, and then be refused for another reason. The latest one counts. */
+export function currentRefusals(
+  exam: Examination,
+  kinds: Parameters<Examination['refusals']>,
+): readonly Refused[] {
+  const all = exam.refusals(...kinds)
+  const calls = exam.refusals('call')
+  return all.filter(
+    ({ by, refusal }) =>
+      refusal.kind !== 'call' ||
+      refusal.wanted !== undefined ||
+      !calls.some(
+        (other) =>
+          other.by === by &&
+          other.refusal.subject === refusal.subject &&
+          other.refusal.wanted === undefined &&
+          other.refusal.first_at > refusal.last_at,
+      ),
+  )
+}
+
+/** Returns undefined if the refusal is not the decision of a setting or an action. */
+export function decidedOf({ by, refusal }: Refused): Decided | undefined {
+  const { detail, kind } = refusal
+  const { cluster, code, node: named } = particularsOf(refusal)
+  // The node that an announcement or a link names is the one that was refused.
+  const node = kind === 'peer' || kind === 'announcement' ? by.node_id : (named ?? by.node_id)
+  const reason = code ?? earlierReasonOf({ by, refusal })
+  if (kind === 'remote_call' && named === undefined && detail !== '') return undefined
+  const isOfCluster = kind === 'announcement' || refusal.reason === 'federation'
+  const decision = { reason, node, cluster: isOfCluster ? refusal.subject : cluster }
+  const { setting } = decisionWords(decision) ?? {}
+  const replaced = node === by.node_id ? by.settings.replaced : undefined
+  const action = replaced?.find((one) => one.setting === setting)?.action
+  const words = decisionWords({ ...decision, action })
+  return words && { by, refusal, node, ...words }
+}
+
+function earlierReasonOf({ by, refusal: { detail, kind, reason } }: Refused): string {
+  if (kind === 'call' && reason === 'policy') return detail.split(':', 1)[0] ?? ''
+  if (reason !== 'federation') return EARLIER_REASONS[`${kind} ${reason}`] ?? reason
+  return by.settings.federation_mode === 'strict_isolation'
+    ? 'strict_isolation'
+    : 'cluster_not_listed'
+}
+
+function findingOf(decided: Decided, about: About): Finding {
+  const { code, node, refusal, remedy, setting = refusal.reason } = decided
+  // One setting may refuse several kinds of work, which then form one problem.
+  const decision = refusal.kind === 'peer' ? [] : [faults.refusedBy(node, setting)]
+  return {
+    ...about,
+    code,
+    severity: 'warning',
+    node,
+    since: refusal.first_at,
+    evidence: [refusalLine(decided), ...callersLine(decided)],
+    remedy,
+    causes: [...(about.causes ?? []), ...decision],
+    effects: decision,
+    seenAt: timesOf(refusal),
+  }
+}
+
+function workOf({ refusal }: Refused): string {
+  return particularsOf(refusal).work ?? refusal.subject
+}
+
+function aboutWork(decided: Decided, exam: Examination): About {
+  const { by, cause, node, refusal } = decided
+  const name = workOf(decided)
+  const refuses = (work: string): string => `Node ${node} refuses ${work}: ${cause}.`
+  if (refusal.kind === 'send')
+    return {
+      subject: name,
+      summary: refuses(`sends to queue '${name}'`),
+      subjects: [subjects.node(node), subjects.queue(exam.clusterOf(node) ?? by.cluster_id, name)],
+      command: commands.explainPeer(node),
+      causes: [
+        faults.sendsRefused(name),
+        faults.failing({ kind: 'message', name, operation: 'send' }),
+      ],
+    }
+  if (refusal.kind === 'publication')
+    return {
+      subject: name,
+      summary: refuses(`publications on '${name}'`),
+      subjects: [subjects.node(node), subjects.topic(name)],
+      command: commands.explainTopic(name),
+    }
+  if (name === particularsOf(refusal).cluster)
+    return {
+      subject: name,
+      summary: refuses('publications and queue messages'),
+      subjects: [subjects.node(node), subjects.cluster(name)],
+      command: commands.explainRoute(exam.clusterOf(node) ?? by.cluster_id),
+    }
+  return {
+    subject: name,
+    summary: refuses(`calls of '${name}'`),
+    subjects: [subjects.node(node), subjects.function(name)],
+    command: commands.explainFunction(name, refusal.wanted),
+    causes: callFaults(name),
+  }
+}
+
+function callFaults(name: string): Fault[] {
+  return [
+    faults.callsFailing(name),
+    faults.callsUnrouted(name),
+    faults.failing({ kind: 'call', name }),
+  ]
+}
+
+/** A federation's refusal holds for all nodes of a cluster, so each pair of clusters has one. */
+function aboutLink({ by, cause, refusal }: Decided): About {
+  const { detail, reason, subject } = refusal
+  // Nodes up to release 0.7.0 name the refused node only at the beginning of the detail.
+  const peer = particularsOf(refusal).node ?? detail.split(': ', 1)[0] ?? subject
+  if (reason !== 'federation')
+    return {
+      subject,
+      summary: `Node ${by.node_id} rejects ${subject}: ${cause}.`,
+      subjects: [subjects.node(by.node_id), subjects.node(subject)],
+      command: commands.explainPeer(subject),
+      causes: causesOfRefusal(by, subject),
+    }
+  return {
+    subject: `clusters ${pair(by.cluster_id, subject)}`,
+    summary: `Node ${by.node_id} of cluster ${by.cluster_id} rejects nodes of cluster ${subject}, most recently ${peer}: ${cause}.`,
+    subjects: [
+      subjects.node(by.node_id),
+      ...[by.cluster_id, subject].map((id) => subjects.cluster(id)),
+    ],
+    command: commands.explainRoute(subject),
+    causes: causesOfRefusal(by, peer),
+  }
+}
+
+const CALLERS_MAX = 3
+
+/** Returns an evidence line that lists the callers, which helps to find the faulty application. */
+export function callersLine({ by, refusal: { callers = [] } }: Refused): string[] {
+  const more = callers.length - CALLERS_MAX
+  return callers.length === 0
+    ? []
+    : [
+        `${by.node_id}: called by ${callers.slice(0, CALLERS_MAX).join(', ')}${more > 0 ? ` and ${more} more` : ''}`,
+      ]
+}

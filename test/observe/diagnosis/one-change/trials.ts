@@ -1,0 +1,85 @@
+/** Lists the trials of all settings and actions, and judges what the doctor has said in one. */
+import { isFigure } from '../../../../src/core/wire/index.ts'
+import { otherActions } from './other-actions.ts'
+import { otherValues } from './other-values.ts'
+import { CLUSTERS_OF, type Played, type Situation, TRAFFIC_NAMES, type Trial } from './play.ts'
+
+export type Verdict = 'refused' | 'harmless' | 'named' | 'named there' | 'missed' | 'false alarm'
+
+/** Changes in these sections may matter at each node that a message passes. */
+const OF_THE_FABRIC = new Set(['peers', 'gossip', 'federation', 'routing'])
+const IN_ONE_CLUSTER: readonly Situation[] = ['peers', 'placement', 'returns']
+const MODES = [false, true].flatMap((usesLinkState) =>
+  [false, true].map((usesFallback) => ({ usesLinkState, usesFallback })),
+)
+/** A few operations may fail while a node returns. That is no lasting harm. */
+const HARM_SHARE_MIN = 0.2
+const CLAIMS_FAILURE = /\bfail(s|ed|ing)?\b|do not reach|is asked for/i
+
+export function allChanges(): Trial['change'][] {
+  return [...otherValues(TRAFFIC_NAMES), ...otherActions()]
+}
+
+/** Returns each place in each situation and mode. */
+export function allTrials(change: Trial['change']): Trial[] {
+  const isOfQueue = 'subject' in change && change.subject === 'queue'
+  return [...IN_ONE_CLUSTER, 'clusters' as const].flatMap((situation) => {
+    const far = CLUSTERS_OF[situation].length - 1
+    const places = situation === 'clusters' ? [0, 1, far - 1, far] : [0, far]
+    const modes = situation === 'clusters' ? MODES : [{ usesLinkState: false, usesFallback: true }]
+    return (isOfQueue ? [far] : places).flatMap((odd) =>
+      modes.map((mode) => ({ change, situation, odd, ...mode })),
+    )
+  })
+}
+
+/** Returns the trials in which a change is most likely to do harm. */
+export function firstTrials(change: Trial['change']): Trial[] {
+  const isOfFabric = 'path' in change ? OF_THE_FABRIC.has(change.section) : true
+  const isOfLinkState = /link.state/.test('path' in change ? change.name : change.action)
+  const isOfRoutes = 'path' in change && change.section === 'routing'
+  return allTrials(change).filter(({ odd, situation, usesFallback, usesLinkState }) => {
+    if (situation !== 'clusters') return situation === 'returns' && !isOfRoutes
+    const isAtPlace = isOfFabric ? odd !== 4 || !isOfRoutes : odd === 4
+    return isAtPlace && !usesFallback && usesLinkState === isOfLinkState
+  })
+}
+
+export function titleOf({ change, odd, situation, usesFallback, usesLinkState }: Trial): string {
+  const what =
+    'path' in change
+      ? `${change.name} = ${JSON.stringify(change.value)}`
+      : `${change.subject} ${change.action} ${JSON.stringify(change.input)}`
+  const modes = [
+    usesLinkState ? 'link-state' : 'path-vector',
+    usesFallback ? 'fallback' : 'no fallback',
+  ]
+  return `${what} at n${odd} in ${[situation, ...(situation === 'clusters' ? modes : [])].join(', ')}`
+}
+
+export function verdictOf({ change, odd }: Trial, played: Played): Verdict {
+  const { failed, problems, problemsThere = [], refusal } = played
+  if (refusal !== undefined) return 'refused'
+  const shares = Object.values(failed).map(({ share }) => share)
+  if (shares.length === 0) {
+    // A crossed threshold counts the last five minutes, in which a restart has failed some work.
+    const claims = problems.filter((one) => one.severity !== 'info' && !isFigure(one))
+    return claims.some(({ summary }) => CLAIMS_FAILURE.test(summary)) ? 'false alarm' : 'harmless'
+  }
+  if (Math.max(...shares) < HARM_SHARE_MIN) return 'harmless'
+  // A policy is one decision, so its name says enough. `federation_config` holds many.
+  const words =
+    'path' in change
+      ? change.name
+          .split('.')
+          .filter(
+            (word, at, all) => all[0] !== 'federation_config' || (at === all.length - 1 && word),
+          )
+      : [`${change.subject} ${change.action}`]
+  const textOf = ([first]: Played['problems']): string => `${first?.summary} ${first?.remedy}`
+  const namesChange = (text: string): boolean => words.some((word) => text.includes(word))
+  if (!new RegExp(`\\bn${odd}\\b`).test(textOf(problems))) return 'missed'
+  if (namesChange(textOf(problems))) return 'named'
+  // A node that is cut off cannot tell the others why. They name it, and its own doctor the rest.
+  return namesChange(textOf(problemsThere)) ? 'named there' : 'missed'
+}
