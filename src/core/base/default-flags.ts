@@ -223,6 +223,12 @@ export const DEFAULT_FLAGS = {
     on: 'It has its verb and tables, its Redis command or its HTTP method, the kind of its answer, the phases of its connection and, if it was slow or failed, its calling line. Child processes, garbage collection and each statement of a database are measured too.',
     off: 'It has only its host and port.',
   },
+  reportsRareFailures: {
+    since: '0.8',
+    subject: '[Rare work](measurements.md#rare-work) that always fails',
+    on: 'It is reported by its third failure in a row. For a route, a function or a workflow, that problem is critical.',
+    off: 'The detectors need eight failures.',
+  },
   keepsTraceIds: {
     since: '0.8',
     subject: 'The [trace id](tracing.md#one-id) of nested work',

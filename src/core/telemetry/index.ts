@@ -133,6 +133,7 @@ export {
   type FindingCode,
   type FindingPart,
   findingKey,
+  type Harm,
   inOrder,
   type ListedFinding,
   type Period,
@@ -151,6 +152,7 @@ export { isOnLoopback } from './doctor/loopback.ts'
 export { pair } from './doctor/pair.ts'
 export { restartLoop } from './doctor/restart-loop.ts'
 export { doctorOf, type Rule, refusalColumns, rule } from './doctor/rule.ts'
+export { graded, severityOf, worstOf } from './doctor/severity.ts'
 export { isPastable, shellCommand } from './doctor/shell-command.ts'
 export { subjects } from './doctor/subjects.ts'
 export { asSuspicion, readSuspicion, type Suspicion } from './doctor/suspicion.ts'
@@ -169,8 +171,6 @@ export {
   CRASH_RESTARTS_SECONDS,
   DIAL_FAILURES,
   DIALED_AGAIN_SECONDS,
-  FAILING_ALL_SHARE,
-  FAILING_ALL_TIMES,
   FIGURE_OVER_SECONDS,
   FLAPS,
   GOODBYE_RESTARTS,

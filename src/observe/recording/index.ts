@@ -6,6 +6,7 @@
 export { ConnectionMeters } from './connection-meters.ts'
 export { measureDriver } from './drivers/driver-classes.ts'
 export { productAt } from './drivers/server-products.ts'
+export type { FailureStreak, FailureStreaks } from './failure-streaks.ts'
 export type { FunctionWindow } from './function-window.ts'
 export type { Meters, MetersDeps } from './meters.ts'
 export { TopicMeters } from './topic-meters.ts'

@@ -55,6 +55,7 @@ import { ConnectionMeters } from './connection-meters.ts'
 import { measureDatabase } from './database-meters.ts'
 import { DependencyMeters } from './dependency-meters.ts'
 import { failureSourceOf } from './failure-source.ts'
+import { FailureStreaks } from './failure-streaks.ts'
 import { FunctionWindow } from './function-window.ts'
 import { watchGarbageCollections } from './garbage-collections.ts'
 import { measuredStorage } from './measured-storage.ts'
@@ -103,6 +104,7 @@ export class Meters implements RequestObserver {
   readonly failures: FailingFunctions
   /** Functions of this node whose calls hang. */
   readonly hangs: HangWatch
+  readonly streaks = new FailureStreaks()
   /**
    * Counts the federation policy's verdicts on nodes of other clusters. Undefined if
    * `emit_federation_metrics` is off.
@@ -225,6 +227,7 @@ export class Meters implements RequestObserver {
     if (isFailed) this.#failed(failedFun ?? fun, durationMs, error)
     else if (hasWaited) this.#answered.count()
     else this.#answered.done(durationMs)
+    if (!isFailed) this.streaks.succeeded(cmds)
     if (durationMs >= SLOW_CALL_MS && !isFailed && !hasWaited)
       for (const command of cmds) this.hangs.took(command.fun, durationMs)
     const failure = isFailed ? errorLine(error) : undefined
@@ -348,7 +351,9 @@ export class Meters implements RequestObserver {
   #failed(fun: string, ms: number, error: unknown): void {
     const shown = error instanceof MpregError ? error : innermostCause(error)
     const reason = error instanceof FailedElsewhere ? error.message : failureReason(shown)
-    const meter = this.#failedRequests.meter(fun, failureLabels(fun, error, reason))
+    const labels = failureLabels(fun, error, reason)
+    if (labels === NO_LABELS) this.streaks.failed(fun, this.#clock.wall())
+    const meter = this.#failedRequests.meter(fun, labels)
     meter.note({
       error: reason,
       source: failureSourceOf(error),

@@ -21,7 +21,10 @@ export type Severity = (typeof SEVERITIES)[number]
 export interface Finding {
   /** When the fault began, in Unix seconds, if known. */
   readonly since?: number
+  /** The least severity of the fault. severity.ts raises it to what the harm calls for. */
   readonly severity: Severity
+  /** What users were measured to lose. */
+  readonly harm?: Harm | undefined
   /**
    * A stable name for the kind of fault: one of {@link FINDING_CODES}, or a code defined by a
    * system.
@@ -126,6 +129,20 @@ export interface Finding {
    * The last few times that the fault was observed, in Unix seconds. Absent for an ongoing fault.
    */
   readonly seenAt?: readonly number[]
+}
+
+/** What the users of one route, function or workflow lose at present. */
+export interface Harm {
+  /** The share of that work which fails or is stuck, from 0 to 1. */
+  readonly share: number
+  /** The number of lost operations that the share rests on. */
+  readonly count: number
+  /** For how long the work has been lost. */
+  readonly seconds: number
+  /** Set if only one node's part of the work was counted, so that other nodes may do the rest. */
+  readonly isOfOneNode?: boolean | undefined
+  /** Set if the previous measurement was an outage. */
+  readonly wasOutage?: boolean | undefined
 }
 
 /** The unfinished work at which a chain of waits begins. */

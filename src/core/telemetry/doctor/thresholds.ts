@@ -45,12 +45,6 @@ export const HANGING_STOPPED_SECONDS = 30
  */
 export const FAILING_SHARE = 0.5
 /**
- * A function counts as completely broken if this fraction of its calls, and at least
- * `FAILING_ALL_TIMES` calls, have failed.
- */
-export const FAILING_ALL_SHARE = 0.9
-export const FAILING_ALL_TIMES = 10
-/**
  * A function has recovered after this many successful calls since its last failure, if that failure
  * is at least `WORKING_SECONDS` old. The delay allows for calls that are still running.
  */

@@ -3,7 +3,12 @@
  * spread over many nodes, so each node sends its rows to the owner of their subject. The owner sees
  * the subject as a whole and by node, and its findings join that node's other findings.
  */
-import { type Cancel, postgresServers, withTimeLimit } from '../../../core/base/index.ts'
+import {
+  type Cancel,
+  defaultFlagsOf,
+  postgresServers,
+  withTimeLimit,
+} from '../../../core/base/index.ts'
 import type { StateStorage } from '../../../core/storage/index.ts'
 import {
   type Finding,
@@ -108,7 +113,7 @@ export class NodeDegradations {
     this.#running = running
     const { callNode } = remote
     this.#asking = createAsking({ ...host.env, clusterId, catalog: fabric.catalog, callNode })
-    this.#judge = new WorkJudge(clock.wall())
+    this.#judge = new WorkJudge(clock.wall(), defaultFlagsOf(host.settings.defaults))
     this.#handovers = new Handovers(nodeId, this.#judge)
     this.answers = {
       workSummary: (batch, cluster) =>

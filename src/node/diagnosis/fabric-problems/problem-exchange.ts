@@ -183,6 +183,12 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
             is_loop: optional(flag),
           }),
         ),
+        harm: optional(
+          record({
+            ...{ share: number, count: number, seconds: number },
+            ...{ isOfOneNode: optional(flag), wasOutage: optional(flag) },
+          }),
+        ),
         relatedWork: optional(record({ kind: text, name: text })),
         hasSurged: optional(flag),
         wantsProfile: optional(text),

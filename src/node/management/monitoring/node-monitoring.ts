@@ -6,7 +6,7 @@
 import { replicasSystem } from '../../../cluster/replicas/index.ts'
 import { type Cancel, defaultFlagsOf } from '../../../core/base/index.ts'
 import type { Finding, Log, ProcessProbe } from '../../../core/telemetry/index.ts'
-import { type AlertHistoryRecord, problemOfAlert } from '../../../core/telemetry/index.ts'
+import { type AlertHistoryRecord, graded, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
@@ -15,10 +15,11 @@ import {
   type ProcessCrash,
   type SilencedThing,
   silenceOf,
+  withLostCalls,
   withoutPlannedWaits,
 } from '../../../observe/diagnosis/index.ts'
 import type { ManagementViews, MonitorViews } from '../../../observe/http-api/index.ts'
-import type { Meters } from '../../../observe/recording/index.ts'
+import type { FailureStreaks, Meters } from '../../../observe/recording/index.ts'
 import type { Silences } from '../../../observe/silences/index.ts'
 import { silencesSystem } from '../../../observe/silences/system.ts'
 import type { SelfExamination } from '../../diagnosis/index.ts'
@@ -78,6 +79,7 @@ export class NodeMonitoring {
   readonly #management: NodeManagement
   readonly #work: NodeWork
   readonly #keeper: EvidenceKeeper
+  readonly #streaks: FailureStreaks
   readonly #profiled: ProfiledFindings
   readonly #followed: FollowedFindings
   readonly #surges: SurgeFindings
@@ -97,6 +99,7 @@ export class NodeMonitoring {
     const { telemetry } = this
     this.#work = work
     this.#keeper = keeper
+    this.#streaks = meters.streaks
     this.degradations = new NodeDegradations(running)
     this.#silences = systems.of(silencesSystem).api as Silences
     this.problems = new NodeProblems(
@@ -218,9 +221,11 @@ export class NodeMonitoring {
 
   #findings(examine: SelfExamination): Finding[] {
     const found = [...examine(), ...this.#surges.attach(this.degradations.findings())]
-    return withoutPlannedWaits(
-      this.#followed.attach(this.compared.attach(this.#profiled.attach(found))),
-    )
+    const followed = this.#followed.attach(this.compared.attach(this.#profiled.attach(found)))
+    const { host, nodeId } = this.#running
+    const streaks = this.#streaks.ongoing(host.env.clock.wall())
+    // A node of an older release reads only the severity of a finding, and not its harm.
+    return withLostCalls(withoutPlannedWaits(followed), streaks, nodeId).map(graded)
   }
 
   #groupAlerts(): GroupedAlerts | undefined {

@@ -5,7 +5,13 @@
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { Finding, StuckWork } from '../../../core/telemetry/index.ts'
 import { isDegradation, type WaitChain } from '../../../core/wire/index.ts'
-import { chainOf, Inquiries, wantedFor, withChain } from '../../../observe/diagnosis/index.ts'
+import {
+  chainAfter,
+  chainOf,
+  Inquiries,
+  wantedFor,
+  withChain,
+} from '../../../observe/diagnosis/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { ClusterWaits } from './cluster-waits.ts'
 
@@ -22,8 +28,6 @@ const PAUSE_MS = { min: 4_000, factor: 1.5, max: 60_000 }
 /** A chain with a young end shows busy work, and needs about ten seconds to show a cause. */
 const BUSY_PAUSE_MS = { ...PAUSE_MS, min: 10_000, factor: 3 }
 const YOUNG_MS = 2_500
-/** A finding outlasts its fault for a while, and should not lose its chain meanwhile. */
-const STALE_SECONDS = 180
 /** An alert is sent only once, so a new finding waits for its chain for at most this long. */
 const WITHHELD_MS_MAX = 1_000
 
@@ -102,8 +106,7 @@ export class FollowedFindings {
       const { factor, max, min } = isBusy ? BUSY_PAUSE_MS : PAUSE_MS
       const pauseMs = chain?.is_cause ? max : Math.min(max, min * factor ** inquiry.looks++)
       inquiry.nextAtMs = this.#env.clock.monotonic() + pauseMs
-      const isWeaker = strengthOf(chain) < strengthOf(inquiry.chain)
-      if (!isWeaker || graph.at - (inquiry.chain?.at ?? 0) > STALE_SECONDS) inquiry.chain = chain
+      inquiry.chain = chainAfter(inquiry.chain, chain, graph)
     }
   }
 
@@ -112,11 +115,4 @@ export class FollowedFindings {
     this.#cancelWithholding = undefined
     this.#problems.examineNow()
   }
-}
-
-/** A look may fall between two short holds, and must not replace a chain that has caught one. */
-function strengthOf(chain: WaitChain | undefined): number {
-  if (chain === undefined) return 0
-  if (chain.is_cause) return 3
-  return chain.is_contended && chain.end === 'edge' ? 2 : 1
 }

@@ -72,8 +72,8 @@ export class Ledger {
       this.#usual.absorb(oldest.sheet, FADE_FACTOR)
   }
 
-  /** Call it in each interval for as long as the fault lasts. */
-  booksSince(since: number, operation: string | undefined): Books {
+  /** Keeps and returns the past of a fault. Call it in each interval while that may last. */
+  keepOnset(since: number): Omit<Books, 'now'> {
     const earlier = this.#latest.filter(({ at }) => at < since - WORK_INTERVAL_SECONDS)
     const past = this.#onsets.get(since) ?? {
       before: Sheet.sum([this.#usual, ...sheetsOf(earlier)]),
@@ -81,6 +81,12 @@ export class Ledger {
     }
     this.#onsets.set(since, past)
     this.#asked.add(since)
+    return past
+  }
+
+  /** Call it in each interval for as long as the fault lasts. */
+  booksSince(since: number, operation: string | undefined): Books {
+    const past = this.keepOnset(since)
     // The first interval of a fault is affected only in part.
     const during = this.#latest.filter(({ at }) => at > since)
     const now = Sheet.sum(sheetsOf(during.slice(-NOW_INTERVALS)))

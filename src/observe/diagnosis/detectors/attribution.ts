@@ -119,6 +119,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     hasOtherErrors: error?.hasOthers,
     isConsumerSilent: error?.fingerprint === CONSUMER_SILENT,
     reason: measure.name === 'loads' ? commonestReason(shown) : undefined,
+    isStreak: deviation.isStreak,
     isStanding: inSlice.past === undefined,
     isNested: measure === TIME && past !== undefined ? isNested(shown, past) : undefined,
   }

@@ -24,6 +24,8 @@ export interface Baseline {
   readonly typical: number
   /** The usual share, or the mean of a distribution. */
   readonly mean: number
+  /** The operations that have been learned. Only those of a share can be bad. */
+  readonly seen: Proportion
   /** Returns the state as numbers, from which {@link createBaseline} restores it. */
   save(): number[]
 }
@@ -108,6 +110,10 @@ class ShareBaseline implements Baseline {
     return this.typical
   }
 
+  get seen(): Proportion {
+    return { bad: this.#bad, total: this.#total }
+  }
+
   learn(rows: readonly JudgedRow[]): void {
     const { bad, total } = proportionIn(rows, this.#measure, 0)
     if (this.#measure.name === 'failures' && bad >= Math.max(5, total * OUTAGE_SHARE)) return
@@ -161,6 +167,10 @@ class SizeBaseline implements Baseline {
 
   get mean(): number {
     return this.#total === 0 ? 0 : this.#sum / this.#total
+  }
+
+  get seen(): Proportion {
+    return { bad: 0, total: this.#total }
   }
 
   learn(rows: readonly JudgedRow[], wasSuspected = false): void {

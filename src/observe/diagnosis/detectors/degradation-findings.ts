@@ -184,7 +184,7 @@ function findingAbout(degradation: Degradation, names: FabricNames, related: Rel
   const surge = [degradation, coinciding].find((one) => one?.symptom === 'surged')
   return {
     code,
-    severity: severityOf(degradation, related),
+    ...severityAndHarmOf(degradation, related),
     node,
     nodes: series.kind === 'resource' ? nodes : [blamed ?? []].flat(),
     subject: series.name,
@@ -242,10 +242,14 @@ function withProduct<T extends WorkSubject>(work: T, names: FabricNames): T {
   return product === undefined ? work : { ...work, name: `${product} at ${work.name}` }
 }
 
-function severityOf(degradation: Degradation, { harm, similar }: Related): Finding['severity'] {
+/** What is missing counts as lost only if the degradation does any harm, unlike a long step. */
+function severityAndHarmOf(
+  degradation: Degradation,
+  { harm, similar }: Related,
+): Pick<Finding, 'harm' | 'severity'> {
   const isUnneeded = degradation.symptom === 'unheard' && similar === undefined
-  if (harm !== 'warning' || isUnneeded || mayLevelOff(degradation)) return 'info'
-  return degradation.isOutage ? 'critical' : 'warning'
+  if (harm !== 'warning' || isUnneeded || mayLevelOff(degradation)) return { severity: 'info' }
+  return { severity: 'warning', ...(degradation.harm && { harm: degradation.harm }) }
 }
 
 function badCasesOf(degradation: Degradation): Pick<Finding, 'badCases'> {

@@ -1,6 +1,6 @@
 /** What the detectors found about one measure of one series, with its explanation. */
 
-import { remedyForError } from '../../../core/telemetry/index.ts'
+import { type Harm, remedyForError } from '../../../core/telemetry/index.ts'
 import {
   readQueueRefusal,
   WAIT_FOR_BLOCKING_COMMAND,
@@ -85,8 +85,12 @@ export interface Degradation {
   readonly affectedPerSecond?: number
   /** The affected share of the latest operations, including those outside the scope. */
   readonly overallShare?: number
-  /** Whether most of the subject's work fails or is stuck. */
-  readonly isOutage?: boolean
+  /** How much of the subject's work fails or is stuck. */
+  readonly harm?: Harm | undefined
+  /** Whether it was at least a warning by itself in the previous interval. */
+  readonly wasHarmful?: boolean | undefined
+  /** Whether the only evidence so far is a streak of failures. */
+  readonly isStreak?: boolean | undefined
   /** The most frequent error of the affected operations. */
   readonly error?: string | undefined
   readonly hasOtherErrors?: boolean | undefined

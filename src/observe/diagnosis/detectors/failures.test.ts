@@ -114,3 +114,31 @@ it.each([
     expect(severities(bench).includes('critical')).toBe(isCritical)
   },
 )
+
+it('keeps warning of refused requests when growing traffic makes up for the served ones', () => {
+  const purchases = (count: number, refused: number) => [
+    orders(timed(count - refused, 9)),
+    row(
+      'route',
+      'POST /orders',
+      { count: 0, losses: { refused } },
+      { node: 'a', reason: 'refused' },
+    ),
+  ]
+  const bench = afterHealthyMinute([orders(timed(60, 9))])
+  const seen = [60, 99, 60, 99].map((count) => {
+    bench.run(7, purchases(count, count / 3))
+    return severities(bench)
+  })
+  expect(seen).toEqual(Array(4).fill(['warning']))
+  expect(bench.run(7, [orders(timed(99, 9))])).toEqual([])
+})
+
+it('keeps warning of a delay that wavers around the limit of a warning', () => {
+  const bench = afterHealthyMinute([orders(timed(100, 9))])
+  const seen = [130, 95, 130, 40].flatMap((ms) => {
+    bench.run(7, [orders(timed(100, ms))])
+    return severities(bench)
+  })
+  expect(seen).toEqual(['warning', 'warning', 'warning', 'info'])
+})

@@ -1,7 +1,12 @@
 /** Decides how much a degradation matters by itself, before its consequences are known. */
 import { USER_IDENTITY } from '../../../core/base/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import { NOTICEABLE_MS, OPEN_WORK, PROFILE_SECONDS } from '../../../core/wire/index.ts'
+import {
+  NOTICEABLE_MS,
+  OPEN_WORK,
+  PROFILE_SECONDS,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
 import { isRefusedInstead, rateOf, refusalsIn, stagesOf } from '../accounts/load.ts'
 import { per } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
@@ -48,6 +53,8 @@ const LARGE_ANSWER_BYTES = 10_000
 const COMMAND_LINE = 'mpreg'
 /** A single user may be behind traffic up to this rate, in operations per second. */
 const ONE_USER_RATE = 5
+/** A warning lasts down to this part of its limit, so that it does not end and begin by turns. */
+const LASTING_PART = 0.7
 
 /** @param alike All degradations of the same subject. */
 export function harmOf(degradation: Degradation, alike: readonly Degradation[]): Harm {
@@ -69,8 +76,19 @@ export function harmOf(degradation: Degradation, alike: readonly Degradation[]):
   // One problem stands for all waits of a subject, and names the largest.
   if (operation === OPEN_WORK && alike.some((one) => openAmount(one) > openAmount(degradation)))
     return 'none'
-  if (degradation.isMinor) return 'minor'
+  if (degradation.isMinor || isRetriedStreak(degradation)) return 'minor'
   return isInLongStep(degradation) ? 'info' : harmOfSymptom(degradation)
+}
+
+/** A few failures in a row may be the attempts of one run or request, which then succeeds. */
+function isRetriedStreak({ isStreak, series: { kind, name } }: Degradation): boolean {
+  if (!isStreak) return false
+  if (kind === 'message') return workflowOfQueue(name) !== undefined
+  return kind !== 'route' && kind !== 'call' && kind !== 'run'
+}
+
+function isBelow(amount: number, limit: number, { wasHarmful }: Degradation): boolean {
+  return amount < (wasHarmful ? LASTING_PART * limit : limit)
 }
 
 function openAmount({ reading }: Degradation): number {
@@ -85,15 +103,23 @@ function harmOfSymptom(degradation: Degradation): Harm {
   // Holding a connection does harm only if other work has to wait for one.
   if (kind === 'dependency' && series.operation === 'hold') return 'minor'
   if (symptom === 'stopped' || symptom === 'surged') return harmOfTraffic(degradation)
-  if (kind === 'admission' && levels.now < HARMFUL_REFUSED_SHARE) return 'info'
+  if (kind === 'admission' && isBelow(levels.now, HARMFUL_REFUSED_SHARE, degradation)) return 'info'
   if (isRouteRefusal(degradation)) return harmOfRefusals(degradation)
   if (symptom === 'bytes')
-    return kind === 'call' && levels.now < LARGE_ANSWER_BYTES ? 'minor' : 'warning'
+    return kind === 'call' && isBelow(levels.now, LARGE_ANSWER_BYTES, degradation)
+      ? 'minor'
+      : 'warning'
   if (symptom === 'time' || symptom === 'wait') return harmOfDelay(degradation)
   return kind === 'database' && (symptom === 'age' || symptom === 'amount') ? 'minor' : 'warning'
 }
 
-function harmOfRefusals({ books, levels }: Degradation): Harm {
+/**
+ * Only the comparison with the traffic before the onset shows that refusals have replaced served
+ * requests. Growing traffic soon hides that, so once it has been shown, their share decides alone.
+ */
+function harmOfRefusals(degradation: Degradation): Harm {
+  const { books, levels, wasHarmful } = degradation
+  if (wasHarmful) return levels.now < HARMFUL_ROUTE_REFUSED_SHARE / 2 ? 'minor' : 'warning'
   if (books === undefined || levels.now < HARMFUL_ROUTE_REFUSED_SHARE) return 'minor'
   return isRefusedInstead(books) ? 'warning' : 'minor'
 }
@@ -185,14 +211,14 @@ function harmOfDelay(degradation: Degradation): Harm {
   switch (degradation.series.kind) {
     case 'storage':
     case 'database':
-      return delayMs < HARMFUL_STORAGE_MS ? 'minor' : 'warning'
+      return isBelow(delayMs, HARMFUL_STORAGE_MS, degradation) ? 'minor' : 'warning'
     case 'resource':
-      return delayMs < HARMFUL_LOOP_MS ? 'minor' : 'warning'
+      return isBelow(delayMs, HARMFUL_LOOP_MS, degradation) ? 'minor' : 'warning'
     case 'run':
       // The time of a run includes its waits for people and timers.
       return 'info'
     default:
-      if (delayMs >= NOTICEABLE_MS) return 'warning'
+      if (!isBelow(delayMs, NOTICEABLE_MS, degradation)) return 'warning'
       return delayMs < FEW_MS && (lostSecondsOf(degradation) ?? 0) < FEW_MS_HARM_MIN
         ? 'minor'
         : 'info'

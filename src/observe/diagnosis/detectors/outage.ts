@@ -1,5 +1,5 @@
-/** Decides whether users lose most of a route, a function or a workflow, whatever the cause. */
-import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+/** Measures how much of a route, a function or a workflow its users lose, whatever the cause. */
+import { type Harm, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { isChildWait, isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
 import { openIn, per, unitsOf } from '../accounts/sheet.ts'
@@ -8,17 +8,16 @@ import { type Degradation, isHabit, isOfOneRequester } from './degradation.ts'
 
 /** All other work matters to users only through these kinds. */
 const USER_FACING: ReadonlySet<string> = new Set(['route', 'call', 'run'])
-const OUTAGE_SHARE = 0.5
-/** An outage lasts down to this share, because each return to `critical` pages again. */
-const LASTING_SHARE = 0.35
 /** Fewer successes than this can be missing by chance. */
 const EXPECTED_MIN = 5
 const PROMPT_RUN_MS = 30_000
 
-/** @param wasOutage What this function returned for the previous interval. */
-export function losesMostWork(degradation: Degradation, wasOutage: boolean): boolean {
-  if (isHabit(degradation) || !USER_FACING.has(degradation.series.kind)) return false
-  return lostShareOf(degradation) > (wasOutage ? LASTING_SHARE : OUTAGE_SHARE)
+/** @param now The end of the latest interval, in Unix seconds. */
+export function measuredHarmOf(degradation: Degradation, now: number): Harm | undefined {
+  const { affected, series, since } = degradation
+  if (isHabit(degradation) || !USER_FACING.has(series.kind)) return undefined
+  const share = lostShareOf(degradation)
+  return share > 0 ? { share, count: affected, seconds: now - since } : undefined
 }
 
 function lostShareOf(degradation: Degradation): number {

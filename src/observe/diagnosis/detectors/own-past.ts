@@ -16,8 +16,10 @@ import {
   shareOf,
 } from '../accounts/significance.ts'
 import { type Baseline, createBaseline } from './baselines.ts'
+import { type Streak, streakIn } from './failure-streak.ts'
 import {
   type Criterion,
+  FAILURES,
   isSized,
   type JudgedRow,
   type Measure,
@@ -36,6 +38,8 @@ export interface Conditions {
   readonly evidenceNeeded: number
   /** When a node that does this work last started or got new code, in Unix seconds. */
   readonly startedAt: number
+  /** Whether a few failures in a row are a deviation. */
+  readonly judgesStreaks?: boolean
 }
 
 export interface Deviation {
@@ -45,6 +49,8 @@ export interface Deviation {
   readonly since: number
   /** The share of bad operations when the deviation was found. */
   readonly share: number
+  /** Set while the only evidence is a streak of failures. */
+  readonly isStreak?: boolean
 }
 
 /** A run keeps this many intervals with work. */
@@ -72,6 +78,7 @@ export class OwnPastDetector {
   #baseline: Baseline
   #run: IntervalRows[] = []
   #deviation: Deviation | undefined
+  #streak: Streak | undefined
 
   constructor(measure: Measure, saved?: readonly number[]) {
     this.measure = measure
@@ -84,6 +91,11 @@ export class OwnPastDetector {
 
   get deviation(): Deviation | undefined {
     return this.#deviation
+  }
+
+  /** The failures since the latest success, if streaks are judged. */
+  get streak(): Streak | undefined {
+    return this.#streak
   }
 
   /** Whether a deviation has been found, or evidence for one is being collected. */
@@ -103,25 +115,30 @@ export class OwnPastDetector {
     }
     this.#run.push(interval)
     const oldest = this.#run.length > RUN_MAX ? this.#run.shift() : undefined
+    if (conditions.judgesStreaks && this.measure === FAILURES) this.#streak = this.#latestStreak()
     if (this.#deviation !== undefined) {
-      const { criterion, share } = this.#deviation
-      if (this.#hasRecovered(this.#counted(criterion), criterion, share, CALM_INTERVALS))
-        this.#end()
+      this.#review(this.#deviation, criteria, conditions)
       return
     }
     if (oldest !== undefined && mayLearn) this.#baseline.learn(oldest.rows, true)
-    if (isRaised) this.#deviation = this.#strongestDeviation(criteria, conditions)
+    if (isRaised)
+      this.#deviation =
+        this.#strongestDeviation(criteria, conditions) ?? this.#deviationOfStreak(criteria)
     else if (criteria.every((criterion) => this.#wasNoise(criterion))) {
       if (mayLearn) for (const { rows } of this.#run) this.#baseline.learn(rows, true)
       this.#end()
     }
   }
 
-  /** Ends a deviation about work that no longer happens, such as that of a withdrawn version. */
-  expire(now: number): void {
+  /**
+   * Ends a deviation about work that no longer happens, such as that of a withdrawn version.
+   * @param silenceSeconds A streak of failures outlasts a pause of this length.
+   */
+  expire(now: number, silenceSeconds: number): void {
     const first = this.#run[0]
     const last = this.#run.at(-1)
     if (this.#deviation === undefined || first === undefined || last === undefined) return
+    if (this.#streak !== undefined && now - last.at < silenceSeconds) return
     const pause = Math.max(WORK_INTERVAL_SECONDS, (last.at - first.at) / (this.#run.length - 1))
     if (now - last.at >= PAUSES_MAX * pause) this.#end()
   }
@@ -147,6 +164,33 @@ export class OwnPastDetector {
   #end(): void {
     this.#run = []
     this.#deviation = undefined
+    this.#streak = undefined
+  }
+
+  /** Ends the deviation if the work has recovered, or continues it on better evidence. */
+  #review(deviation: Deviation, criteria: readonly Criterion[], conditions: Conditions): void {
+    const { criterion, isStreak, share, since } = deviation
+    const counts = this.#counted(criterion)
+    // A streak rests on few failures, so a few successes end it.
+    const isCalm = isStreak && counts.slice(0, CALM_INTERVALS).every(({ bad }) => bad === 0)
+    const isOver = isCalm || this.#hasRecovered(counts, criterion, share, CALM_INTERVALS)
+    if (!isOver && !isStreak) return
+    // Work that has become less slow may still meet a criterion with a lower threshold.
+    const latest = this.#run.slice(-CALM_INTERVALS)
+    const met = criteria.filter((one) => latest.every((each) => this.#isRaised(each, [one])))
+    const successor = this.#strongestDeviation(met, conditions)
+    if (successor !== undefined) this.#deviation = { ...successor, since }
+    else if (isOver) this.#end()
+  }
+
+  #latestStreak(): Streak | undefined {
+    const latest = this.#run.map(({ at, rows }) => ({ at, ...proportionIn(rows, FAILURES, 0) }))
+    return streakIn(latest, this.#baseline.seen)
+  }
+
+  #deviationOfStreak([criterion]: readonly Criterion[]): Deviation | undefined {
+    if (criterion === undefined || !this.#streak?.isFault) return undefined
+    return { criterion, evidence: 0, share: 1, since: this.#streak.since, isStreak: true }
   }
 
   /** Returns the counts of the run's intervals, the latest first. */

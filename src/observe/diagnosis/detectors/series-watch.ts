@@ -8,8 +8,10 @@ import { DUPLICATE_SEND, OPEN_WORK, type WorkChange } from '../../../core/wire/i
 import type { SavedLedger } from '../accounts/ledger.ts'
 import { explainDeviation, explainTraffic, type SliceDeviation } from './attribution.ts'
 import { type Degradation, type Flood, isHabit, type Symptom } from './degradation.ts'
+import { silenceSecondsOf } from './failure-streak.ts'
 import { explainLevel, isOfLevel, NOTHING_OPEN } from './levels.ts'
 import { RELIEVED_SHARE } from './limits.ts'
+import { FAILURES } from './measures.ts'
 import {
   explainOpenWork,
   getsDuplicates,
@@ -141,6 +143,11 @@ export class SeriesWatch {
   /** The start of the latest interval with work, in Unix seconds. */
   get lastAt(): number {
     return this.#sliced.whole.lastAt
+  }
+
+  /** When the failures since the latest success began, in Unix seconds. */
+  get streakSince(): number | undefined {
+    return this.#sliced.whole.detectorOf(FAILURES)?.streak?.since
   }
 
   get hasBursts(): boolean {
@@ -303,7 +310,7 @@ export class SeriesWatch {
     for (const slice of slices) {
       for (const detector of slice.detectors) {
         if (detector.deviation === undefined) continue
-        detector.expire(at)
+        detector.expire(at, silenceSecondsOf(this.#sliced.recent))
         // Work that arrives in batches is meant to wait.
         if (detector.measure.name === 'wait' && !whole.traffic.isEven) detector.accept()
         const { deviation, measure } = detector

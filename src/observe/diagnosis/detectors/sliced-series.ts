@@ -111,6 +111,8 @@ export class SlicedSeries {
     if (rows.length === 0) return
     for (const { cell } of rows) this.#noteMeasures(cell)
     const comparable = this.#comparable(rows, divided)
+    // Among many slices, a few failures in a row would be chance.
+    const ofPart = conditions.judgesStreaks ? { ...conditions, judgesStreaks: false } : conditions
     for (const [slice, own] of divided) {
       const isOwnYardstick =
         slice.scope !== undefined && isRequester(slice.scope.label, this.series)
@@ -119,7 +121,7 @@ export class SlicedSeries {
         comparable === rows || isOwnYardstick
           ? all
           : { at, rows: own.filter((row) => comparable.includes(row)) }
-      slice.observe(all, timed, this.measures, conditions, frozen)
+      slice.observe(all, timed, this.measures, slice.scope ? ofPart : conditions, frozen)
     }
     this.recent.push({ at, rows, comparable })
     if (this.recent.length > RECENT_MAX) this.recent.shift()

@@ -9,8 +9,8 @@
  * bounded resources.
  */
 
-import { callerLabel } from '../../../core/base/index.ts'
-import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { callerLabel, type DefaultFlags } from '../../../core/base/index.ts'
+import { severityOf, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   OPEN_WORK,
   OTHER_WORK,
@@ -24,11 +24,12 @@ import { Ledger } from '../accounts/ledger.ts'
 import { idleSteps } from '../accounts/loops.ts'
 import { evidenceNeeded } from '../accounts/significance.ts'
 import type { Degradation } from './degradation.ts'
+import { harmOf } from './harm.ts'
 import { judgedLevels, NOTHING_OPEN, waitOf } from './levels.ts'
 import { outlastsPast } from './long-steps.ts'
 import type { JudgedRow } from './measures.ts'
 import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
-import { losesMostWork } from './outage.ts'
+import { measuredHarmOf } from './outage.ts'
 import { RENAMED, recentRollout, renamedSteps } from './renamed-steps.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { isReconnecting, type Series } from './slices.ts'
@@ -80,8 +81,9 @@ export class WorkJudge {
   readonly #waits = new Map<string, number>()
   /** The accounts of the watched subjects, by `KIND:NAME`. */
   readonly #ledgers = new Map<string, Ledger>()
-  /** The outages of the latest interval, by their symptom and series. */
-  #outages = new Set<string>()
+  readonly #judgesStreaks: boolean
+  /** The degradations of the latest interval, by their symptom and series. */
+  #latest = new Map<string, Degradation>()
   #changes: WorkChange[] = []
   #watchedSince: number
   #intervals = 0
@@ -91,7 +93,8 @@ export class WorkJudge {
   #overflows = 0
 
   /** @param now Unix seconds. */
-  constructor(now: number) {
+  constructor(now: number, flags?: Pick<DefaultFlags, 'reportsRareFailures'>) {
+    this.#judgesStreaks = flags?.reportsRareFailures ?? false
     this.#watchedSince = now
   }
 
@@ -151,6 +154,7 @@ export class WorkJudge {
       const conditions = {
         evidenceNeeded: needed,
         watchedIntervals,
+        judgesStreaks: this.#judgesStreaks,
         hasRoom,
         hasBursts,
         startedAt: startedAt(watch, starts),
@@ -167,6 +171,7 @@ export class WorkJudge {
         (arrivalsOf(watch.series, related)?.whole.lastAt ?? 0) >= start - WORK_INTERVAL_SECONDS
       const rows = rowsOf.get(watch) ?? (isEmpty ? [NOTHING_OPEN] : [])
       found.push(...watch.observe({ at: start, rows }, conditions, past, related))
+      this.#keepOnset(watch)
       this.#slices += watch.slices
       if (watch.series.kind === 'dependency') this.#dependencies++
       this.#countWait(watch.series)
@@ -191,22 +196,39 @@ export class WorkJudge {
         this.forget({ kind: 'step', name: line.name, operation: 'handle' })
   }
 
+  /** The failures of rare work are far apart, and the first ones must not count as its past. */
+  #keepOnset({ series, streakSince }: SeriesWatch): void {
+    if (streakSince !== undefined) this.#ledgers.get(callerLabel(series))?.keepOnset(streakSince)
+  }
+
   #withAccounts(found: readonly Degradation[], now: number): Degradation[] {
-    const earlier = this.#outages
-    this.#outages = new Set()
+    const earlier = this.#latest
+    this.#latest = new Map()
     return found.map((one) => {
-      const ledger = this.#ledgers.get(callerLabel(one.series))
-      const accounted = { ...one, books: ledger?.booksSince(one.since, one.series.operation) }
       const key = `${one.symptom} ${seriesKey(one.series)}`
-      const isOutage = losesMostWork(accounted, earlier.has(key))
-      if (isOutage) this.#outages.add(key)
-      const pastSeconds = (ledger?.intervals ?? 0) * WORK_INTERVAL_SECONDS - (now - one.since)
-      return {
-        ...accounted,
-        isOutage,
-        ...(outlastsPast(accounted, pastSeconds) && { isMinor: true }),
-      }
+      const latest = this.#accounted(one, earlier.get(key), now)
+      this.#latest.set(key, latest)
+      return latest
     })
+  }
+
+  /** @param previous The same degradation in the previous interval. */
+  #accounted(one: Degradation, previous: Degradation | undefined, now: number): Degradation {
+    const { series, since, symptom } = one
+    const ledger = this.#ledgers.get(callerLabel(series))
+    const books = ledger?.booksSince(since, series.operation)
+    // Between the failures of rare work, the account of the latest one stands.
+    const isIdle = symptom === 'failures' && books?.now.own(series.operation).count === 0
+    const accounted = { ...one, books: (isIdle && previous?.books) || books }
+    const harm = measuredHarmOf(accounted, now + WORK_INTERVAL_SECONDS)
+    const wasOutage = severityOf('info', [previous?.harm]) === 'critical'
+    const pastSeconds = (ledger?.intervals ?? 0) * WORK_INTERVAL_SECONDS - (now - since)
+    return {
+      ...accounted,
+      harm: harm && { ...harm, wasOutage },
+      wasHarmful: previous !== undefined && harmOf(previous, []) === 'warning',
+      ...(outlastsPast(accounted, pastSeconds) && { isMinor: true }),
+    }
   }
 
   #keepBooks({ children, rows, start }: JudgedInterval): void {

@@ -93,6 +93,13 @@ describe('a fault explains another one', () => {
     expect(severity('alert_active')).toBe('warning')
   })
 
+  it('and is critical if a figure below it has measured an outage', () => {
+    const gone = finding('gone', { causes: [faults.nodeUnavailable('b')] })
+    const harm = { share: 1, count: 355, seconds: 70, isOfOneNode: true }
+    const rate = finding('alert_active', { harm, effects: [faults.nodeUnavailable('b')] })
+    expect(rootCauses([gone, rate])).toMatchObject([{ finding: { severity: 'critical' } }])
+  })
+
   it('and is as severe as a figure about the same function', () => {
     const subjects = [{ kind: 'function', id: 'quote', text: 'quote' }] as const
     const failing = finding('work_failing', { subjects, causes: [faults.callsDegraded('quote')] })

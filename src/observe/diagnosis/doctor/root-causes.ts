@@ -9,13 +9,16 @@ import {
   type Finding,
   faultText,
   findingKey,
+  graded,
   inOrder,
   type ListedFinding,
   latestAcknowledgement,
   rootOf,
   type Severity,
+  severityOf,
+  worstOf,
 } from '../../../core/telemetry/index.ts'
-import { isDegradation, isFigure, SEVERITIES } from '../../../core/wire/index.ts'
+import { isDegradation, isFigure } from '../../../core/wire/index.ts'
 import { quietPrograms } from '../detectors/quiet-programs.ts'
 import { slowNodes } from '../detectors/slow-nodes.ts'
 import { withCommonEnds } from '../waits/common-ends.ts'
@@ -39,10 +42,7 @@ export const ALSO_AFFECTS = 'This also affects'
 
 /** A root cause, which no other finding explains, together with its consequences. */
 export interface RootCause {
-  /**
-   * The finding is as severe as its worst consequence. A threshold alert counts only if it is about
-   * the same function as the finding.
-   */
+  /** The finding has the severity of the whole problem. */
   readonly finding: Finding
   /** The findings that it causes, most severe first. */
   readonly consequences: readonly Finding[]
@@ -59,7 +59,7 @@ export function listed({ consequences, finding }: RootCause): ListedFinding {
  */
 export function rootCauses(findings: readonly Finding[]): RootCause[] {
   const merged = new Map<string, Finding>()
-  for (const finding of [...findings, ...slowNodes(findings)]) {
+  for (const finding of [...findings.map(graded), ...slowNodes(findings)]) {
     const key = findingKey(finding)
     const known = merged.get(key)
     merged.set(key, known === undefined ? finding : joined(known, finding))
@@ -82,9 +82,6 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
     .map(([key, root]): RootCause => {
       const sorted = (consequences.get(key) ?? []).sort(inOrder)
       const finding = withChainAmong(root, sorted)
-      const severity = sorted
-        .filter((one) => !isFigure(one) || isAboutSameFunction(one, finding))
-        .reduce((worst, one) => worse(worst, one.severity), finding.severity)
       const { detail, summary: symptom, unexplained } = finding
       const [lead, harm] = [leadFor(finding, leads), harmText(finding, sorted)]
       const summary = [
@@ -101,7 +98,7 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
         finding: withHarm(
           {
             ...finding,
-            severity,
+            severity: severityAmong(finding, sorted),
             summary,
             ...(lead && {
               relatedWork: finding.relatedWork ?? lead.work,
@@ -115,6 +112,18 @@ export function rootCauses(findings: readonly Finding[]): RootCause[] {
     })
     .filter(isListed)
     .sort((a, b) => inOrder({ ...a.finding, ...a }, { ...b.finding, ...b }))
+}
+
+/**
+ * The harm of every consequence counts. The severity of an alert counts only for the same function,
+ * because a fixed limit on a node's figure does not say that any work is mostly lost.
+ */
+function severityAmong(root: Finding, consequences: readonly Finding[]): Severity {
+  const stated = consequences.filter((one) => !isFigure(one) || isAboutSameFunction(one, root))
+  return severityOf(
+    worstOf([root, ...stated].map(({ severity }) => severity)),
+    consequences.map(({ harm }) => harm),
+  )
 }
 
 function isListed({ consequences, finding }: RootCause): boolean {
@@ -175,7 +184,7 @@ function joined(one: Finding, other: Finding): Finding {
   const isFirst =
     one.severity === other.severity
       ? !one.minor || other.minor === true
-      : worse(one.severity, other.severity) === one.severity
+      : worstOf([one.severity, other.severity]) === one.severity
   const [a, b] = isFirst ? [one, other] : [other, one]
   const { acknowledged: _, acted, minor, ...said } = a
   const acknowledged = latestAcknowledgement(a.acknowledged, b.acknowledged, 0)
@@ -184,6 +193,7 @@ function joined(one: Finding, other: Finding): Finding {
   return {
     ...(b.detail !== undefined && { detail: b.detail }),
     ...said,
+    ...(b.harm && b.harm.share > (a.harm?.share ?? 0) && { harm: b.harm }),
     evidence: [...new Set([...a.evidence, ...added])].slice(0, EVIDENCE_MAX),
     causes: allFaults(a.causes, b.causes),
     effects: allFaults(a.effects, b.effects),
@@ -209,10 +219,6 @@ function explainedByBoth(a: Finding, b: Finding): Pick<Finding, 'explainsCases'>
     return one === undefined || other === undefined ? undefined : one + other
   }
   return { explainsCases: { ...a.explainsCases, open: sum('open'), perSecond: sum('perSecond') } }
-}
-
-function worse(a: Severity, b: Severity): Severity {
-  return SEVERITIES.indexOf(a) <= SEVERITIES.indexOf(b) ? a : b
 }
 
 function union<T>(a: readonly T[] = [], b: readonly T[] = []): readonly T[] {

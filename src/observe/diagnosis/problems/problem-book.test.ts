@@ -375,3 +375,27 @@ it('states the start of a problem in its evidence, even if a later report has an
     await holds(30, finding('work_failing', 'pay', { since: at, evidence: [line(at)] }))
   expect(book.present()).toMatchObject([{ since, evidence: [line(since)] }])
 })
+
+it.for([
+  ['goes on after the last stall', 3, 20],
+  ['outgrows stalls that go on', 1_000, 20_000],
+] as const)('lists a slowdown without a gap if it %s', async ([, stallsMax, laterDelayMs]) => {
+  const { book, env, holds } = setUp()
+  const since = env.clock.wall()
+  const lists: string[] = []
+  for (let interval = 3; interval < 12; interval++) {
+    const ends = Array.from({ length: interval }, (_, no) => since + 10 * (no + 1))
+    await env.advance(1000 * (since + 10 * interval - env.clock.wall()))
+    const stalls = finding('cpu_starved', 'a', {
+      ...{ minor: true, causes: [faults.loopStalled('a')], explainsMs: 3_000 },
+      acted: ends.slice(0, stallsMax).map((end) => ({ from: end - 3, until: end - 2 })),
+    })
+    const slow = finding('work_slower', 'mails', {
+      ...{ since, seenAt: ends.slice(-4), delayMs: interval < 5 ? 20 : laterDelayMs },
+      parts: [{ effect: faults.loopStalled('a'), share: 1 }],
+    })
+    await holds(10, stalls, slow)
+    lists.push(brief(book.present()).join())
+  }
+  expect([...new Set(lists)]).toEqual(['cpu_starved a', 'work_slower mails'])
+})

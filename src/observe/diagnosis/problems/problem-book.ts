@@ -18,16 +18,15 @@ import {
   latestAcknowledgement,
   latestTime,
   timeAfter,
-  vagueness,
   verdictOf,
-  WORK_INTERVAL_SECONDS,
 } from '../../../core/telemetry/index.ts'
 import type { FabricHealth, Problem, Silence } from '../../../core/wire/index.ts'
-import { isDegradation, isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
+import { isFigure, rankOf, SEVERITIES } from '../../../core/wire/index.ts'
 import { withOnset } from '../detectors/wording.ts'
 import { type RootCause, rootCauses } from '../doctor/root-causes.ts'
+import { KnownChains } from '../waits/known-chains.ts'
+import { Aftermath } from './aftermath.ts'
 import { crowded } from './crowds.ts'
-import { EndedCauses } from './ended-causes.ts'
 import { impactOf } from './impact.ts'
 import { findingId, problemId, readProblemId } from './problem-id.ts'
 
@@ -83,11 +82,6 @@ const NOTICED_SECONDS = 600
  * times, so they change constantly.
  */
 const REPORTED_AGAIN_MS = 30_000
-/**
- * Failures within this time after a cause has ended are still attributed to it: calls were in
- * flight, and checks run only every few seconds.
- */
-const AFTERMATH_SECONDS = 10
 
 export class ProblemBook {
   readonly #clock: Env['clock']
@@ -98,11 +92,8 @@ export class ProblemBook {
   #explained = new Map<string, { readonly entry: Entry; readonly cause: string }>()
   /** Maps each listed finding to its problem, which may be a group covering several nodes. */
   #listed = new Map<string, Entry>()
-  /** When each finding was last explained by another, in Unix seconds, by finding id. */
-  readonly #explainedAt = new Map<string, number>()
-  readonly #endedCauses = new EndedCauses()
-  /** When each node was last unreachable, in Unix seconds. */
-  readonly #unreachableAt = new Map<string, number>()
+  readonly #chains = new KnownChains()
+  readonly #aftermath = new Aftermath()
   /** The ended problems, in the order in which they ended. */
   #past: Entry[] = []
   readonly #observers = new Set<(problem: Problem) => void>()
@@ -129,7 +120,7 @@ export class ProblemBook {
     const seen = new Map<string, Entry>()
     /** Maps each finding to the finding that now explains or includes it. */
     const causes = new Map<string, string>()
-    for (const { members, ...root } of this.#rootCauses(findings)) {
+    for (const { members, ...root } of this.#rootCauses(this.#chains.attach(findings, now))) {
       const idPrefix = findingId(root.finding)
       const entry =
         this.#present.get(idPrefix) ??
@@ -381,47 +372,21 @@ export class ProblemBook {
     this.#report(entry)
   }
 
-  /**
-   * Returns whether a finding is only the aftermath of a cause that has ended.
-   * Metrics cover the last few minutes, so if nothing has failed since the cause ended, the alert
-   * is over too. Likewise, a node that was cut off reports old failures when it returns.
-   */
-  #isAftermath({ consequences, finding }: RootCause): boolean {
+  /** Whether the root cause was or explains a problem, which does not end with another's cause. */
+  #isEstablished({ consequences, finding }: RootCause): boolean {
     // A former consequence may turn out to be the cause of a problem that has not ended.
-    if (consequences.some((one) => !isFigure(one) && this.#present.has(findingId(one))))
-      return false
-    // A fault that was a problem before its supposed cause does not end with that cause.
+    if (consequences.some((one) => !isFigure(one) && this.#present.has(findingId(one)))) return true
     const id = findingId(finding)
-    if (!isFigure(finding) && (this.#present.has(id) || this.#explained.has(id))) return false
-    const causedAt = this.#explainedAt.get(id) ?? Number.NEGATIVE_INFINITY
-    // A state such as a full pool needs a moment to recover, and a reading lasts for its interval.
-    const readSeconds = finding.code === 'limit_near' ? WORK_INTERVAL_SECONDS : 0
-    if (vagueness(finding) === 0)
-      return this.#clock.wall() <= causedAt + AFTERMATH_SECONDS + readSeconds
-    const explainedAt = Math.max(causedAt, this.#unreachableAt.get(finding.node) ?? 0)
-    const { seenAt = [] } = finding
-    const lastAt = seenAt.length === 0 ? this.#clock.wall() : Math.max(...seenAt)
-    // A degradation is dated by the end of the interval in which it was measured.
-    return (
-      lastAt <=
-      explainedAt + AFTERMATH_SECONDS + (isDegradation(finding) ? WORK_INTERVAL_SECONDS : 0)
-    )
+    return !isFigure(finding) && (this.#present.has(id) || this.#explained.has(id))
   }
 
   #rootCauses(findings: readonly Finding[]): ReturnType<typeof crowded> {
     const now = this.#clock.wall()
-    const found = crowded(rootCauses(findings))
-    for (const { consequences } of found)
-      for (const one of consequences) this.#explainedAt.set(findingId(one), now)
-    for (const { at, finding } of this.#endedCauses.update(findings, now)) {
-      const id = findingId(finding)
-      this.#explainedAt.set(id, Math.max(at, this.#explainedAt.get(id) ?? 0))
-    }
-    for (const { refutedBy = [] } of findings)
-      for (const id of refutedBy) this.#unreachableAt.set(id, now)
-    for (const known of [this.#explainedAt, this.#unreachableAt])
-      for (const [key, at] of known) if (now - at > FLICKER_SECONDS) known.delete(key)
-    return found.filter((one) => !this.#isAftermath(one)).slice(0, PRESENT_MAX)
+    const roots = rootCauses(findings)
+    this.#aftermath.update(findings, roots, now)
+    return crowded(roots)
+      .filter((one) => this.#isEstablished(one) || !this.#aftermath.includes(one.finding, now))
+      .slice(0, PRESENT_MAX)
   }
 
   #entryAt(id: string): Entry | undefined {

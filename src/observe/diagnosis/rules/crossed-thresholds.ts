@@ -43,7 +43,7 @@ export const crossedThresholds = rule({
         )
         .map((alert) => ({ by, alert })),
     ),
-  severity: ({ alert }) => severityOf(alert),
+  severity: ({ alert }) => leastSeverityOf(alert),
   // Latency that no detector or rule flags is considered normal.
   minor: ({ alert }) => alert.metric === 'avg_latency_ms' || undefined,
   node: ({ by }) => by.node_id,
@@ -87,7 +87,7 @@ export const crossedThresholds = rule({
  * because there is less to do. The detectors compare both with past values. A node may also be busy
  * by design, so below the critical limit only the error rate counts as a fault.
  */
-function severityOf({ metric, severity }: AlertFacts): Severity {
+function leastSeverityOf({ metric, severity }: AlertFacts): Severity {
   if (metric === 'throughput_rps' || metric === 'avg_latency_ms') return 'info'
   if (URGENT.has(severity)) return 'critical'
   return metric === 'error_rate_percent' ? 'warning' : 'info'

@@ -7,6 +7,7 @@ import type {
   Cases,
   FailureFacts,
   HangingFacts,
+  Harm,
   NodeFacts,
   Refusal,
   Severity,
@@ -20,13 +21,12 @@ import {
   duration,
   type Examination,
   endingOf,
-  FAILING_ALL_SHARE,
-  FAILING_ALL_TIMES,
   faults,
   HANGING_SECONDS,
   isFailing,
   remedyForError,
   rule,
+  severityOf,
   subjects,
   timesOf,
   timesRefused,
@@ -41,8 +41,7 @@ export const failingFunctions = rule({
         .filter((one) => isFailing(one, by.wall_clock) && exam.isRecent(by, one.last_at))
         .map((failing) => ({ by, failing })),
     ),
-  severity: ({ failing: { calls, failed } }): Severity =>
-    failed >= FAILING_ALL_TIMES && failed >= calls * FAILING_ALL_SHARE ? 'critical' : 'warning',
+  severity: ({ failing }) => severityOf('warning', [harmOf(failing)]),
   node: ({ by }) => by.node_id,
   subject: ({ failing }) => failing.name,
   since: ({ failing }) => failing.since,
@@ -79,6 +78,10 @@ export const failingFunctions = rule({
 
 function failuresPerSecond({ failed, last_at, since }: FailureFacts): number {
   return casesPerSecond(failed, last_at - since)
+}
+
+function harmOf({ calls, failed, last_at, since }: FailureFacts): Harm {
+  return { share: failed / calls, count: failed, seconds: last_at - since, isOfOneNode: true }
 }
 
 function callsOf(name: string): ProblemWork {

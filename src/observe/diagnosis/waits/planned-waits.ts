@@ -7,12 +7,12 @@ import { isChildWait, isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/in
 
 export function withoutPlannedWaits(findings: readonly Finding[]): Finding[] {
   return findings.flatMap((finding): Finding | [] => {
-    const { cases, severity, waits } = finding
+    const { cases, waits } = finding
     if (!isChildWait(cases?.wait)) return finding
     // A sleeper that has the child's slot is in its way, and is no part of its plan.
     const end = waits?.is_contended ? null : (waits?.links.at(-1)?.waits_for ?? null)
     if (end === WAIT_FOR_TIMER) return []
     const isStuck = waits?.is_cause === true && !isSignalWait(end)
-    return severity === 'critical' && !isStuck ? { ...finding, severity: 'warning' } : finding
+    return isStuck ? finding : { ...finding, harm: undefined }
   })
 }

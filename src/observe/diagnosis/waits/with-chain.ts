@@ -4,7 +4,8 @@ import type { WaitChain } from '../../../core/wire/index.ts'
 
 /** The summary and the advice change only if the chain has found more than the finding states. */
 export function withChain(finding: Finding, waits: WaitChain): Finding {
-  const { afterChange, detail = '', profile, summary } = finding
+  const { afterChange, profile, summary, waits: earlier } = finding
+  const detail = (finding.detail ?? '').replace(earlier ? endText(finding, earlier) : '', '').trim()
   const { end, is_cause, is_contended, links, remedy, subject } = waits
   // A function that competes with itself is named in the summary only as the victim.
   const isNamed = summary.includes(subject) && (end === 'edge' || !is_contended)
@@ -36,7 +37,22 @@ export function withChainAmong(root: Finding, consequences: readonly Finding[]):
   if (root.unexplained !== undefined && waits !== undefined) return withChain(root, waits)
   // This chain shows how a slow server delays work that never asks it.
   const indirect = chains.find((one) => isBehindServer(one) && one.subject === root.subject)
-  return indirect === undefined || root.waits?.is_cause ? root : { ...root, waits: indirect }
+  if (root.waits?.is_cause) return root
+  if (indirect !== undefined) return { ...root, waits: indirect }
+  // A rule may take over the problem of some work when that gets worse, and find less than before.
+  const own = consequences
+    .filter((one) => isAboutSameWork(one, root))
+    .flatMap((one) => one.waits ?? [])
+  const shown = own.find(({ is_cause }) => is_cause) ?? root.waits ?? own[0]
+  return shown === undefined ? root : { ...root, waits: shown }
+}
+
+function isAboutSameWork(one: Finding, { subjects }: Finding): boolean {
+  return one.subjects.some(
+    ({ id, kind }) =>
+      (kind === 'queue' || kind === 'function') &&
+      subjects.some((its) => its.kind === kind && its.id === id),
+  )
 }
 
 function isBehindServer({ end, is_contended }: WaitChain): boolean {

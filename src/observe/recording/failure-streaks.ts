@@ -1,0 +1,50 @@
+/**
+ * Counts the calls of each function that have failed in a row at this node, where they entered the
+ * fabric. That includes the calls which no node has run, and which therefore have no baseline.
+ */
+import { copiedText } from '../../core/base/index.ts'
+
+export interface FailureStreak {
+  readonly name: string
+  readonly count: number
+  /** When the first and the latest of these calls failed, in Unix seconds. */
+  readonly since: number
+  readonly lastAt: number
+}
+
+/** If there are more, the function that has not failed for the longest time is forgotten. */
+const NAMES_MAX = 200
+const NAME_CHARACTERS_MAX = 300
+/** A function that is not called for this many of its usual pauses is no longer in use. */
+const PAUSES_MAX = 5
+const PAUSE_SECONDS_MIN = 5
+const KEPT_SECONDS = 3_600
+
+export class FailureStreaks {
+  readonly #streaks = new Map<string, FailureStreak>()
+
+  /** @param at Unix seconds. */
+  failed(fun: string, at: number): void {
+    const last = this.#streaks.get(fun)
+    const known = last !== undefined && at - last.lastAt <= KEPT_SECONDS ? last : undefined
+    const { count = 0, name = copiedText(fun, NAME_CHARACTERS_MAX), since = at } = known ?? {}
+    this.#streaks.delete(name)
+    this.#streaks.set(name, { name, count: count + 1, since, lastAt: at })
+    if (this.#streaks.size > NAMES_MAX)
+      this.#streaks.delete(this.#streaks.keys().next().value as string)
+  }
+
+  succeeded(commands: readonly { readonly fun: string }[]): void {
+    if (this.#streaks.size > 0) for (const { fun } of commands) this.#streaks.delete(fun)
+  }
+
+  /** Returns the streaks of the functions that are still being called. */
+  ongoing(now: number): FailureStreak[] {
+    for (const { lastAt, name } of this.#streaks.values())
+      if (now - lastAt > KEPT_SECONDS) this.#streaks.delete(name)
+    return [...this.#streaks.values()].filter(({ count, lastAt, since }) => {
+      const pause = Math.max(PAUSE_SECONDS_MIN, (lastAt - since) / count)
+      return now - lastAt <= PAUSES_MAX * pause
+    })
+  }
+}

@@ -1,0 +1,80 @@
+/** Problems of simulated nodes that must be severe enough, come soon enough, and stay. */
+import { describe, expect, it } from 'vitest'
+import { application } from './sim-application.ts'
+
+describe('a function of which every call fails', () => {
+  const keys = (key: string) => {
+    const peerAuthToken = key.repeat(8)
+    return { peerAuthToken, peerAuthTokens: { nodes: peerAuthToken } }
+  }
+
+  it.each([
+    ['is all the traffic', 0],
+    ['is too small a part of the traffic for an alert', 100],
+  ])('is critical under a refused peer, if it %s', async (_, others) => {
+    const settings = keys('first')
+    const { fabric, load, node, problemsAfter } = await application(2, settings)
+    node.register('ping', () => 1)
+    fabric.register(1, 'price', () => 1)
+    await fabric.advance(3_000)
+    load(1_000, () => node.call('price'))
+    if (others > 0) load(1_000 / others, () => node.call('ping'))
+    await fabric.advance(8_000)
+    await fabric.stop(1)
+    Object.assign(settings, keys('second'))
+    await fabric.start(1)
+    const [first] = await problemsAfter(40)
+    expect(first?.severity).toBe('critical')
+    expect(first?.code).not.toBe('alert_active')
+  })
+
+  it('is no outage while the other callers are served', async () => {
+    const { load, node, problemsAfter } = await application()
+    node.register('ping', () => 1)
+    node.register('price', () => 1, { version: '1.2.0' })
+    load(20, () => node.call('ping'))
+    load(500, () => node.call('price'))
+    load(1_000, () => node.callWith({ versionConstraint: '>=2' }, 'price'))
+    expect(await problemsAfter(45)).toMatchObject([
+      { code: 'version_unsatisfied', severity: 'warning' },
+    ])
+  })
+})
+
+it.each([
+  ['0.7', 0],
+  ['0.8', 1],
+])('with defaults %s, lists %i problems after three failed runs', async (defaults, count) => {
+  const { load, node, pause, problemsAfter } = await application(1, { defaults })
+  let isBroken = false
+  const charge = () =>
+    node.measure('pay.test', async () => {
+      await pause(20)
+      if (isBroken) throw new Error('declined')
+    })
+  node.workflow('order', (run) => run.step('pay', charge), { steps: { retries: 0 }, onError() {} })
+  load(200_000, () => node.workflows.start('order', null))
+  expect(await problemsAfter(650)).toEqual([])
+  isBroken = true
+  expect(await problemsAfter(400)).toEqual([])
+  const critical = (await problemsAfter(175)).filter(({ subject }) => subject === 'pay.test')
+  expect(critical.map(({ severity }) => severity)).toEqual(Array(count).fill('critical'))
+})
+
+it('keeps the chain of hanging consumers when their problem becomes critical', async () => {
+  const { fabric, load, node, pause, problemsAfter } = await application()
+  let ms = 200
+  await fabric.settle(node.declareQueue('thumbnails'))
+  node.consume('thumbnails', () => pause(ms), { concurrency: 6 })
+  load(500, () => node.send('thumbnails', 1))
+  await problemsAfter(70)
+  ms = 3_600_000
+  const seen: string[] = []
+  for (let look = 0; look < 100; look++) {
+    const [problem] = await problemsAfter(5)
+    if (problem) seen.push(`${problem.severity} ${problem.waits ? 'with' : 'without'} a chain`)
+  }
+  expect(seen.at(-1)).toBe('critical with a chain')
+  const first = seen.findIndex((one) => one.endsWith('with a chain'))
+  expect(seen.slice(first).filter((one) => one.includes('without'))).toEqual([])
+})
