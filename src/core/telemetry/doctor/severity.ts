@@ -1,6 +1,6 @@
 /**
- * Gives a problem its severity from the harm that has been measured. The severity that a rule states
- * is only a minimum. Nothing here needs a node, so the same holds for the work of a worker.
+ * Gives a problem its severity from the harm that has been measured. What a rule states is only a
+ * minimum. Nothing here needs a node, so it can also rate the work of a worker.
  */
 import { SEVERITIES } from '../../wire/index.ts'
 import type { Finding, Harm, Severity } from './finding.ts'

@@ -62,7 +62,9 @@ export class FollowedFindings {
       return Object.assign(continued ?? { looks: 0, nextAtMs: 0 }, { stuck })
     })
     const followed = findings.map((one) => {
-      const { stuck: _, ...finding } = one
+      const { stuck, ...rest } = one
+      // The list of problems must know if a chain is that of one run.
+      const finding = stuck?.id === undefined ? rest : one
       const chain = inquiries.get(one)?.chain
       return chain === undefined ? finding : withChain(finding, chain)
     })

@@ -1,12 +1,12 @@
 /**
  * Judges work whose latest operations have all failed. Rare work would need hours to collect the
- * evidence that a rise in its share of failures needs, but a few failures in a row are proof enough.
+ * evidence that a rise in its share of failures needs, but a few failures in a row prove a fault.
  */
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import { added, type Proportion, shareOf } from '../accounts/significance.ts'
 
 /** The operations of one interval with work, which began at `at`, in Unix seconds. */
-export interface Outcomes extends Proportion {
+interface Outcomes extends Proportion {
   readonly at: number
 }
 

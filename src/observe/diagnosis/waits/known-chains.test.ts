@@ -44,9 +44,12 @@ it('keeps the cause that one node has found when another one reports less', () =
     })
 })
 
-it('does not give a later fault the cause of an earlier one', () => {
+it.each<readonly [string, Finding]>([
+  ['a later fault', { ...stuck, since: 150 }],
+  ['another run', { ...stuck, stuck: { kind: 'run', name: 'orders', id: '7' } }],
+  ['a finding that names its own', withChain(stuck, chain(180, 'Orders', [null]))],
+])('does not give an earlier cause to %s', (_, later) => {
   const chains = new KnownChains()
   chains.attach([withChain(stuck, whole)], 100)
-  const later = { ...stuck, since: 150 }
   expect(chains.attach([later], 190)).toEqual([later])
 })

@@ -25,7 +25,7 @@ export class KnownChains {
     for (const finding of findings) {
       const { waits } = finding
       if (!waits?.is_cause) continue
-      const key = findingKey(finding)
+      const key = keyOf(finding)
       const known = chains.get(key)
       const [first, second] = known && known.at > waits.at ? [waits, known] : [known, waits]
       chains.set(key, isWeaker(second, first) ? (first ?? waits) : second)
@@ -33,12 +33,23 @@ export class KnownChains {
     this.#chains = new Map([...chains].slice(-CHAINS_MAX))
     if (chains.size === 0) return findings
     return findings.map((one) => {
-      const known = chains.get(findingKey(one))
+      const known = chains.get(keyOf(one))
       // A chain from before the onset belongs to an earlier fault.
       const isOfFault = known !== undefined && known.at >= (one.since ?? 0)
-      return isOfFault && isWeaker(one.waits, known) ? withChain(one, known) : one
+      const isLess = isWeaker(one.waits, known) && !namesOwnCause(one)
+      return isOfFault && isLess ? withChain(one, known) : one
     })
   }
+}
+
+/** The chain of one run says nothing about another. */
+function keyOf(finding: Finding): string {
+  return `${findingKey(finding)}\n${finding.stuck?.id ?? ''}`
+}
+
+/** Whether a look has found a cause, but its chain adds nothing to the summary and is left out. */
+function namesOwnCause({ causes = [], waits }: Finding): boolean {
+  return waits === undefined && causes.some(({ fault }) => fault === 'held-up')
 }
 
 /** Returns the chain to keep after a look, which has found `latest`. */
