@@ -381,7 +381,9 @@ export class Gossip {
       return
     }
     this.#scheduler.updatePending(before, this.#outbox.length)
-    if (item.message.message_type === 'catalog_update') this.#scheduler.hurry()
+    // A quiet node's rounds can be further apart than a link-state update lives.
+    const { message_type: type } = item.message
+    if (type === 'catalog_update' || type === 'link_state_update') this.#scheduler.hurry()
     if (this.#phase === 'running') this.#scheduleRound(0)
   }
 

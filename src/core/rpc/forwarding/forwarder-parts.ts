@@ -94,7 +94,7 @@ export interface CallObserver {
   onRefused?: ((refused: RefusedCall) => void) | undefined
   /** Called when the request or the answer of a call is too large for a link. */
   onTooLarge?: ((fun: string, limit: SizeLimit) => void) | undefined
-  /** Called when a call to another cluster has found no path, or has got no answer. */
+  /** Called when a call has found no path, or has got no answer. */
   onUnrouted?: ((lost: LostCall) => void) | undefined
   /** Called when a call to another cluster has succeeded. */
   onRouted?: ((fun: string, cluster: string) => void) | undefined

@@ -579,9 +579,7 @@ export class OutgoingCalls {
   }
 
   #reportUnrouted({ cluster, command, target }: OutgoingCall, isUnanswered = false): void {
-    const { observer, place } = this.#parts
-    if (cluster !== place.clusterId)
-      observer.onUnrouted?.({ fun: command.fun, cluster, target, isUnanswered })
+    this.#parts.observer.onUnrouted?.({ fun: command.fun, cluster, target, isUnanswered })
   }
 
   #reportOutcome(call: OutgoingCall, error: Error | undefined): void {

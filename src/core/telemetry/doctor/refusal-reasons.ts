@@ -84,7 +84,25 @@ const REASONS = {
     code: 'function_gone',
     cause: 'it is drained, and no other node qualifies',
     remedy:
-      'An operator has taken {node} out of service with mpreg act node drain. Run mpreg act node undrain {node}, or offer the function on another node.',
+      'An operator has taken {node} out of service with mpreg act node drain. Run mpreg act node undrain {node}, or offer its work on another node.',
+  },
+  detached: {
+    code: 'node_detached',
+    cause: 'it is detached, so it has no links to other nodes',
+    remedy:
+      'An operator has run mpreg act node detach. To end that, run mpreg act node attach against {node} itself.',
+  },
+  queues_off: {
+    code: 'queue_away',
+    setting: 'enable_default_queue',
+    cause: 'it had that queue, and now runs without queues',
+    remedy: 'Switch on {setting} of {node}, or declare the queue on another node.',
+  },
+  queue_withdrawn: {
+    code: 'queue_away',
+    cause: 'it runs, but no longer has that queue',
+    remedy:
+      'Declare the queue again, or stop sending to it. The audit log of {node} says whether an operator has run mpreg act queue delete.',
   },
   message_too_large: {
     code: 'message_too_large',

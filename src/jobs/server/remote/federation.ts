@@ -63,6 +63,8 @@ export interface QueueFederationDeps extends QueueContext {
   /** Returns the queues with this name in this cluster whose nodes are unreachable. */
   absent(queue: string): readonly UnavailableQueue[]
   readonly refusals?: Pick<RefusalLedger, 'record'>
+  /** Called when a send has found no queue of this name in any cluster. */
+  missed?(queue: string): void
 }
 
 export interface RemoteSendInit {
@@ -257,6 +259,7 @@ export class QueueFederation {
     // This is not `queue_not_found`, because the queue's node may have been down since this
     // started.
     if (cluster === undefined) {
+      this.#deps.missed?.(name)
       const names = this.#deps.catalog.list('queues').map(({ queue_name }) => queue_name)
       const nearest = nearestName(name, names, (other) => other !== name && isVisible(other))
       return `Queue ${name} not found in fabric catalog; ${missingQueueHint(nearest)}`

@@ -29,7 +29,6 @@ import {
   type ConcreteQueueOptions,
   KNOWS_ENCRYPTION_TAG,
   QUEUE_RECEIVE_MAX,
-  QUEUE_WAIT_SECONDS_MAX,
   type QueueInput,
   type ReceivedQueueMessage,
 } from '../../wire/index.ts'
@@ -39,13 +38,12 @@ import type { Queue } from '../front/queue.ts'
 import { checkCount } from '../front/request-checks.ts'
 import type { MessageAttempt } from '../front/stored-message.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
+import { waitMsOf } from './job-requests.ts'
 import type { JobServiceDeps, Operation } from './operation.ts'
 import { operation, operationAtQueue } from './operation.ts'
 
 /** The tag of `queue_nack` on a node that takes its argument `cause`. */
 export const TAKES_CAUSE_TAG = 'takes-cause'
-/** The part of a call's timeout that is reserved for the reply to reach the consumer. */
-const ANSWER_MS = 1_000
 
 export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): Operation[] {
   return [
@@ -119,8 +117,7 @@ function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps
       ...(onlyCancelling && { only_cancelling: true }),
     })
     return access.at(name, input.local_only, call, kwargs, (queue) => {
-      const leftSeconds = Math.max(0, (call.remainingMs() - ANSWER_MS) / 1000)
-      const waitSeconds = Math.min(wait, QUEUE_WAIT_SECONDS_MAX, leftSeconds)
+      const waitSeconds = waitMsOf(call, wait) / 1000
       meters?.asked(subscriberId, originOf(call))
       const request = {
         max: Math.min(max, QUEUE_RECEIVE_MAX),

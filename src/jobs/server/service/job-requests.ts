@@ -41,7 +41,9 @@ export function checkPlaces(
 /** Returns how long a long poll may wait. */
 export function waitMsOf(call: Call, askedSeconds: number): number {
   const askedMs = Math.min(askedSeconds, QUEUE_WAIT_SECONDS_MAX) * 1000
-  return Math.min(askedMs, Math.max(1, call.remainingMs() - ANSWER_MS))
+  const leftMs = call.remainingMs()
+  // A poll that did not wait under a short deadline would be repeated in a busy loop.
+  return Math.min(askedMs, Math.max(1, leftMs - ANSWER_MS, leftMs / 2))
 }
 
 /**

@@ -23,6 +23,7 @@ import { OnDemandSends } from '../remote/on-demand-sends.ts'
 import type { AnnouncedQueues } from '../remote/queue-directory.ts'
 import { UnavailableQueues, type UnavailableReport } from '../remote/unavailable-queues.ts'
 import { WakeupBroadcaster } from '../remote/wakeup-broadcaster.ts'
+import { WithdrawnQueues } from '../remote/withdrawn-queues.ts'
 import { explainQueue } from './explain.ts'
 import type { QueueApi } from './queue-api.ts'
 import type { QueueOffers } from './queue-offers.ts'
@@ -62,6 +63,7 @@ export class JoinedQueues {
   readonly federation: QueueFederation
   readonly clusters: OnDemandSends
   readonly lost: LostQueues
+  readonly #withdrawn: WithdrawnQueues
   /** Set only if the queues are in PostgreSQL. */
   readonly #wakeups: WakeupBroadcaster | undefined
 
@@ -81,6 +83,7 @@ export class JoinedQueues {
       fabric,
       storage: () => (served()?.claims === undefined ? undefined : served()?.storage()),
     })
+    this.#withdrawn = new WithdrawnQueues(catalog, host.refusals)
     const common = { env, clusterId, fabric, catalog: this.#catalog() }
     this.federation = new QueueFederation({
       ...common,
@@ -94,6 +97,7 @@ export class JoinedQueues {
           .catch(() => {}),
       absent: (name) => this.absent.of(name),
       refusals: host.refusals,
+      missed: (name) => this.#withdrawn.missed(name),
     })
     this.clusters = new OnDemandSends({
       ...common,
@@ -190,6 +194,7 @@ export class JoinedQueues {
     this.#stopping.abort()
     this.absent.close()
     this.lost.stop()
+    this.#withdrawn.stop()
     this.clusters.close()
     this.federation.close()
   }

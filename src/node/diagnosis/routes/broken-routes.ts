@@ -12,7 +12,7 @@ import {
   type Refusal,
   type RouteBreak,
 } from '../../../core/telemetry/index.ts'
-import type { RunningFabric } from '../../host/index.ts'
+import type { RemovedFunction, RunningFabric } from '../../host/index.ts'
 import { isQuestionRefused } from './hop-questions.ts'
 import { type WalkedRoute, walkRoute } from './route-walk.ts'
 
@@ -31,8 +31,8 @@ interface Failure extends Series {
   readonly target?: string
   /** Set if the calls have timed out, so that only a known cause blames the route. */
   readonly isUnanswered?: boolean
-  /** Set if the function has expired, and was not withdrawn by its node. */
-  readonly hasExpired?: boolean
+  /** How the function has left the catalog. */
+  readonly how?: RemovedFunction['how']
 }
 
 interface Walk extends WalkedRoute {
@@ -157,8 +157,7 @@ export class BrokenRoutes {
     const last = removed.lastOf(subject)
     const cluster = (last ?? fabric.catalog.node(offeredBy))?.cluster_id
     if (cluster === undefined) return undefined
-    const hasExpired = last === undefined || last.how === 'expiry'
-    return { cluster, name: subject, offeredBy, hasExpired, ...series, series }
+    return { cluster, name: subject, offeredBy, how: last?.how ?? 'expiry', ...series, series }
   }
 }
 
@@ -166,15 +165,14 @@ function keepsExpiring({ reason }: RouteBreak): boolean {
   return reason === 'expired' || reason === 'link_state_expired'
 }
 
-function explains(
-  end: RouteBreak,
-  { cluster, hasExpired, isUnanswered, offeredBy }: Failure,
-): boolean {
+function explains(end: RouteBreak, { cluster, how, isUnanswered, offeredBy }: Failure): boolean {
   if (isUnanswered) return end.reason === 'answer_out_of_hops'
   if (offeredBy === undefined) return true
-  if (end.reason === 'catalog_expired') return hasExpired === true
+  if (end.reason === 'catalog_expired') return how === 'expiry'
+  // A node that has said goodbye may be back, without being heard.
+  const isUnheard = how === 'expiry' || how === 'departure'
   // The rules for lost nodes report a function whose own node or cluster has gone.
-  return isKeptOut(end) || (hasExpired === true && isHopLost(end) && end.cluster_id !== cluster)
+  return isKeptOut(end) || (isUnheard && isHopLost(end) && end.cluster_id !== cluster)
 }
 
 function endsAlike({ end: a }: WalkedRoute, { end: b }: WalkedRoute): boolean {

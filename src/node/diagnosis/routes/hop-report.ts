@@ -83,6 +83,7 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
   const neighbors = routing
     .neighbors()
     .map(({ clusterId, nodeId }) => ({ node_id: nodeId, cluster_id: clusterId }))
+  if (running.fabric.isDetached) return { end: { ...self, reason: 'detached' } }
   const origin = (path[0] ?? self).cluster_id
   const refusal = clusterRefusal(running, target) ?? admissionRefusal(running, origin, question)
   if (refusal !== undefined) return { end: refusal }

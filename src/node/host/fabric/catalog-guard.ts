@@ -39,7 +39,9 @@ export function createCatalogGuard(
         const entry = subject as CatalogEntry
         const why = visibility.sourceProblem(kind, entry) ?? ''
         const source = `on ${entry.node_id} of cluster ${entry.cluster_id}`
-        refusals.record('catalog', entryName(kind, entry), reason, `${source}: ${why}`)
+        refusals.record('catalog', entryName(kind, entry), reason, `${source}: ${why}`, undefined, {
+          code: kind,
+        })
       } else if (kind !== 'owner' && reason === 'cluster_not_allowed') foreign.note(kind, subject)
       else if (reason === 'function_blocked' || reason === 'function_not_allowed') {
         const { cluster_id, identity, node_id } = subject as FunctionEntry

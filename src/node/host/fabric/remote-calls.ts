@@ -3,6 +3,7 @@
  * the node has joined the fabric.
  */
 import { MessageRouter, type PeerSender } from '../../../cluster/fabric/index.ts'
+import { patternsOverlap } from '../../../core/base/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
 import { PubsubForwarding } from '../../../core/pubsub/index.ts'
 import {
@@ -203,7 +204,10 @@ export class RemoteCalls {
             cluster: settings.clusterId,
           }),
         onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
-        onUnrouted: (lost) => this.unrouted.record(lost),
+        onUnrouted: (lost) => {
+          if (this.#fabric.isDetached) refusals.record('call', lost.fun, 'detached')
+          else if (lost.cluster !== settings.clusterId) this.unrouted.record(lost)
+        },
         onRouted: (fun, cluster) => this.unrouted.succeeded(fun, cluster),
       },
     })
@@ -212,6 +216,23 @@ export class RemoteCalls {
   #recordTooLarge(kind: RefusalKind, subject: string, { bytesMax, node }: SizeLimit): void {
     const detail = `larger than the ${bytesMax} bytes that peer_message_bytes_max allows on ${node}`
     this.#host.refusals.record(kind, subject, 'message_too_large', detail, undefined, { node })
+  }
+
+  /** A node drops a publication if its rules have kept the only subscription out of its catalog. */
+  #recordHiddenSubscriber(topic: string): void {
+    const { env, refusals, visibility } = this.#host
+    if (!visibility.policy.enabled) return
+    const since = env.clock.wall() - this.#host.settings.fabricCatalogTtlSeconds
+    const hidden = refusals
+      .list()
+      .find(
+        ({ kind, last_at, particulars, subject }) =>
+          kind === 'catalog' &&
+          particulars?.code === 'topics' &&
+          last_at > since &&
+          subject.split(' ').some((pattern) => patternsOverlap(pattern, topic)),
+      )
+    if (hidden !== undefined) refusals.record('publication', topic, hidden.reason, hidden.detail)
   }
 
   #createHubCalls(): HubCalls | undefined {
@@ -267,6 +288,7 @@ export class RemoteCalls {
       hubs: {
         hubsFor: this.hubs?.hubsFor,
         unwanted: (from, topic) => {
+          this.#recordHiddenSubscriber(topic)
           if (hubs?.role === 'hub' && hubs.isLeafLink(from))
             this.links.send(from, hubFrame({ kind: 'unwanted', topic }))
         },

@@ -12,6 +12,7 @@ import {
   faults,
   pair,
   particularsOf,
+  type RefusalKind,
   type Refused,
   type Rule,
   refusalLine,
@@ -55,7 +56,7 @@ export const refusedLinks: Rule = {
 /** A function can be gone at first, and then be refused for another reason. The latest one counts. */
 export function currentRefusals(
   exam: Examination,
-  kinds: Parameters<Examination['refusals']>,
+  kinds: readonly RefusalKind[],
 ): readonly Refused[] {
   const all = exam.refusals(...kinds)
   const calls = exam.refusals('call')
@@ -141,6 +142,7 @@ function aboutWork(decided: Decided, exam: Examination): About {
       summary: refuses(`publications on '${name}'`),
       subjects: [subjects.node(node), subjects.topic(name)],
       command: commands.explainTopic(name),
+      causes: [faults.unheard({ kind: 'publication', name })],
     }
   if (name === particularsOf(refusal).cluster)
     return {

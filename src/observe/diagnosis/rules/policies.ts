@@ -3,6 +3,7 @@
 import type { Examination, NodeFacts } from '../../../core/telemetry/index.ts'
 import {
   commands,
+  decisionWords,
   duration,
   faults,
   pair,
@@ -115,10 +116,13 @@ const detachedNode = rule({
     nodes.filter(({ settings }) => settings.is_detached).map(({ node_id: node }) => ({ node })),
   severity: 'info',
   summary: ({ node }) => `Node ${node} is detached, so it has no links to other nodes.`,
-  remedy: ({ node }) =>
-    `An operator has run mpreg act node detach. To end that, run mpreg act node attach against ${node} itself.`,
+  remedy: ({ node }) => decisionWords({ reason: 'detached', node })?.remedy,
   command: ({ node }) => commands.explainPeer(node),
-  causes: ({ node }) => [faults.nodeAlone(node), faults.nodeUnavailable(node)],
+  causes: ({ node }) => [
+    faults.refusedBy(node, 'detached'),
+    faults.nodeAlone(node),
+    faults.nodeUnavailable(node),
+  ],
 })
 
 export const policyRules: readonly Rule[] = [

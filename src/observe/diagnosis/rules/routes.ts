@@ -288,6 +288,8 @@ function effectsOfBreak({ by, cluster_id: cluster, end, exam }: BrokenRoute): Fa
         faults.linkBroken(node, peer.node_id),
         faults.clusterImpassable(end.cluster_id),
       ]
+    case 'detached':
+      return [faults.nodeAlone(node)]
     case 'unsigned':
       return [faults.routeMissing(peer.cluster_id)]
     case 'filtered':

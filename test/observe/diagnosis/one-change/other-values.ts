@@ -102,7 +102,7 @@ function rowsOf(fields: Fields, names: readonly string[]): object[] {
     return accepts(kind, name) ? name : valuesOf(kind, names)[0]
   }
   const base = Object.fromEntries(required.map(([key, { kind }]) => [key, firstOf(kind)]))
-  const others = entries.flatMap(([key, { default: usual, kind, required }]) => {
+  const others = entries.flatMap<object>(([key, { default: usual, kind, required }]) => {
     const value = required ? undefined : valuesOf(kind, names).find((one) => one !== usual)
     return value === undefined ? [] : { ...base, [key]: value }
   })

@@ -41,8 +41,8 @@ export const CLUSTERS_OF: Readonly<Record<Situation, readonly string[]>> = {
 }
 
 const TICK_MS = 1_000
-/** After the last restart, routes get this long to converge. Link-state updates travel by gossip. */
-const SETTLING_MS = { pathVector: 15_000, linkState: 35_000 }
+/** After the last restart, routes get this long to converge. */
+const SETTLING_MS = 15_000
 /** The work of this time counts, and its outcome is known after the next. */
 const COUNTED_MS = 25_000
 const ANSWERING_MS = 10_000
@@ -81,7 +81,7 @@ export async function play(trial: Trial): Promise<Played> {
     const last = fabric.live.filter((index) => CLUSTERS_OF[situation][index] === 'c3')
     await traffic.restart(...(situation === 'clusters' ? last : [far]))
   }
-  await traffic.run(trial.usesLinkState ? SETTLING_MS.linkState : SETTLING_MS.pathVector)
+  await traffic.run(SETTLING_MS)
   const startMs = fabric.nowMs
   await traffic.run(COUNTED_MS + ANSWERING_MS)
   return {
@@ -198,7 +198,10 @@ class Traffic {
         this.#done(id)
       })
       this.#begin('publication', (id) => client.publish('shop.sold', { id, text: PAYLOAD }))
-      this.#begin('send', (id) => client.send('mails', { id, text: PAYLOAD }))
+      this.#begin('send', async (id) => {
+        await client.send('mails', PAYLOAD)
+        this.#done(id)
+      })
       await this.#fabric.advance(TICK_MS)
     }
   }
@@ -222,7 +225,7 @@ class Traffic {
       (async () => node.subscribe('shop.sold', arrived))(),
       (async () => {
         await node.declareQueue('mails')
-        node.consume('mails', arrived)
+        node.consume('mails', () => {})
       })(),
     ])
     await this.#fabric.settle(served)
@@ -231,7 +234,8 @@ class Traffic {
   #begin(kind: string, work: (id: number) => unknown): void {
     const operation = { kind, atMs: this.#fabric.nowMs, isDone: false, error: '' }
     const id = this.#operations.push(operation) - 1
-    Promise.try(work, id).catch((error: Error & { details?: unknown }) => {
+    const begun = async () => work(id)
+    begun().catch((error: Error & { details?: unknown }) => {
       operation.error =
         `${error.message} ${typeof error.details === 'string' ? error.details : ''}`.trim()
     })
