@@ -178,3 +178,14 @@ it('a sender cannot mark its own work as encrypted', async () => {
   await fabric.advance(20_000)
   expect(fabric.problems(0)).toEqual([])
 })
+
+it('the doctor does not advise replacing a secret that may be the right one', async () => {
+  const { fabric, node, vault } = await setUp()
+  await fabric.settle(node.workflow('greet', (run) => run.sleep('pause', 100_000)).ready)
+  await fabric.settle(node.workflows.start('greet', null, ACME))
+  vault.fault = FAULTS['has the wrong secret for']
+  await fabric.advance(600_000)
+  const [problem] = fabric.problems(0)
+  expect(problem?.summary).toContain('their sender')
+  expect(problem?.remedy).toMatch(/^If \S+ still reads older work, keep its secret/)
+})

@@ -592,6 +592,19 @@ describe('recorded frames of Python nodes', () => {
     ])
   })
 
+  it('is not told the limit of the frames, which a node with extensions is', async () => {
+    const { env, node, raw } = world()
+    const a = await node(9001, { clusterId: 'p2p', frameBytesMax: 500_000 })
+    const [python, other] = [await raw(a.url), await raw(a.url)]
+    const status = JSON.parse(recorded('status'))
+    python.connection.send(recorded('status'))
+    Object.assign(status.server, { server_url: 'ws://other:1', extensions: ['roles/1'] })
+    other.connection.send(JSON.stringify(status))
+    await env.advance(50)
+    expect(JSON.stringify(python.frames)).not.toContain('frame_bytes')
+    expect(JSON.stringify(other.frames)).toContain('"read":500000')
+  })
+
   it('make a dial fail when they contain a refusal', async () => {
     const { node, network } = world()
     const a = await node(9001, { clusterId: 'p2p' })

@@ -100,7 +100,7 @@ function wordsOf({ is, statement }: SlowPart, server: string) {
       return {
         detail: `Most of that time is spent in the statement '${statement}', while others are fast.`,
         remedy:
-          'Run that statement with EXPLAIN ANALYZE, to see whether it lacks an index or waits for a lock.',
+          'Run the slow statement with EXPLAIN ANALYZE, to see whether it lacks an index or waits for a lock.',
       }
     case 'all_statements':
       return {

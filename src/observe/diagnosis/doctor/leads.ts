@@ -125,6 +125,6 @@ export function remedyWithLead({ nodes = [], remedy }: Finding, lead: Finding): 
     return `If ${lead.subject} issues the refused tokens, repair that service first. Otherwise: ${remedy}`
   const isOfOddNode = isOfItsNode(lead) && nodes.length === 1 && nodes[0] === lead.node
   return isOfOddNode
-    ? `Only that node is affected, so fix its other problem first. ${lead.remedy} If this one remains: ${remedy}`
+    ? `Fix the other problem of that node first. ${lead.remedy} If this one remains: ${remedy}`
     : remedy
 }
