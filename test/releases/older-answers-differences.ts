@@ -19,6 +19,8 @@ const INCOMPARABLE = [
   /body queue since$/,
 ]
 
+const OPEN_TRACES = 'Run mpreg trace show to open a bad trace beside a good one.'
+
 /** The sentences and commands of the doctor that have been rewritten, in the order of replacing. */
 const REWORDED: readonly (readonly [string | RegExp, string])[] = [
   [/Mend what the error names(, or the consumer)?/, 'Fix the cause of this error'],
@@ -34,10 +36,7 @@ const REWORDED: readonly (readonly [string | RegExp, string])[] = [
     /^(.*) have differed from the usual since (.*) are affected/,
     'this began at $2 $1 are affected',
   ],
-  [
-    ', such as a database, another service or a busy machine',
-    '. To see a client that is not measured yet as a dependency, wrap its requests in node.measure. Pass a bundled driver to measureDriver',
-  ],
+  [/Find out what this work waits for, such as a [^.]+\./, OPEN_TRACES],
   [/gone for (.*), without a goodbye/, 'down for $1, without a clean shutdown'],
   ['somebody who killed it. If it is gone for good', 'a kill signal. If it will not return'],
   [/^mpreg explain function price$/, 'mpreg work show price --kind call --by node'],
@@ -80,8 +79,10 @@ function agree(at: string, was: unknown, is: unknown): boolean {
     return at.startsWith(' repaired')
       ? was.split(':')[0] === is.split(':')[0]
       : anyItem(was) === anyItem(is)
-  if (typeof was === 'string')
-    return was === is || REWORDED.reduce((text, [from, to]) => text.replace(from, to), was) === is
+  if (typeof was === 'string' && typeof is === 'string') {
+    const reworded = REWORDED.reduce((text, [from, to]) => text.replace(from, to), was)
+    return was === is || reworded === is.replace(/(?<=trace show )\w+ (?:--)?beside \w+ /, '')
+  }
   if (typeof was !== 'number' || typeof is !== 'number') return was === is
   const [, share = 1e-9] = APPROXIMATE.find(([path]) => path.test(at)) ?? []
   return Math.abs(was - is) <= share * Math.abs(was)

@@ -141,7 +141,14 @@ export {
   type StuckWork,
   vagueness,
 } from './doctor/finding.ts'
-export { FIRST_LOOK, NO_LEAD, UNKNOWN_ERROR, UNKNOWN_WHY, withTraces } from './doctor/first-look.ts'
+export {
+  FIRST_LOOK,
+  NO_LEAD,
+  UNKNOWN_ERROR,
+  UNKNOWN_WHY,
+  withoutDoubt,
+  withTraces,
+} from './doctor/first-look.ts'
 export type { AcknowledgementTerms } from './doctor/latest-acknowledgement.ts'
 export {
   isSaid,

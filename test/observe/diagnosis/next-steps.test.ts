@@ -81,7 +81,8 @@ describe('a problem without a lead', () => {
     delayMs = 2_000
     const [problem] = await problemsAfter(70)
     const command = `mpreg trace show ${problem?.traces?.bad} --beside ${problem?.traces?.good}`
-    expect(problem).toMatchObject({ command, remedy: expect.stringContaining(`Run ${command} `) })
+    expect(problem?.summary).toContain('The cause is unknown.')
+    expect(problem?.remedy).toMatch(new RegExp(`^Run ${command} `))
   })
 })
 

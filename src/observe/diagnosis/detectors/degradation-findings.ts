@@ -8,6 +8,7 @@ import {
   findingKey,
   rootOf,
   subjects,
+  withoutDoubt,
 } from '../../../core/telemetry/index.ts'
 import {
   queueOfStep,
@@ -289,7 +290,7 @@ function isExplained(degradation: Degradation): boolean {
 function remedyOf(
   degradation: Degradation,
   { coinciding, harm }: Related,
-  { remedy: ofAccount, undoes }: AccountWords,
+  { cause, remedy: ofAccount, undoes }: AccountWords,
 ): string {
   const { change } = degradation
   const isUndone = change !== undefined && change.kind !== 'start' && harm === 'warning'
@@ -298,10 +299,11 @@ function remedyOf(
   const isThrown = degradation.series.kind === 'step' && !hasTimedOut(degradation)
   const mayBeOverload =
     coinciding && !((ofAccount || isThrown) && degradation.symptom === 'failures')
+  const advice = withOddOneOut(degradation, ofAccount ?? adviceFor(degradation).remedy)
   return [
     isUndone && !undoes && UNDO,
     mayBeOverload && RETRIES,
-    withOddOneOut(degradation, ofAccount ?? adviceFor(degradation).remedy),
+    isExplained(degradation) || cause ? advice : withoutDoubt(advice),
   ]
     .filter(Boolean)
     .join(' ')

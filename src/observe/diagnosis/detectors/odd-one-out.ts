@@ -1,5 +1,5 @@
 /** Directs the advice to the one node, release or sender that is bad while its peers are not. */
-import { UNKNOWN_WHY } from '../../../core/telemetry/index.ts'
+import { withoutDoubt } from '../../../core/telemetry/index.ts'
 import { type Degradation, effectOf } from './degradation.ts'
 import { isRequester } from './slices.ts'
 import { callerText } from './wording.ts'
@@ -10,7 +10,7 @@ const OTHERS_SHARE_MAX = 0.25
 /** Puts the contrast before the advice for the symptom, which then has a lead. */
 export function withOddOneOut(degradation: Degradation, remedy: string): string {
   const lead = oddOneOutText(degradation)
-  return lead === undefined ? remedy : `${lead} ${remedy.replace(`${UNKNOWN_WHY} `, '')}`
+  return lead === undefined ? remedy : `${lead} ${withoutDoubt(remedy)}`
 }
 
 function oddOneOutText(degradation: Degradation): string | undefined {

@@ -9,6 +9,7 @@ import {
   type Finding,
   type SlowPart,
   UNKNOWN_WHY,
+  withoutDoubt,
 } from '../../../core/telemetry/index.ts'
 import { OWN_DATABASE } from '../../../core/wire/index.ts'
 
@@ -70,7 +71,7 @@ export function withSlowPart(finding: Finding): Finding {
   const fits = isBroad ? remedy.includes(UNKNOWN_WHY) : !isOfPool || part.is !== 'statement'
   const words = fits ? wordsOf(part, subject) : undefined
   if (words === undefined) return finding
-  const [before = '', after = ''] = remedy.replace(`${UNKNOWN_WHY} `, '').split(FIRST_LOOK)
+  const [before = '', after = ''] = withoutDoubt(remedy).split(FIRST_LOOK)
   return {
     ...finding,
     detail: `${words.detail} ${detail}`.trim(),

@@ -185,11 +185,10 @@ function healthyText(findings: readonly ListedFinding[]): string {
     : `healthy, apart from planned work: ${planned.length} silenced`
 }
 
-/** Returns the command that opens the traces of a problem, unless that is its own command. */
+/** Returns the command that opens the traces of a problem, if it has a bad one. */
 export function traceCommands(problem: Problem | undefined): string[] {
   const { bad, good } = problem?.traces ?? {}
-  const command = bad === undefined ? undefined : commands.traceCompare(bad, good)
-  return command === undefined || command === problem?.command ? [] : [command]
+  return bad === undefined ? [] : [commands.traceCompare(bad, good)]
 }
 
 /** Formats a finding as several lines of text. */
