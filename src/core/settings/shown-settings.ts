@@ -3,8 +3,9 @@
  * settings that are expected to differ between nodes.
  */
 import { memberAt } from '../base/index.ts'
+import { snakeCase } from './report.ts'
 import { settingsDocument } from './resolve.ts'
-import type { Settings } from './schema.ts'
+import { type Settings, type Subsystem, sections } from './schema.ts'
 import { settingVariables } from './variables.ts'
 
 export interface ShownSetting {
@@ -35,6 +36,14 @@ export function shownSettings(
     const value = memberAt(document, ...path)
     return value === undefined ? [] : [{ setting: path.join('.'), value, from: originOf(path) }]
   })
+}
+
+/** @param setting A name as it is written in a file, such as `persistence_config.mode`. */
+export function sectionOf(setting: string): Subsystem | undefined {
+  const [name] = setting.split('.')
+  return (Object.keys(sections) as Subsystem[]).find((section) =>
+    Object.keys(sections[section].fields).some((key) => snakeCase(key) === name),
+  )
 }
 
 const PER_NODE_SETTINGS: ReadonlySet<string> = new Set([

@@ -152,6 +152,7 @@ export { pair } from './doctor/pair.ts'
 export { restartLoop } from './doctor/restart-loop.ts'
 export { doctorOf, type Rule, refusalColumns, rule } from './doctor/rule.ts'
 export { isPastable, shellCommand } from './doctor/shell-command.ts'
+export { isCrowdedOut, isStarved, isStarving, starvedMs } from './doctor/stall-causes.ts'
 export { subjects } from './doctor/subjects.ts'
 export { asSuspicion, readSuspicion, type Suspicion } from './doctor/suspicion.ts'
 export type { SystemDoctor } from './doctor/system-doctor.ts'
@@ -191,6 +192,7 @@ export {
   RELEASES_LASTING_SECONDS,
   RETURNS,
   SETTLING_SECONDS,
+  STALL_LOADING_SECONDS,
   STALL_MS,
   STALL_OVER_PAUSES,
   STALL_OVER_SECONDS,
@@ -202,7 +204,11 @@ export {
   VERDICT_SECONDS,
 } from './doctor/thresholds.ts'
 export { watchClock } from './doctor/watches/clock-jumps.ts'
-export { createStallWatch, type StallWatch } from './doctor/watches/event-loop-stalls.ts'
+export {
+  createStallWatch,
+  type StallWatch,
+  type ThreadTimes,
+} from './doctor/watches/event-loop-stalls.ts'
 export { HangWatch } from './doctor/watches/hanging-calls.ts'
 export {
   createSlowConsumerWatch,

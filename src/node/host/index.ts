@@ -57,7 +57,7 @@ export {
   type WantedPorts,
 } from './processes/messages.ts'
 export { SupervisorChannel } from './processes/supervisor-channel.ts'
-export { cpuWaitMs } from './runtime/cpu-wait.ts'
+export { threadTimes } from './runtime/cpu-wait.ts'
 export { openDescriptors } from './runtime/descriptors.ts'
 export type { Machine } from './runtime/machine.ts'
 export { claimPort, releasePort } from './runtime/process-ports.ts'

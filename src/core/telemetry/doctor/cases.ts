@@ -39,6 +39,19 @@ export interface Cases extends CaseAmounts {
   readonly wait?: string | undefined
   /** The step of a workflow in which they have failed. */
   readonly step?: string | undefined
+  readonly lost?: LostTime | undefined
+}
+
+/** The time of a typical bad operation, against which overlap.ts holds an intermittent fault. */
+export interface LostTime {
+  /** How long it has taken, or has been open. */
+  readonly ms: number
+  /** How much of that is more than usual. */
+  readonly addedMs: number
+  /** The share of all operations that are bad. It is absent for work that has not ended. */
+  readonly share?: number | undefined
+  /** Set if it has waited in a line, and so for the delays of all operations before it. */
+  readonly isLine?: boolean | undefined
 }
 
 /** The operations that a fault can have harmed. What is absent sets no limit. */

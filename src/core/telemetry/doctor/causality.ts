@@ -8,8 +8,8 @@
  *
  * For an ongoing cause that is sufficient: a node that is down explains the loss of anything
  * that only it had. An intermittent cause (`acted`), such as a stall, explains only findings whose
- * observation times (`seenAt`) all fall within its active periods. No finding explains something
- * that ended before it began.
+ * observation times (`seenAt`) all fall within its active periods, and only degradations whose bad
+ * operations overlap them (overlap.ts). No finding explains something that ended before it began.
  *
  * A metric or a degradation consists of `parts`, which come from its account. A cause must have at
  * least half of one division of those, so it is on the path of the affected work. It must also have
@@ -22,6 +22,7 @@ import { WORK_INTERVAL_SECONDS } from '../work/work-feed.ts'
 import type { Cases } from './cases.ts'
 import { type Fault, faultText } from './faults.ts'
 import { type Finding, type FindingPart, type Period, vagueness } from './finding.ts'
+import { overlapsBadWork } from './overlap.ts'
 
 /** The effect of a finding may be noticed up to this much later, by a timer or by another node. */
 const NOTICED_LATER_SECONDS = 2
@@ -64,7 +65,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
   const sorted = [...findings].sort(([, a], [, b]) => vagueness(a) - vagueness(b))
   for (const [key, finding] of sorted) {
     const fits = (cause: Finding) =>
-      isLargeEnough(cause, finding.delayMs) && hasHalfOf(cause, finding.cases)
+      isLargeEnough(cause, finding) && hasHalfOf(cause, finding.cases)
     const causes = (finding.effects ?? []).values().map((one) => causeBy(one, key, finding, fits))
     const cause = causes.find((one) => one !== undefined)
     if (cause !== undefined) causeOf.set(key, cause)
@@ -104,7 +105,7 @@ function causeOfMost(
           key,
           part.cases === undefined ? finding : { ...finding, cases: part.cases },
           (one) =>
-            isLargeEnough(one, part.delayMs ?? finding.delayMs) &&
+            isLargeEnough(one, finding, part) &&
             hasHalfOf(one, part.cases) &&
             isTimely(one, finding, part),
         )
@@ -166,8 +167,11 @@ function wraps(outer: string, inner: string): boolean {
   return inner.includes(' ') ? outer.includes(inner) : `: ${outer}`.endsWith(`: ${inner}`)
 }
 
-function isLargeEnough({ explainsMs = Number.POSITIVE_INFINITY }: Finding, delayMs = 0): boolean {
-  return delayMs <= explainsMs
+function isLargeEnough(cause: Finding, effect: Finding, part?: FindingPart): boolean {
+  const { acted, explainsMs = Number.POSITIVE_INFINITY } = cause
+  if ((part?.delayMs ?? effect.delayMs ?? 0) > explainsMs) return false
+  if (acted === undefined || !isDegradation(effect)) return true
+  return overlapsBadWork(acted, effect, part?.share ?? 1)
 }
 
 /** Whether a cause has begun at a time that fits the onset of a degradation or an alert. */
@@ -201,9 +205,7 @@ function hasActedOn({ acted, since }: Finding, effect: Finding): boolean {
     if (isDegradation(effect)) {
       const isHit = (end: number): boolean =>
         acted.some(({ from, until }) => from <= end && until >= end - WORK_INTERVAL_SECONDS)
-      // Operations that began and ended between its periods have failed for another reason.
-      const isLongEnough = activeShare(acted, seenAt) >= SHARE_MIN * (effect.cases?.share ?? 0)
-      return isLongEnough && seenAt.filter(isHit).length > seenAt.length / 2
+      return seenAt.filter(isHit).length > seenAt.length / 2
     }
     const isThen = (at: number): boolean => acted.some((period) => isIn(period, at))
     // A metric aggregates many calls, and one cause need not account for all of them, so one
@@ -215,18 +217,6 @@ function hasActedOn({ acted, since }: Finding, effect: Finding): boolean {
     seenAt.length === 0 ||
     seenAt.some((at) => at >= since - BEGAN_EARLIER_SECONDS)
   )
-}
-
-/** Returns how much of the intervals with these ends the periods cover. */
-function activeShare(acted: readonly Period[], ends: readonly number[]): number {
-  const overlaps = ends.flatMap((end) =>
-    acted.map(
-      ({ from, until }) =>
-        Math.min(end, until + NOTICED_LATER_SECONDS) - Math.max(end - WORK_INTERVAL_SECONDS, from),
-    ),
-  )
-  const seconds = overlaps.reduce((sum, overlap) => sum + Math.max(0, overlap), 0)
-  return seconds / (ends.length * WORK_INTERVAL_SECONDS)
 }
 
 function isIn({ from, until }: Period, at: number): boolean {

@@ -153,6 +153,8 @@ export const STARVED_TOTAL_MS = 15_000
 export const STARVED_LONG_MS = 5_000
 /** Stalls within this time after startup, while the process loads its code, are not faults. */
 export const STALL_STARTUP_SECONDS = 3
+/** An application that has served nothing yet may still load its modules this long after that. */
+export const STALL_LOADING_SECONDS = 60
 
 /**
  * Minimum age at which an alert counts as lasting. Metrics are checked every five seconds, and two

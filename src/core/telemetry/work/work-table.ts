@@ -29,6 +29,8 @@ const FOLDED_KINDS: ReadonlySet<TableKind> = new Set(['publication', 'lock'])
 /** An interval reports this many instances of each kind of resource, the fullest first. */
 const READINGS_PER_RESOURCE_MAX = 20
 const CHANGES_KEPT = 200
+/** An application does the other kinds of work, such as queries, also while it starts. */
+const SERVED_KINDS: ReadonlySet<TableKind> = new Set(['call', 'route', 'message', 'step'])
 const RECENT_KINDS = ['call', ...LOCAL_KINDS] as const
 
 export class WorkTable implements WorkFeed {
@@ -50,6 +52,7 @@ export class WorkTable implements WorkFeed {
   readonly #changes = new BoundedQueue<WorkChange>(CHANGES_KEPT)
   /** The timer runs only while the intervals have an observer. */
   #cancelTimer: Cancel | undefined
+  #hasServed = false
 
   constructor(env: Env, nodeName: () => string) {
     this.#env = env
@@ -71,6 +74,17 @@ export class WorkTable implements WorkFeed {
    */
   recent(kind: 'call' | LocalKind): RecentRows {
     return this.#recent.get(kind) as RecentRows
+  }
+
+  /** Whether any call, request, message or step has ended here. */
+  get hasServed(): boolean {
+    this.#hasServed ||= SERVED_KINDS.values().some((kind) =>
+      this.#rows
+        .get(kind)
+        ?.peek()
+        .some(({ cell }) => cell.count > 0),
+    )
+    return this.#hasServed
   }
 
   /** Returns a meter for one row. Keep it, or use a {@link series}, if the work is frequent. */
@@ -192,6 +206,7 @@ export class WorkTable implements WorkFeed {
       const recent = this.#recent.get(kind)
       const notes = recent && open.notes()
       const rows = open.take(node)
+      this.#hasServed ||= SERVED_KINDS.has(kind) && rows.some(({ cell }) => cell.count > 0)
       if (notes !== undefined) recent?.add(rows, notes)
       return rows
     }

@@ -167,6 +167,13 @@ export interface WorkChange {
   readonly labels: Pick<WorkLabels, 'node' | 'program' | 'release' | 'version'>
   /** For a `stop`, the time of the start that it ends. */
   readonly startedAt?: number
+  /** The section of the settings that it concerns, such as `rpc`, which limits its effects. */
+  readonly section?: string
+  /**
+   * Set if a setting only differs from that of the node's neighbours. It is `unchanged` if the
+   * node's previous run had the same value, and `unknown` if that run is not known.
+   */
+  readonly comparison?: 'unchanged' | 'unknown'
 }
 
 /** One call or one delivery of a message on one node, as a part of a trace. */

@@ -77,7 +77,6 @@ import {
   builtins,
   type CallOptions,
   checkHooks,
-  cpuWaitMs,
   createConnectionLog,
   createOwnCalls,
   createWorkerPool,
@@ -109,6 +108,7 @@ import {
   SettingsInForce,
   specDigest,
   subscribeProgram,
+  threadTimes,
   type WorkerFunction,
   type WorkerPool,
   watchInProcess,
@@ -639,7 +639,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
         instanceId: this.instanceId,
         monitoringUrl: () => this.#monitoringUrl,
         descriptors: isReal ? openDescriptors : undefined,
-        cpuWaitMs: isReal ? cpuWaitMs : undefined,
+        threadTimes: isReal ? threadTimes : undefined,
         loopIdleMs: isReal ? loopIdleClock() : undefined,
       })
       this.#fabric = running

@@ -93,6 +93,8 @@ const change = record({
   summary: text,
   subjects: optional(listOf(record({ kind: text, name: text }))),
   labels,
+  section: optional(text),
+  comparison: optional(text),
 })
 const intervals = listOf(record({ at: time, rows: listOf(record({ labels, cell })) }))
 const flood = record({ label: text, value: text, count: amount })

@@ -155,6 +155,9 @@ const affectedCases = record({
   count: optional(number),
   wait: optional(text),
   step: optional(text),
+  lost: optional(
+    record({ ms: number, addedMs: number, share: optional(number), isLine: optional(flag) }),
+  ),
 })
 const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
   state: text,

@@ -15,3 +15,12 @@ it('names the functions that ran for as long as the event loop was blocked, in t
   })
   expect(withFunctions({ at: 2_000, ms: 7_800 }, calls)).toEqual({ at: 2_000, ms: 7_800 })
 })
+
+it('does not name a function that was waiting for an answer throughout the stall', () => {
+  const call = (name: string, ms: number) => {
+    const steps = [{ id: '', name: 'rates.test', offset_ms: 0, ms, error: '' }]
+    return { name, at: 1_000, ms: 8_000, steps }
+  }
+  const calls = [call('waiting', 7_990), call('blocking', 20)]
+  expect(withFunctions({ at: 1_008, ms: 7_800 }, calls).functions).toEqual(['blocking'])
+})

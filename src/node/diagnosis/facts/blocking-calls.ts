@@ -20,13 +20,24 @@ const FUNCTIONS_MAX = 3
 /** @param calls Slow calls, newest first. */
 export function withFunctions(
   stall: Stall,
-  calls: readonly Pick<WorkSpan, 'at' | 'ms' | 'name'>[],
+  calls: readonly (Pick<WorkSpan, 'at' | 'ms' | 'name'> & Partial<Pick<WorkSpan, 'steps'>>)[],
 ): Stall {
   const seconds = stall.ms / 1000
   const tolerance = Math.max(TOLERANCE_MIN_SECONDS, TOLERANCE * seconds)
-  const ran = calls.filter(({ at, ms }) => {
+  const isDuring = (from: number, until: number): boolean =>
+    from <= stall.at - seconds + tolerance && until >= stall.at - tolerance
+  const ran = calls.filter(({ at, ms, steps = [] }) => {
     const endedAt = at + ms / 1000
-    return at <= stall.at - seconds + tolerance && Math.abs(endedAt - stall.at) <= tolerance
+    // A call that was waiting for nested work throughout the stall has only been delayed by it.
+    const wasWaiting = steps.some(({ ms: stepMs, offset_ms }) => {
+      const from = at + offset_ms / 1000
+      return stepMs !== null && isDuring(from, from + stepMs / 1000)
+    })
+    return (
+      !wasWaiting &&
+      at <= stall.at - seconds + tolerance &&
+      Math.abs(endedAt - stall.at) <= tolerance
+    )
   })
   const functions = [...new Set(ran.map((call) => call.name).reverse())].slice(0, FUNCTIONS_MAX)
   return functions.length === 0 ? stall : { ...stall, functions }

@@ -17,6 +17,7 @@ import {
   createStallWatch,
   type SlowConsumerWatch,
   type StallWatch,
+  type ThreadTimes,
   watchClock,
 } from '../../../core/telemetry/index.ts'
 import {
@@ -52,7 +53,7 @@ export interface RunningFabricDeps
   readonly host: NodeHost
   readonly network: Network
   /** See cpu-wait.ts. Undefined under simulated time. */
-  readonly cpuWaitMs: (() => number | undefined) | undefined
+  readonly threadTimes: (() => ThreadTimes) | undefined
   /**
    * Returns how long this thread's event loop has been idle, in ms. Undefined under simulated time.
    */
@@ -147,7 +148,12 @@ export class RunningFabric {
     this.#sessionDeps = this.#createSessionDeps()
     this.messages = new FabricMessages(host, remote, joinedSystems)
     this.#serveNodes(dialedSessions, joinedSystems)
-    this.stalls = createStallWatch(env, deps.cpuWaitMs, deps.loopIdleMs)
+    this.stalls = createStallWatch(
+      env,
+      deps.threadTimes,
+      deps.loopIdleMs,
+      () => host.work.hasServed,
+    )
     const stopTokens = endWithTokens(
       env.timers,
       systems.of(tokensSystem).api as NodeTokens,

@@ -1,21 +1,36 @@
 /**
- * Measures the total time, in ms, that this thread has been runnable but waiting for a CPU. Only
- * Linux records this (see sched-stats in its scheduler documentation). The result is undefined on
- * other systems.
+ * Measures how long this thread has run, and how long it has been runnable but waiting for a CPU.
+ * Only Linux records the wait (see sched-stats in its scheduler documentation).
  */
 import { openSync, readSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import type { ThreadTimes } from '../../../core/telemetry/index.ts'
 
 /** The file stays open, because it is read for the whole life of the process. */
 let file: number | undefined
+let processors: number | undefined
 const bytes = Buffer.alloc(128)
 
-export function cpuWaitMs(): number | undefined {
+export function threadTimes(): ThreadTimes {
+  const processMs = usedMs(process.cpuUsage())
+  const scheduled = schedulerTimes()
+  // Without the scheduler's figures, Node.js 22.18 can only measure the whole process.
+  const ranMs = scheduled?.ranMs ?? usedMs(process.threadCpuUsage?.() ?? process.cpuUsage())
+  processors ??= availableParallelism()
+  return { ranMs, waitedMs: scheduled?.waitedMs, othersMs: (processMs - ranMs) / processors }
+}
+
+function usedMs({ system, user }: NodeJS.CpuUsage): number {
+  return (user + system) / 1000
+}
+
+function schedulerTimes(): { readonly ranMs: number; readonly waitedMs: number } | undefined {
   try {
     file ??= openSync('/proc/thread-self/schedstat', 'r')
     const length = readSync(file, bytes, 0, bytes.length, 0)
-    const [ranNs, waitedNs] = bytes.toString('latin1', 0, length).split(' ').map(Number)
+    const [ranNs, waitedNs = 0] = bytes.toString('latin1', 0, length).split(' ').map(Number)
     // A kernel that does not collect these statistics reports zeros.
-    return ranNs ? (waitedNs ?? Number.NaN) / 1e6 : undefined
+    return ranNs ? { ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6 } : undefined
   } catch {
     return undefined
   }

@@ -21,7 +21,7 @@ import {
   type IntervalUsage,
   type ProcessProbe,
 } from '../../../core/telemetry/index.ts'
-import { cpuWaitMs } from './cpu-wait.ts'
+import { threadTimes } from './cpu-wait.ts'
 import { oldGenerationLimit } from './heap-limit.ts'
 import { loopDelaysMs } from './loop-delays.ts'
 import { type LoopGaps, watchLoopGaps } from './loop-gaps.ts'
@@ -142,21 +142,25 @@ class IntervalMeter {
   readonly #loop = watchLoopGaps(LOOP_RESOLUTION_MS)
   /** Without reports of collections, garbage would look like a leak. */
   readonly #heap = runtimeHas('garbageCollections') ? new HeapLevel() : undefined
-  #before = threadTimes()
+  #before = timesNow()
 
   collected(): void {
     this.#heap?.collected(performance.now(), oldGenerationBytes())
   }
 
   read(): IntervalUsage {
-    const [before, now] = [this.#before, threadTimes()]
-    const thread = { ranMs: now.ranMs - before.ranMs, waitedMs: now.waitedMs - before.waitedMs }
+    const [before, now] = [this.#before, timesNow()]
+    const passedMs = Math.max(1, now.atMs - before.atMs)
+    const waitedMs = (now.waitedMs ?? 0) - (before.waitedMs ?? 0)
+    // The process's other threads may have run only while this one waited, as the collector's do.
+    const ownMs = Math.min(waitedMs, Math.max(0, now.othersMs - before.othersMs))
+    const thread = { ranMs: now.ranMs - before.ranMs, waitedMs: waitedMs - ownMs }
     const delays = loopDelaysMs(this.#loop.gaps, LOOP_RESOLUTION_MS, thread)
     this.#before = now
     this.#loop.gaps.reset()
     return {
       heapBytes: this.#heap?.read(now.atMs, oldGenerationBytes()),
-      cpuPercent: Math.round((1_000 * thread.ranMs) / Math.max(1, now.atMs - before.atMs)) / 10,
+      cpuPercent: Math.round((1_000 * thread.ranMs) / passedMs) / 10,
       loopDelaysMs: delays,
     }
   }
@@ -172,10 +176,8 @@ function cpuUsedMs(): number {
   return (user + system) / 1000
 }
 
-function threadTimes() {
-  // Node.js 22.18 can only measure the whole process.
-  const { system, user } = process.threadCpuUsage?.() ?? process.cpuUsage()
-  return { atMs: performance.now(), ranMs: (user + system) / 1000, waitedMs: cpuWaitMs() ?? 0 }
+function timesNow() {
+  return { atMs: performance.now(), ...threadTimes() }
 }
 
 function oldGenerationBytes(): number {

@@ -82,7 +82,8 @@ export class OwnLog {
     if (lease === 'started') {
       const text = `The log has DEBUG lines of ${scopes.join(', ')} while they are followed`
       // The answer does not wait for the storage, whose failure may be what the operator looks for.
-      void this.#deps.audit.record({ actor, address, through, outcome: 'done', text })
+      const by = { actor, address, through }
+      void this.#deps.audit.record({ ...by, action: 'log.follow', outcome: 'done', text })
     }
     return lease
   }

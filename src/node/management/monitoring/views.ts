@@ -329,6 +329,7 @@ function logRecord({ debugScopes, level }: LogSwitches['lasting'], { log }: LogS
   const earlier = debugScopes.flatMap((scope) => ['--scope', scope])
   const options = earlier.length === 0 ? ['--no-scope'] : earlier
   return {
+    action: 'log.change',
     text: `The log has ${linesText(log.snapshot())}`,
     undo: shellCommand('mpreg monitor log --level', level, options),
   }

@@ -5,7 +5,7 @@
  */
 import { BoundedQueue, callerLabel, TokenBucket } from '../../../core/base/index.ts'
 import { heapUsedBytes } from '../../../core/platform/heap-used.ts'
-import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import { isStarving, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
   PROFILE_SECONDS,
@@ -41,6 +41,8 @@ const SHARED_MS = 45_000
 const AUTOMATIC_RATE = { ratePerSecond: 1 / 600, burst: 3 }
 /** Starting the CPU profiler blocks the process for about 2 ms for each MB of small objects. */
 const AUTOMATIC_HEAP_BYTES_MAX = 500 * 2 ** 20
+/** A process that gets little of a processor would be paused by that start for many seconds. */
+const STARVING = { refusal: 'the node is starved of CPU time' }
 /** A prime number keeps the samples out of step with the application's timers. */
 const SAMPLE_EVERY_US = 4_999
 /** A node that needs a profile is often slow to answer. */
@@ -135,12 +137,17 @@ export class NodeProfiles implements ProfileViews {
     if (shared !== undefined && nowMs < shared.untilMs) return shared.outcome
     if (kind === 'cpu' && heapUsedBytes() > AUTOMATIC_HEAP_BYTES_MAX)
       return { refusal: 'the heap is too large' }
+    if (this.#isStarving()) return STARVING
     if (!this.#automatic.tryTake()) return { refusal: 'the node has taken enough profiles for now' }
     // A leak often slows the process too, and the second kind must wait for the first.
     const earlier = Promise.all([...this.#shared.values()].map((one) => one.outcome))
-    const outcome = earlier.then(() => this.#measure({ kind }))
+    const outcome = earlier.then(() => (this.#isStarving() ? STARVING : this.#measure({ kind })))
     this.#shared.set(kind, { untilMs: nowMs + SHARED_MS, outcome })
     return outcome
+  }
+
+  #isStarving(): boolean {
+    return isStarving(this.#running.stalls.stalls(), this.#running.host.env.clock.wall())
   }
 
   async #measure(question: Question): Promise<Outcome> {

@@ -26,13 +26,15 @@ const GATHER_MS = 200
 const SUBJECTS_MAX = 100
 const CHANGES_AT_ONCE_MAX = 10
 /** Actions on these things change what operators are told, but no work. */
-const NO_EFFECT = /^(?:alert|problem|silence)\./
+const NO_EFFECT = /^(?:alert|problem|silence)\.|\.(?:un)?silence$/
+const LOG_ACTION = /^log\.|^node\.(?:restore-)?log$/
 
 export class ChangeSources {
   readonly #host: NodeHost
   readonly #settings: SettingsInForce
   readonly #nameOf: (nodeId: string) => string
   #chosen: ChosenSettings
+  #previous: ChosenSettings | undefined
   /** The functions whose registration or removal has not been reported yet. */
   #gathered: Record<'started' | 'was removed', RegisteredFunction[]> | undefined
   #cancelGathering: Cancel | undefined
@@ -50,6 +52,11 @@ export class ChangeSources {
     return this.#chosen
   }
 
+  /** The settings of the node's previous run, if that is known. */
+  get previous(): ChosenSettings | undefined {
+    return this.#previous
+  }
+
   /** @param keys Where the previous run is stored, or undefined if the node has no storage. */
   async start(keys: Promised<KeyValueStore> | undefined): Promise<void> {
     const { registry, release, systems } = this.#host
@@ -62,6 +69,7 @@ export class ChangeSources {
     const versioned = functions.filter(({ versionText }) => versionText !== DEFAULT_VERSION)
     this.#keys = keys
     const before = keys && (await storedRun(keys))
+    this.#previous = before?.settings
     this.#storeRun()
 
     const isNewRelease = release !== undefined && release !== before?.release
@@ -146,9 +154,9 @@ export class ChangeSources {
 
   #reportSettings(before: ChosenSettings): void {
     const differences = settingDifferences(this.#chosen, before).slice(0, CHANGES_AT_ONCE_MAX)
-    for (const { name, other, own } of differences) {
+    for (const { name, other, own, section } of differences) {
       const summary = `${name} changed from ${other} to ${own} on ${this.#name}`
-      this.#host.work.changed({ kind: 'setting', summary, labels: {} })
+      this.#host.work.changed({ kind: 'setting', summary, section, labels: {} })
     }
   }
 
@@ -160,6 +168,7 @@ export class ChangeSources {
       kind: 'action',
       summary: `${text} (by ${actor})`,
       ...(touched.length > 0 && { subjects: touched }),
+      ...(LOG_ACTION.test(action ?? '') && { section: 'logging' }),
       labels: node === undefined ? {} : { node: this.#nameOf(node.id) },
     })
   }

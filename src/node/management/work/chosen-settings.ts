@@ -3,6 +3,7 @@ import {
   differsByNature,
   resolveSettings,
   type Settings,
+  sectionOf,
   shownSettings,
 } from '../../../core/settings/index.ts'
 
@@ -27,6 +28,7 @@ export function settingDifferences(own: ChosenSettings, other: ChosenSettings) {
     .filter((name) => own[name] !== other[name])
     .map((name) => ({
       name,
+      section: sectionOf(name) ?? 'node',
       own: own[name] ?? defaultOf(name),
       other: other[name] ?? defaultOf(name),
     }))

@@ -3,6 +3,7 @@ import type { Cancel } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
 import type { ProcessProbe } from '../../../core/telemetry/index.ts'
 import { nodeName } from '../../../core/telemetry/index.ts'
+import { affectsWork } from '../../../observe/diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { AnnouncedReports, type Asking, createAsking } from '../../host/index.ts'
 import type { MonitoredNode } from '../common/monitored-node.ts'
@@ -116,13 +117,18 @@ export class NodeWork {
     const [first, ...rest] = await this.#asking.askAll(asked, 'chosenSettings', null)
     if (first === undefined) return false
     const others = rest.length === 0 ? `${this.#nameOf(first.nodeId)} has` : 'other nodes have'
-    const differences = settingDifferences(this.#changes.chosen, first.answer).filter(({ name }) =>
-      rest.every(({ answer }) => answer[name] === first.answer[name]),
-    )
-    for (const { name, other, own } of differences.slice(0, DIFFERENCES_MAX)) {
+    const { chosen, previous } = this.#changes
+    const differences = settingDifferences(chosen, first.answer)
+      .filter(({ name }) => rest.every(({ answer }) => answer[name] === first.answer[name]))
+      // A value that differs from the previous run has already been reported as a change.
+      .filter(({ name }) => previous === undefined || previous[name] === chosen[name])
+      .filter(({ section }) => affectsWork(section))
+    const comparison = previous === undefined ? 'unknown' : 'unchanged'
+    for (const { name, other, own, section } of differences.slice(0, DIFFERENCES_MAX)) {
       const summary = `${this.#nameOf(nodeId)} has ${name} = ${own}, while ${others} ${other}`
+      const difference = { kind: 'setting', summary, section, comparison, labels: {} } as const
       // The difference has been in effect since the start, so its harm may have begun already.
-      host.work.changed({ kind: 'setting', summary, labels: {} }, this.#startedAt)
+      host.work.changed(difference, this.#startedAt)
     }
     return true
   }

@@ -85,6 +85,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
   const others = scope && rows.filter(({ labels }) => labels[scope.label] !== scope.value)
   const past = inSlice.past && ((scope && sliced.sliceOf(scope)) ?? inSlice.past)
   const { bad, total } = count(shown)
+  const addedShare = Math.max(0, shareOf({ bad, total }) - shareOf(criterion.usual))
   const excessOf = (row: JudgedRow): number => {
     const seen = count([row])
     return seen.bad - seen.total * shareOf(criterion.usual)
@@ -111,6 +112,7 @@ export function explainDeviation(sliced: SlicedSeries, inSlice: SliceDeviation):
     }),
     levels: levelsOf(shown, others ?? [], inSlice, past),
     affected: bad,
+    affectedMs: affectedMsOf(shown, addedShare, measure, past),
     affectedPerSecond:
       bad / (WORK_INTERVAL_SECONDS * Math.min(SHOWN_INTERVALS, scoped.length || 1)),
     operations: total,
@@ -263,6 +265,20 @@ function levelsOf(
   return usual === undefined || (now >= 1.5 * usual && now - usual >= beyond / 4)
     ? { now, usual, others: medianOf(others) }
     : { ...shares, beyond }
+}
+
+/** @param share The share of the operations that are affected, beyond those that usually are. */
+function affectedMsOf(
+  rows: readonly JudgedRow[],
+  share: number,
+  measure: Measure,
+  past: Slice | undefined,
+): Degradation['affectedMs'] {
+  const timed = isSized(measure) ? measure : TIME
+  const durations = mergeDurations(rows.flatMap(({ cell }) => timed.histogram(cell) ?? []))
+  const now = quantileMs(durations, 1 - share / 2)
+  const usual = past?.detectorOf(timed)?.baseline.typical ?? 0
+  return now === undefined ? undefined : { now, usual }
 }
 
 /** Whether own time accounts for less than half of the additional time. */

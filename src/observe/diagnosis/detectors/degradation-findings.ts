@@ -59,6 +59,7 @@ export interface FabricNames {
 }
 
 const UNDO = 'Undo that change, if you can. Otherwise:'
+const ALIGN = 'Give that node the value that the others have, if you can. Otherwise:'
 const RETRIES =
   'If the additional traffic consists of retries, delay or limit them, because they can keep an overload going.'
 
@@ -298,7 +299,7 @@ function remedyOf(
   const mayBeOverload =
     coinciding && !((ofAccount || isThrown) && degradation.symptom === 'failures')
   return [
-    isUndone && !undoes && UNDO,
+    isUndone && !undoes && (change.comparison ? ALIGN : UNDO),
     mayBeOverload && RETRIES,
     ofAccount ?? adviceFor(degradation).remedy,
   ]

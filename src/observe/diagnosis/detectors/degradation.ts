@@ -81,6 +81,8 @@ export interface Degradation {
   /** The affected operations in the latest intervals, and all operations of the scope. */
   readonly affected: number
   readonly operations: number
+  /** How long the median affected operation takes, if they are the slowest, and what is usual. */
+  readonly affectedMs?: { readonly now: number; readonly usual: number } | undefined
   /** The rate of `affected`. It is absent for changes of traffic and for levels. */
   readonly affectedPerSecond?: number
   /** The affected share of the latest operations, including those outside the scope. */

@@ -1,12 +1,14 @@
 /**
  * Finds the change that a degradation followed. Closeness in time is not enough, because something
- * changes all the time in a large fabric. The change must also have touched the affected rows.
+ * changes all the time in a large fabric. The change must also have touched the affected rows,
+ * and be able to harm them in that way.
  */
 
 import { callerLabel } from '../../../core/base/index.ts'
 import { DEFAULT_VERSION } from '../../../core/rpc/index.ts'
 import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import type { WorkChange, WorkLabels } from '../../../core/wire/index.ts'
+import { canReach } from './change-reach.ts'
 import type { Degradation } from './degradation.ts'
 import type { ScopeLabel } from './slices.ts'
 
@@ -50,16 +52,20 @@ export function precedingChanges(
   const { isConsumerSilent, isStanding, scope, series, symptom } = degradation
   const isConnection = series.kind === 'connection'
   // A sibling that has always been worse may owe that to a difference of any age.
-  const isRecent = ({ at, kind }: WorkChange): boolean =>
+  const isRecent = ({ at, comparison, kind }: WorkChange): boolean =>
     isStanding && scope
       ? kind === LASTING[scope.label]
-      : at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
+      : comparison !== 'unchanged' &&
+        at >= healthyAt - (kind === 'start' ? START_BEFORE_SECONDS : BEFORE_SECONDS)
   // A program that dies is started again, so its start is a result and not a cause.
   const hasDied = isConnection || isConsumerSilent === true
   const isResult = ({ kind, labels }: WorkChange): boolean =>
     kind === 'start' && labels.program !== undefined && hasDied
   const releases = changes.filter(({ kind }) => kind === 'release')
-  const starts = Map.groupBy(releases, ({ labels }) => labels.program === undefined && labels.node)
+  const starts = Map.groupBy(
+    changes.filter(({ kind }) => kind === 'release' || kind === 'start'),
+    ({ labels }) => labels.program === undefined && labels.node,
+  )
   const rollouts = [...Map.groupBy(releases, rolloutOf).values()]
     .map((steps) => {
       const recentAt = Math.min(...steps.filter(isRecent).map(({ at }) => at))
@@ -140,8 +146,10 @@ function isPartOfStart(
   return isKnown && starts.some((start) => Math.abs(at - start.at) <= REGISTERED_SECONDS)
 }
 
-function isPlausible({ kind, labels }: WorkChange, degradation: Degradation): boolean {
+function isPlausible(change: WorkChange, degradation: Degradation): boolean {
+  const { kind, labels } = change
   const { contributions, flood, scope, symptom } = degradation
+  if (!canReach(change, degradation)) return false
   if (scope?.label === kind && labels[scope.label] !== scope.value) return false
   if (flood !== undefined) return labels.program === flood.value
   // New code in a node can multiply the work of its functions, but not the requests of its clients.

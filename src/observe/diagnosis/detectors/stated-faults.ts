@@ -5,6 +5,7 @@
  */
 import {
   CACHE_MISSES_SECONDS,
+  type Cases,
   DELAYED_CASES,
   type ExplainedCases,
   endingOf,
@@ -99,7 +100,7 @@ export function statedFaults(
     ],
     parts: [...shares, ...(hasChild ? [] : besideOtherWork(degradation, context))],
     delayMs: neededDelayMs(degradation),
-    cases: casesOf(degradation),
+    cases: { ...casesOf(degradation), lost: lostTimeOf(degradation) },
     explainsCases: { ...explainedCasesOf(degradation), blockedMs: blockedMsOf(degradation) },
     ...(kind === 'storage' && explains),
     ...(degradation.symptom === 'loads' && { explainsCases: missesOf(degradation) }),
@@ -165,6 +166,24 @@ function neededDelayMs(degradation: Degradation): number {
   // A wait in a queue grows without bound once its consumers fall behind, however slightly.
   if (degradation.symptom === 'wait') return 0
   return delayMsOf(degradation) ?? STUCK_DELAY_MS
+}
+
+function lostTimeOf(degradation: Degradation): Cases['lost'] {
+  const { affected, affectedMs, operations, reading, series } = degradation
+  const effect = effectOf(degradation)
+  const leastMs = neededDelayMs(degradation)
+  const isLine = effect === 'waiting' && (series.kind === 'message' || series.kind === 'run')
+  if (reading !== undefined) {
+    const ms = Math.max(leastMs, reading.cell.oldest_ms ?? 0)
+    return { ms, addedMs: ms, isLine }
+  }
+  const { ending, share } = casesOf(degradation)
+  // Only operations that are slow or have timed out are known to be the slowest of their rows.
+  if (affectedMs === undefined || !(ending === 'timeout' || delayMsOf(degradation) !== undefined))
+    return { ms: leastMs, addedMs: leastMs, share }
+  const { now, usual } = affectedMs
+  const addedMs = Math.max(leastMs, now - usual)
+  return { ms: usual + addedMs, addedMs, share: per(affected, operations), isLine }
 }
 
 function when(condition: boolean, ...links: Fault[]): Fault[] {

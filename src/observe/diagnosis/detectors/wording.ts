@@ -112,7 +112,9 @@ export function summaryOf(degradation: Degradation, similarTopic: string | undef
   ].join(' ')
 }
 
-export function changeText({ at, summary }: Pick<WorkChange, 'at' | 'summary'>): string {
+export function changeText(change: Pick<WorkChange, 'at' | 'comparison' | 'summary'>): string {
+  const { at, comparison, summary } = change
+  if (comparison !== undefined) return asSentence(`A setting differs there: ${summary}`)
   return asSentence(`This began after a change at ${clockTime(at)}: ${summary}`)
 }
 
@@ -147,7 +149,11 @@ export function evidenceOf(degradation: Degradation): string[] {
     }),
     ...otherChanges
       .slice(0, OTHER_CHANGES_MAX)
-      .map(({ at, summary }) => `another change at ${clockTime(at)}: ${summary}`),
+      .map(({ at, comparison, summary }) =>
+        comparison
+          ? `another difference: ${summary}`
+          : `another change at ${clockTime(at)}: ${summary}`,
+      ),
   ]
 }
 

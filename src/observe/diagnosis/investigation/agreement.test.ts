@@ -46,3 +46,9 @@ it.each([
   const facts = { verdict: 'unexplained', subject: route, problem, ...NOTHING, chain }
   expect(inAgreement(facts as unknown as Facts, []).verdict).toBe(verdict)
 })
+
+it.each(['event_loop_stalled', 'cpu_starved'])('blames no child for what %s explains', (code) => {
+  const problem = { code, subjects: [], consequences: [{ code: 'work_slower', work: route }] }
+  const facts = { verdict: 'explained', subject: route, problem, ...NOTHING }
+  expect(inAgreement(facts as unknown as Facts, []).verdict).toBe('finding')
+})

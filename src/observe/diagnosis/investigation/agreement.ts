@@ -24,7 +24,8 @@ const CODES_OF_MEASURE: Readonly<Record<string, readonly string[]>> = {
   time: ['work_slower', 'work_stuck', 'function_timed_out', 'queue_unacknowledged'],
   rate: ['work_surged'],
 }
-const OF_PROCESS = ['event_loop_stalled', 'event_loop_delayed', 'cpu_starved']
+const STALLS = ['event_loop_stalled', 'cpu_starved']
+const OF_PROCESS = [...STALLS, 'event_loop_delayed']
 
 /** @param present The ongoing problems, the most severe first. */
 export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
@@ -89,6 +90,8 @@ function isSame(work: Named | undefined, { kind, name }: Named): boolean {
 
 /** Whether the problem names a cause of this work's trouble that no account of work contains. */
 function knowsMore(problem: Problem, { chain, subject, verdict }: Facts): boolean {
+  // The accounts see a stall only as slower children and own time, and would blame those.
+  if (STALLS.includes(problem.code) && subject !== null && involves(problem, subject)) return true
   // The accounts follow a circle only part of the way round, and see only the loops that end.
   if (problem.work?.is_circle || problem.work?.is_loop) return true
   // An investigation divides refusals by their senders, and not by the children of the route.

@@ -3,8 +3,8 @@ import { NOW, sampleNode } from '../../../../test/support/node-facts.ts'
 import type { Stall } from '../../../core/telemetry/index.ts'
 import { diagnose } from '../doctor/diagnose.ts'
 
-function findingsOf(stall: Partial<Stall>) {
-  const node = sampleNode('a')
+function findingsOf(stall: Partial<Stall>, uptime_seconds = 600) {
+  const node = sampleNode('a', { uptime_seconds })
   const stalls = [{ at: NOW - 10, ms: 6_000, ...stall }]
   return diagnose([{ ...node, process: { ...node.process, stalls } }])
 }
@@ -30,6 +30,22 @@ describe('a stall', () => {
         remedy: expect.stringContaining('gc()'),
       },
     ])
+  })
+
+  it('is blamed on the other threads of the process, if they have had the processors', () => {
+    expect(findingsOf({ cpu_wait_ms: 5_500, own_threads_ms: 5_000 })).toMatchObject([
+      {
+        code: 'event_loop_stalled',
+        summary: expect.stringContaining('by other threads of its process'),
+        remedy: expect.stringContaining('fewer worker threads'),
+      },
+    ])
+  })
+
+  it.each([0, 5_800])('is no problem while the application loads, with a wait of %i ms', (ms) => {
+    expect(findingsOf({ cpu_wait_ms: ms, is_before_work: true }, 30)).toEqual([])
+    expect(findingsOf({ cpu_wait_ms: ms, is_before_work: true }, 600)).toHaveLength(1)
+    expect(findingsOf({ cpu_wait_ms: ms }, 30)).toHaveLength(1)
   })
 
   it.each([

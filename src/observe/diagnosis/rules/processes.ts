@@ -20,14 +20,18 @@ import {
   faults,
   HEAP_LEFT_SECONDS,
   HEAP_SHARE,
+  isCrowdedOut,
+  isStarved,
   LINK_ENDS_MS,
   rule,
+  STALL_LOADING_SECONDS,
   STALL_MS,
   STALL_OVER_PAUSES,
   STALL_OVER_SECONDS,
   STALL_STARTUP_SECONDS,
   STARVED_LONG_MS,
   STARVED_TOTAL_MS,
+  starvedMs,
   subjects,
 } from '../../../core/telemetry/index.ts'
 
@@ -79,33 +83,35 @@ interface StalledNode {
   readonly by: NodeFacts
   readonly stalls: readonly Stall[]
   readonly recentSeconds: number
+  /** Whether the stalls came while the application was loading, so that no work has waited. */
+  readonly isLoading: boolean
 }
 
-/** Reports an event loop that was blocked by code in the process, or by garbage collection. */
+/** Reports an event loop that was blocked by code, by garbage collection or by other threads. */
 export const blockedLoops = rule({
   code: 'event_loop_stalled',
   find: (exam: Examination) =>
     stalledNodes(exam, (stall, startedAt) => {
       // On a busy host, a process takes longer to load its code.
-      const isStarting = stall.at - cpuWaitMs(stall) / 1000 - startedAt <= STALL_STARTUP_SECONDS
+      const isStarting = stall.at - starvedMs(stall) / 1000 - startedAt <= STALL_STARTUP_SECONDS
       return !isStarved(stall) && !isStarting
     }),
   severity: 'warning',
   // A single short stall with no suspect function may be a garbage collection.
   minor: (one) =>
+    one.isLoading ||
     isOver(one) ||
     (one.stalls.length === 1 &&
       functionsIn(one.stalls).length === 0 &&
-      longest(one.stalls, (stall) => stall.ms - cpuWaitMs(stall)) < BLOCKED_UNNAMED_MS),
+      longest(one.stalls, (stall) => stall.ms - starvedMs(stall)) < BLOCKED_UNNAMED_MS),
   node: ({ by }) => by.node_id,
   since: ({ stalls }) => Math.min(...stalls.map(({ at }) => at)),
   summary: (one) => {
     const [suspect] = functionsIn(one.stalls)
     const blocked = `The event loop of node ${one.by.node_id} was blocked ${howOften(one)}`
-    const pauses = blamedPauses(one.stalls)
-    if (pauses === undefined)
-      return `${blocked}${suspect === undefined ? '' : `, by '${suspect}'`}.`
-    return `${blocked}, by ${pauses.text}${suspect === undefined ? '' : `, while '${suspect}' ran`}.`
+    const cause = runtimeCause(one.stalls)
+    if (cause === undefined) return `${blocked}${suspect === undefined ? '' : `, by '${suspect}'`}.`
+    return `${blocked}, by ${cause.text}${suspect === undefined ? '' : `, while '${suspect}' ran`}.`
   },
   subjects: ({ by, stalls }) => [
     subjects.node(by.node_id),
@@ -123,11 +129,14 @@ export const blockedLoops = rule({
       const collected = pauses
         ? `, with ${inSeconds(pauses.total_ms)} of that in garbage collection`
         : ''
-      return `${by.node_id}: blocked for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago${ran}${collected}`
+      const crowded = isCrowdedOut(stall)
+        ? `, and waited ${inSeconds(stall.cpu_wait_ms ?? 0)} for processors that its other threads used`
+        : ''
+      return `${by.node_id}: blocked for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago${ran}${collected}${crowded}`
     }),
   remedy: ({ stalls }) => {
-    const pauses = blamedPauses(stalls)
-    if (pauses !== undefined) return pauses.remedy
+    const cause = runtimeCause(stalls)
+    if (cause !== undefined) return cause.remedy
     const [suspect] = functionsIn(stalls)
     return suspect === undefined
       ? 'Find the function that blocks the event loop, and run it in a worker thread: register it as { module, export }. Check the machine for swapping and CPU limits.'
@@ -136,7 +145,8 @@ export const blockedLoops = rule({
   command: commands.workShow(EVENT_LOOP),
   work: EVENT_LOOP,
   // A single stall is over before a profile could see it.
-  wantsProfile: (one) => (one.stalls.length > 1 && !isOver(one) ? 'cpu' : undefined),
+  wantsProfile: (one) =>
+    one.stalls.length > 1 && !isOver(one) && !one.isLoading ? 'cpu' : undefined,
   explainsMs: stalledMs,
   explainsCases: DELAYED_CASES,
   many: 'nodes had a blocked event loop',
@@ -156,7 +166,7 @@ export const starvedNodes = rule({
   code: 'cpu_starved',
   find: (exam: Examination) => stalledNodes(exam, isStarved),
   severity: (one): Severity => (isShort(one) ? 'info' : 'warning'),
-  minor: (one) => isOver(one) || isShort(one),
+  minor: (one) => one.isLoading || isOver(one) || isShort(one),
   node: ({ by }) => by.node_id,
   since: ({ stalls }) => Math.min(...stalls.map(({ at }) => at)),
   summary: (one) => `Node ${one.by.node_id} was starved of CPU time ${howOften(one)}.`,
@@ -165,7 +175,7 @@ export const starvedNodes = rule({
       .slice(-5)
       .map(
         (stall) =>
-          `${by.node_id}: was paused for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago, and waited ${inSeconds(cpuWaitMs(stall))} of that for a processor`,
+          `${by.node_id}: was paused for ${inSeconds(stall.ms)}, ${duration(by.wall_clock - stall.at)} ago, and waited ${inSeconds(starvedMs(stall))} of that for a processor`,
       ),
   remedy:
     'Look for other programs that keep the processors of that machine busy, and for a CPU limit of the container or service. Move one of them, or raise the limit.',
@@ -192,13 +202,12 @@ function stalledNodes(
         stall.at - startedAt > STALL_STARTUP_SECONDS &&
         isMeant(stall, startedAt),
     )
-    return stalls.length === 0 ? [] : [{ by, stalls, recentSeconds }]
+    const serving = stalls.filter(
+      (stall) => !stall.is_before_work || periodOf(stall).from - startedAt > STALL_LOADING_SECONDS,
+    )
+    if (serving.length > 0) return [{ by, stalls: serving, recentSeconds, isLoading: false }]
+    return stalls.length === 0 ? [] : [{ by, stalls, recentSeconds, isLoading: true }]
   })
-}
-
-/** Returns whether the stall would have been harmless without the time spent waiting for a CPU. */
-function isStarved(stall: Stall): boolean {
-  return stall.ms - cpuWaitMs(stall) < STALL_MS
 }
 
 function isOver({ by, stalls }: StalledNode): boolean {
@@ -208,6 +217,7 @@ function isOver({ by, stalls }: StalledNode): boolean {
   return by.wall_clock - last > Math.max(STALL_OVER_SECONDS, STALL_OVER_PAUSES * pause)
 }
 
+/** No operation can have lost more. Nodes after release 0.7.0 go by the overlap with `acted`. */
 function stalledMs({ stalls }: StalledNode): number {
   return stalls.reduce((sum, { ms }) => sum + ms, 0)
 }
@@ -220,20 +230,20 @@ function longest(stalls: readonly Stall[], msOf: (stall: Stall) => number): numb
   return Math.max(...stalls.map(msOf))
 }
 
-/**
- * A wait during garbage collection does not count, because the collector's threads may cause it.
- */
-function cpuWaitMs(stall: Stall): number {
-  return blamedPauses([stall]) === undefined ? (stall.cpu_wait_ms ?? 0) : 0
-}
-
-/** Explains the stalls by garbage collection, if that has taken at least half of their time. */
-function blamedPauses(stalls: readonly Stall[]): ReturnType<typeof explainPauses> | undefined {
+/** Explains the stalls by garbage collection or other threads, if those took half of their time. */
+function runtimeCause(stalls: readonly Stall[]): ReturnType<typeof explainPauses> | undefined {
   const sum = (msOf: (stall: Stall) => number | undefined): number =>
     stalls.reduce((total, stall) => total + (msOf(stall) ?? 0), 0)
+  const halfMs = sum(({ ms }) => ms) / 2
   const total_ms = sum((stall) => stall.garbage_collection?.total_ms)
   const forced_ms = sum((stall) => stall.garbage_collection?.forced_ms)
-  return total_ms < sum(({ ms }) => ms) / 2 ? undefined : explainPauses({ total_ms, forced_ms })
+  if (total_ms >= halfMs) return explainPauses({ total_ms, forced_ms })
+  if (sum((stall) => (isCrowdedOut(stall) ? stall.cpu_wait_ms : 0)) < halfMs) return undefined
+  return {
+    text: 'other threads of its process that kept the processors busy',
+    remedy:
+      'Use fewer worker threads (rpc_worker_threads_max, UV_THREADPOOL_SIZE or those of a library), or give the process more processors.',
+  }
 }
 
 /** Returns the functions that ran during the stalls, starting with the latest stall. */

@@ -48,6 +48,10 @@ const stall = record({
   ms: number,
   /** How much of the stall the process spent runnable but waiting for a CPU. Absent if unknown. */
   cpu_wait_ms: optional(number),
+  /** The part of that wait in which the process's other threads had the processors. */
+  own_threads_ms: optional(number),
+  /** Set if the process was computing, and had not yet served any work of the application. */
+  is_before_work: optional(flag),
   /** The pauses of garbage collection during the stall. Absent if they were short or unknown. */
   garbage_collection: optional(record({ total_ms: number, forced_ms: number })),
   /** The functions that ran during the stall, the most likely cause first. Absent if unknown. */

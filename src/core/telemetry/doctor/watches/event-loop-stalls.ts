@@ -7,16 +7,25 @@
  * the loop's idle time is available, longer ticks suffice: unusual busy time before the timer was
  * due is added to the stall.
  *
- * A process that is starved of CPU stalls too, and then the host is at fault. The CPU wait is
- * counted since the last reading, so it may include waits from up to two seconds of punctual ticks.
- * A function that waits for a disk or a lock uses no CPU either, but that does not count as CPU
- * wait.
+ * A process that is starved of CPU stalls too. The host is then at fault, unless the process's own
+ * threads have taken the processors. The CPU wait is counted since the last reading, so it may
+ * include waits from up to two seconds of punctual ticks. A function that waits for a disk or a
+ * lock uses no CPU either, but that does not count as CPU wait.
  */
 import type { Env } from '../../../base/index.ts'
 import { logOncePer } from '../../once-per.ts'
 import type { Stall } from '../facts/node-facts.ts'
 
 export type StallWatch = ReturnType<typeof createStallWatch>
+
+/** Totals since the start of the thread that runs the event loop. */
+export interface ThreadTimes {
+  readonly ranMs: number
+  /** How long it has waited for a processor, or undefined if that is unknown. */
+  readonly waitedMs: number | undefined
+  /** The processor time of the process's other threads, divided by the number of processors. */
+  readonly othersMs: number
+}
 
 /**
  * The tick interval. It is half of the shortest stall that counts as a fault, so such a stall is
@@ -49,14 +58,15 @@ const STALLED_MS = 50
 const USUAL_GAIN = 0.1
 
 /**
- * @param cpuWaitMs Returns the total time that this thread has waited for a CPU, or undefined if
- *   unknown.
+ * @param thread Returns the times of the thread, or only its wait for a CPU, as far as known.
  * @param loopIdleMs Returns the total idle time of the event loop, or undefined if unknown.
+ * @param hasServed Returns whether the node has served any work of the application.
  */
 export function createStallWatch(
   { clock, log: root, timers }: Pick<Env, 'clock' | 'log' | 'timers'>,
-  cpuWaitMs: () => number | undefined = () => undefined,
+  thread: () => ThreadTimes | number | undefined = () => undefined,
   loopIdleMs: () => number | undefined = () => undefined,
+  hasServed: () => boolean = () => true,
 ) {
   const log = root.scope('core.timer')
   const warnings = logOncePer({ clock, intervalMs: WARNING_INTERVAL_MS })
@@ -69,7 +79,11 @@ export function createStallWatch(
   const stalls: Stall[] = []
   let ticks = 0
   let dueMs = clock.monotonic() + tickMs
-  let waitedMs = cpuWaitMs()
+  const readTimes = (): ThreadTimes | undefined => {
+    const read = thread()
+    return typeof read === 'number' ? { ranMs: 0, waitedMs: read, othersMs: 0 } : read
+  }
+  let times = readTimes()
 
   /** Returns how much longer than usual the loop was busy before a late timer was due. */
   function busyBefore(now: number, lateMs: number): number {
@@ -92,17 +106,15 @@ export function createStallWatch(
     const ms = lateMs + busyBefore(now, lateMs)
     // Missed ticks are not made up: the next tick is due one interval from now.
     dueMs = now + tickMs
-    const waitedBeforeMs = waitedMs
-    if (ms > LATE_MS || ticks % TICKS_PER_READING === 0) waitedMs = cpuWaitMs()
+    const timesBefore = times
+    if (ms > LATE_MS || ticks % TICKS_PER_READING === 0) times = readTimes()
     delays[ticks % delaysKept] = lateMs
     ticks++
     if (log.debugOn && (ms > LATE_MS || ticks % TICKS_PER_LINE === 1))
       log.debug(`timer fired late_ms=${Math.round(ms)} interval_ms=${tickMs}`)
     if (ms < STALL_NOTED_MS) return
-    const waited =
-      waitedMs === undefined || waitedBeforeMs === undefined
-        ? undefined
-        : Math.min(ms, waitedMs - waitedBeforeMs)
+    const use = useDuring(ms, timesBefore, times)
+    const waited = use.cpu_wait_ms
     const cause = waited === undefined ? '' : `; it waited ${Math.round(waited)} ms for a processor`
     // A stall that is ten times as long is a different matter, and must not be hidden.
     warnings.log(`${Math.floor(Math.log10(ms / STALL_NOTED_MS))}`, (more) =>
@@ -110,7 +122,9 @@ export function createStallWatch(
         `timers ran ${Math.round(ms)} ms late: the event loop was blocked, which delays all work of this node${cause}${more}. If this recurs, run mpreg doctor`,
       ),
     )
-    stalls.push({ at: clock.wall(), ms, ...(waited !== undefined && { cpu_wait_ms: waited }) })
+    const { isComputing, ...waits } = use
+    const isBeforeWork = isComputing && !hasServed()
+    stalls.push({ at: clock.wall(), ms, ...waits, ...(isBeforeWork && { is_before_work: true }) })
     if (stalls.length > STALLS_KEPT) stalls.shift()
   })
 
@@ -128,4 +142,19 @@ export function createStallWatch(
     stalls: (): readonly Stall[] => [...stalls],
     stop,
   }
+}
+
+/** Returns what the thread did between two readings, which enclose a stall of this length. */
+function useDuring(
+  ms: number,
+  before: ThreadTimes | undefined,
+  after: ThreadTimes | undefined,
+): Pick<Stall, 'cpu_wait_ms' | 'own_threads_ms'> & { readonly isComputing: boolean } {
+  if (before === undefined || after === undefined) return { isComputing: false }
+  const waitedMs = Math.min(ms, (after.waitedMs ?? 0) - (before.waitedMs ?? 0))
+  // Loading also waits for the disk, but a frozen process does not run at all.
+  const isComputing = after.ranMs - before.ranMs + waitedMs >= ms / 4
+  if (before.waitedMs === undefined || after.waitedMs === undefined) return { isComputing }
+  const ownMs = waitedMs * Math.min(1, (after.othersMs - before.othersMs) / ms)
+  return { isComputing, cpu_wait_ms: waitedMs, ...(ownMs >= 1 && { own_threads_ms: ownMs }) }
 }
