@@ -32,7 +32,6 @@ const ALLOWED: readonly (readonly [file: string, start: string, reason: string])
   ['src/core/settings/variables.ts', '_SERVICE_', "It reads a variable's name."],
   ['src/core/telemetry/alerts/read-config.ts', '`^(?:', 'An operator writes it.'],
   ['src/core/telemetry/work/names.ts', '(?<!\\w)([', 'It reads 200 characters.'],
-  ['src/jobs/server/front/jobs/run-waits.ts', 'JOB_WAIT_PATTERN', 'It has no repetition.'],
   ['src/node/management/profiles/enclosing-name.ts', '', 'They read 300 characters of code.'],
   ['src/node/storage/sqlite/key-uses.ts', 'KEY_PATTERN', 'Its prefix ends the previous attempt.'],
   ['src/observe/diagnosis/alerts/routing.ts', '`^(?:', 'An operator writes it.'],

@@ -34,6 +34,8 @@ export {
   type SeenRun,
   SIGNAL_KEY_AGES,
   type StoredWait,
+  type WaitCause,
+  type WaitColumns,
   type WaitPart,
   waitOf,
 } from './job-table.ts'

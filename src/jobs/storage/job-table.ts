@@ -1,4 +1,4 @@
-import type { Tags } from '../wire/index.ts'
+import type { RunWait, Tags } from '../wire/index.ts'
 
 /**
  * Stores the jobs of the queues that belong to one node. A job has one row, and any number of named
@@ -133,10 +133,27 @@ export interface MissedWakeUps {
   readonly next: JobScan['before'] | null
 }
 
-/** What a suspended job waits for. It is stored as JSON. */
-export interface StoredWait {
+/** What a suspended job waits for. */
+export interface WaitCause {
   /** Words that fit after "wait for". */
   readonly reason: string
+  /** Releases up to 0.7.0 store neither this nor `names`, and later ones may add kinds. */
+  readonly kind?: RunWait['kind'] | 'slot' | undefined
+  /** The signals, or the one request, queue, step, limit or change. */
+  readonly names?: readonly string[] | undefined
+}
+
+/** The columns in which a statement returns a {@link WaitCause}. */
+export interface WaitColumns {
+  /** It is null for jobs whose worker or node did not say what they wait for. */
+  readonly reason: string | null
+  readonly waitKind: string | null
+  /** JSON text. */
+  readonly waitNames: string | null
+}
+
+/** The wait of a suspended job. It is stored as JSON. */
+export interface StoredWait extends WaitCause {
   /** When the wait began, in Unix milliseconds. */
   readonly sinceMs: number
   /** The signals that the job waits for, with the ids in their names folded. */
@@ -151,9 +168,7 @@ export interface WaitPart extends StoredWait {
   readonly suspendedMs: number
 }
 
-export interface SuspendedGroup {
-  /** It is null for jobs whose worker or node did not say what they wait for. */
-  readonly reason: string | null
+export interface SuspendedGroup extends WaitColumns {
   readonly count: number
   /** The job that has waited longest, and when its wait began in Unix milliseconds. */
   readonly id: string

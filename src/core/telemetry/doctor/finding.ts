@@ -60,6 +60,8 @@ export interface Finding {
   readonly hasSurged?: boolean
   /** Set if this work may be stuck, so that following its waits may show the cause. */
   readonly stuck?: StuckWork | undefined
+  /** The id of a run that the summary names, so that later sentences can refer back to it. */
+  readonly namedRun?: string
   /** What the stuck work was found to wait for. */
   readonly waits?: WaitChain
   /** The id of the profile that names the code at fault. */

@@ -1,4 +1,5 @@
 /** The doctor's rules for runs that wait for something which only a deploy can bring. */
+
 import type { Clock } from '../../../core/base/index.ts'
 import {
   duration,
@@ -12,6 +13,7 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { jobWaitReason, workflowQueue } from '../../../core/wire/index.ts'
 import { isActive, type OpenWait } from '../front/counts/open-work.ts'
+import { causeInWords } from '../front/jobs/older-waits.ts'
 import { lackIn } from '../front/jobs/run-waits.ts'
 
 const { listOf, number, optional, record, text, time } = factsOf
@@ -20,6 +22,8 @@ const blocked = record({
   workflow: text,
   /** What the runs wait for, as in their `reason` label. */
   reason: text,
+  /** The change or the queue that is lacking. Nodes up to release 0.7.0 state only the reason. */
+  lack: optional(record({ kind: text, name: text })),
   count: number,
   since: time,
   /** The run that has waited longest. */
@@ -57,9 +61,11 @@ export class BlockedRuns {
       for (const [key, { runs }] of this.#found)
         if (runs.workflow === workflow && !waits.some(({ reason }) => reason === runs.reason))
           this.#found.delete(key)
-    for (const { count, id: run = '', oldestMs = 0, reason } of waits) {
-      if (oldestMs < REPORTED_AFTER_MS || lackIn(reason) === undefined) continue
-      const runs = { workflow, reason, count, run, since: this.#clock.wall() - oldestMs / 1000 }
+    for (const { count, id: run = '', oldestMs = 0, reason, wait } of waits) {
+      const lack = lackIn(wait)
+      if (oldestMs < REPORTED_AFTER_MS || lack === undefined) continue
+      const since = this.#clock.wall() - oldestMs / 1000
+      const runs = { workflow, reason, lack, count, run, since }
       this.#found.set(`${workflow} ${reason}`, { runs, atMs: this.#clock.monotonic() })
     }
   }
@@ -86,7 +92,7 @@ function ruleFor(
     find: (exam: Examination<BlockedRunFacts>) =>
       exam.nodes.flatMap((by) =>
         (by.blocked_runs ?? []).flatMap((runs) => {
-          const lack = lackIn(runs.reason)
+          const lack = runs.lack ?? lackIn(causeInWords(runs.reason))
           return lack?.kind === kind ? [{ ...runs, by, name: lack.name }] : []
         }),
       ),

@@ -19,7 +19,7 @@ import {
   waitIds,
 } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_STEP, workflowQueue } from '../../../core/wire/index.ts'
-import { isLimitWait } from '../front/jobs/run-waits.ts'
+import { causeInWords } from '../front/jobs/older-waits.ts'
 import type { WaitingLine } from '../front/jobs/slot-store.ts'
 import type { Queue } from '../front/queue.ts'
 
@@ -163,7 +163,8 @@ const ON_WORKER = { kind: 'worker', text: `a worker or ${WAIT_FOR_STEP}` }
 
 /** Whether the holder's wait ends only if the workers of its workflow make progress. */
 function dependsOnWorkers({ reason, wait_kind }: StuckLine): boolean {
-  if (wait_kind === undefined) return reason === ON_WORKER.text || isLimitWait(reason)
+  if (wait_kind === undefined)
+    return reason === ON_WORKER.text || causeInWords(reason).kind === 'limit'
   return wait_kind === ON_WORKER.kind || wait_kind === 'limit'
 }
 
@@ -173,6 +174,7 @@ export const slotHeld = rule({
     exam.nodes.flatMap((by) => (by.stuck_lines ?? []).map((line) => ({ ...line, by }))),
   severity: 'warning',
   node: ({ by }) => by.node_id,
+  namedRun: ({ holder }) => holder,
   place: ({ by }) => by.cluster_id,
   subject: ({ workflow }) => workflow,
   subjects: ({ by, workflow }) => [subjects.queue(by.cluster_id, workflowQueue(workflow))],

@@ -38,8 +38,7 @@ export class UnreceivedEvents {
       if (workflow === undefined || (queue.config.triggers ?? NO_TRIGGERS) !== NO_TRIGGERS) continue
       const groups = await queue.openGroups()
       for (const name of names)
-        if (groups.some(({ reason = '' }) => isWaitForSignal(reason, name)))
-          this.#report(workflow, name)
+        if (groups.some(({ wait }) => isWaitForSignal(wait, name))) this.#report(workflow, name)
     }
   }
 

@@ -14,12 +14,7 @@
  * sweep also makes a borrower yield its slot if one of its children has such a wait.
  */
 import type { Cancel, Env } from '../../../core/base/index.ts'
-import {
-  errorLine,
-  isSignalWait,
-  WAIT_FOR_SLOT,
-  workflowOfQueue,
-} from '../../../core/wire/index.ts'
+import { errorLine, workflowOfQueue } from '../../../core/wire/index.ts'
 import {
   type JobObstacles,
   type JobReference,
@@ -28,7 +23,7 @@ import {
   referenceText,
   type StepRecord,
 } from '../../wire/index.ts'
-import { isJobWait } from '../front/jobs/run-waits.ts'
+import { awaitsSignal } from '../front/jobs/run-waits.ts'
 import type { Queue } from '../front/queue.ts'
 import { cancelJob } from './cancel-job.ts'
 import { type WaitSource, waitsForSignal } from './signal-waits.ts'
@@ -263,8 +258,8 @@ function nameOf({ job: { job_id, queue_name } }: Waiter): string {
 export async function waitsOf({ jobs, name }: Queue, id: string): Promise<JobWaits> {
   const job = await jobs.stored(id)
   if (job === undefined) return { wait: null }
-  const { state, submittedMs, waitReason } = job
-  const isHeld = waitReason === WAIT_FOR_SLOT
+  const { state, submittedMs, wait } = job
+  const isHeld = wait?.kind === 'slot'
   const waitFor = (obstacles: readonly Obstacle[]): JobObstacles | null =>
     obstacles.length === 0 ? null : { obstacles, is_held: isHeld, submitted_at: submittedMs / 1000 }
   if (state === 'blocked') {
@@ -276,8 +271,8 @@ export async function waitsOf({ jobs, name }: Queue, id: string): Promise<JobWai
     const blockers = await jobs.slots.blockersOf(id)
     return { wait: waitFor(blockers.map((job_id) => ({ queue_name: name, job_id }))) }
   }
-  if (!isJobWait(waitReason))
-    return { wait: null, open: { jobs: [], has_signal: isSignalWait(waitReason) } }
+  if (wait?.kind !== 'job')
+    return { wait: null, open: { jobs: [], has_signal: awaitsSignal(wait) } }
   const steps = await openSteps(jobs, id)
   return {
     wait: waitFor(obstaclesAmong(steps)),

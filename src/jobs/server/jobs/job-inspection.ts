@@ -200,11 +200,10 @@ export async function describeJob(
 /** Returns what a suspended run waits for, unless that is an ordinary wait of one of its steps. */
 async function obstacleOf(
   store: JobStore,
-  { id, waitReason }: StoredJob,
+  { id, wait }: StoredJob,
 ): Promise<Pick<JobDetails, 'delayed_until' | 'slot_holders' | 'wait_reason'>> {
   const hold = await store.slots.slotWaitOf(id)
-  if (hold === undefined)
-    return waitReason !== null && lackIn(waitReason) ? { wait_reason: waitReason } : {}
+  if (hold === undefined) return wait && lackIn(wait) ? { wait_reason: wait.reason } : {}
   const { dueMs, hasRivals, holders: slot_holders } = hold
   if (dueMs !== null)
     return { slot_holders, wait_reason: 'the end of its start delay', delayed_until: dueMs / 1000 }

@@ -13,19 +13,17 @@ import {
   waitIds,
 } from '../../../core/telemetry/index.ts'
 import {
-  isSignalWait,
   jobWaitReason,
   WAIT_FOR_HANDLER,
   WAIT_FOR_RESUME,
   WAIT_FOR_RETRY,
-  WAIT_FOR_SLOT,
   WAIT_FOR_STEP,
   workflowOfQueue,
   workflowQueue,
 } from '../../../core/wire/index.ts'
 import { isOpenJob, type JobReference, type JobState, type LimitStatus } from '../../wire/index.ts'
 import { openWaits, waitsForConsumer } from '../front/counts/open-work.ts'
-import { isJobWait, isLimitWait } from '../front/jobs/run-waits.ts'
+import { awaitsSignal } from '../front/jobs/run-waits.ts'
 import type { StoredJob } from '../front/jobs/stored-job.ts'
 import type { Queue } from '../front/queue.ts'
 import { openSteps } from './step-history.ts'
@@ -115,7 +113,7 @@ async function readAll<T>(
 
 async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
   const groups = openWaits(queue, await queue.openGroups()).slice(0, GROUPS_MAX)
-  for (const { count, id, oldestMs: ms = 0, reason } of groups) {
+  for (const { count, id, oldestMs: ms = 0, reason, wait } of groups) {
     const job = id === undefined ? {} : { job: { queue: queue.name, id } }
     const group = { ...subjectOf(queue), ...job, count, reason, ms, holds: [] }
     if (reason === WAIT_FOR_HANDLER || reason === WAIT_FOR_STEP) {
@@ -125,7 +123,7 @@ async function reportGroups(report: WaitReport, queue: Queue): Promise<void> {
       continue
     }
     const stored = id === undefined ? undefined : await queue.encryption.storedInTime(id)
-    const ofGroup = waitsForConsumer(reason) ? consumersOf(queue) : withoutHolder(reason)
+    const ofGroup = waitsForConsumer(reason) ? consumersOf(queue) : asStored(reason, wait)
     const isHeldBack = stored?.state === 'suspended' || stored?.state === 'blocked'
     const awaited = isHeldBack ? await awaitedBy(report, queue, stored) : [ofGroup]
     report.add({ ...group, waits: awaited.map((one) => ({ ...one, ms })) })
@@ -164,17 +162,17 @@ async function awaitedBy(
   if (job.state === 'waiting') return [awaitedInQueue(queue, job)]
   if (job.state === 'blocked')
     return [behind((await jobs.reports([job.id]))[0]?.waits_for ?? [], withoutHolder('other jobs'))]
-  const reason = job.waitReason ?? 'a signal, a job or a timer'
-  if (reason === WAIT_FOR_SLOT) {
+  const { kind, reason = 'a signal, a job or a timer' } = job.wait ?? {}
+  if (kind === 'slot') {
     const wait = await jobs.slots.slotWaitOf(job.id)
     if (wait?.dueMs != null) return [withoutHolder('the end of a delay')]
     const holders = (wait?.holders ?? []).map((job_id) => ({ queue_name: name, job_id }))
     return [behind(holders, { name, ...(wait?.hasRivals ? REPLACED_RUN : SLOT) })]
   }
-  if (!isJobWait(reason) && !isLimitWait(reason)) return [withoutHolder(reason)]
+  if (kind !== 'job' && kind !== 'limit') return [asStored(reason, job.wait)]
   const steps = await openSteps(jobs, job.id)
   const limit = steps.find((step) => step.limit !== undefined)?.limit?.name
-  if (!isJobWait(reason) && limit !== undefined) return [permitsOf(limit, reason)]
+  if (kind === 'limit' && limit !== undefined) return [permitsOf(limit, reason)]
   const children = Map.groupBy(
     steps.flatMap((step) => step.job ?? []),
     ({ queue_name }) => jobWaitReason(foldIds(queue_name)),
@@ -214,10 +212,13 @@ function consumersOf(queue: Queue): AwaitedThing {
   }
 }
 
+function asStored(reason: string, wait: StoredJob['wait']): AwaitedThing {
+  return awaitsSignal(wait) ? { kind: 'stored', name: reason, text: reason } : withoutHolder(reason)
+}
+
+/** A timer, a retry, a rate or a pause ends as planned, or has a finding of its own. */
 function withoutHolder(reason: string, kind = 'stored'): AwaitedThing {
-  const awaited = { kind, name: reason, text: reason }
-  // A timer, a retry, a rate or a pause ends as planned, or has a finding of its own.
-  return isSignalWait(reason) ? awaited : { ...awaited, is_fault: false }
+  return { kind, name: reason, text: reason, is_fault: false }
 }
 
 function subjectOf({ name }: Queue): Pick<Activity, 'kind' | 'name'> {

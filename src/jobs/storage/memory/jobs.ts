@@ -115,10 +115,18 @@ export class MemoryJobs implements JobTable {
     suspended.splice(max, suspended.length - 2 * max)
     const groups = new Map<string | null, SuspendedGroup>()
     for (const { parts, row } of suspended) {
-      const { reason = null, sinceMs = row.sinceMs } = waitOf(row, parts.get(JOB_PARTS.wait)) ?? {}
+      const wait = waitOf(row, parts.get(JOB_PARTS.wait))
+      const { kind, names, reason = null, sinceMs = row.sinceMs } = wait ?? {}
       const known = groups.get(reason)
       const oldest =
-        known !== undefined && known.sinceMs <= sinceMs ? known : { id: row.id, sinceMs }
+        known !== undefined && known.sinceMs <= sinceMs
+          ? known
+          : {
+              id: row.id,
+              sinceMs,
+              waitKind: kind ?? null,
+              waitNames: JSON.stringify(names) ?? null,
+            }
       groups.set(reason, { ...oldest, reason, count: (known?.count ?? 0) + 1 })
     }
     return [...groups.values()]

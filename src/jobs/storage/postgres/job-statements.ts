@@ -60,8 +60,8 @@ export interface PostgresStoredJob extends PostgresScannedJob {
   readonly token: string | null
   /** Null unless a failure handler has yet to finish with the job. */
   readonly isFailureLeased: boolean | null
-  /** What a suspended job waits for, if its worker has said so. */
-  readonly waitReason: string | null
+  /** The `StoredWait` of a suspended job as JSON text, if its worker has said what it is. */
+  readonly wait: string | null
   /** See `PostgresJobFacts`. */
   readonly scheduledMs: number | null
 }
@@ -163,7 +163,7 @@ export const readJobs = statement<
 export const readStoredJob = statement<OneJob, PostgresStoredJob>(`
   SELECT ${SCANNED}, coalesce(${afterOf('j')}, j.children) AS children, m.token, j.scheduled_ms AS "scheduledMs",
          j.failure_due > now() AS "isFailureLeased",
-         CASE WHEN j.state = 'suspended' THEN j.envelope->'wait'->>'reason' END AS "waitReason",
+         CASE WHEN j.state = 'suspended' THEN j.envelope->>'wait' END AS wait,
          coalesce(j.message, (
            SELECT body FROM mpreg.message
            WHERE queue = j.queue AND name = j.name AND j.state IN ('queued', 'failed'))) AS message,

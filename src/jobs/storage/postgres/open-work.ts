@@ -5,13 +5,14 @@ import { IntervalClaims } from '../../../core/storage/postgres/interval-claims.t
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
 import { JOB_RELAY_PREFIX } from '../../wire/index.ts'
+import type { WaitColumns } from '../job-table.ts'
 import type { Cursors } from './cursors.ts'
 import { DELIVERED_AT } from './functions/fragments.ts'
 import { DELAY_SECONDS } from './older-rows.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './statements/spans.ts'
 
 /** The rows of one queue that wait for the same thing. */
-export interface OpenRows {
+export interface OpenRows extends WaitColumns {
   readonly queue: number
   /** Which part of the queue the rows were read from. Each part is read only up to a limit. */
   readonly source: 'ready' | 'timed' | 'blocked' | 'suspended'
@@ -26,8 +27,6 @@ export interface OpenRows {
     | 'delayed'
     | 'blocked'
     | 'suspended'
-  /** What suspended jobs wait for, if that is known. */
-  readonly reason: string | null
   /** The order key that holds back most of the rows. */
   readonly key: string | null
   readonly count: number
@@ -59,7 +58,8 @@ const someSuspended = (order: string) => `(
 
 const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows>(`
   SELECT number AS queue, groups.* FROM mpreg.queue q, LATERAL (
-    SELECT source, state, reason, count(*) AS count,
+    SELECT source, state, wait ->> 'reason' AS reason, count(*) AS count,
+      min(wait ->> 'kind') AS "waitKind", min(wait ->> 'names') AS "waitNames",
       sum(count(*)) OVER (PARTITION BY source) >= min(bound) AS "isCut",
       mode() WITHIN GROUP (ORDER BY key) FILTER (WHERE state = 'behind_key') AS key,
       (array_agg(name ORDER BY since))[1] AS id,
@@ -67,7 +67,7 @@ const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows
       (array_agg(id || ' ' || attempt ORDER BY id))[1] AS "firstDelivery"
     FROM (
       (SELECT 'ready' AS source, ${MESSAGES_MAX} AS bound, id, attempt, name, key,
-        NULL AS reason, ${DUE_SINCE} AS since, CASE
+        NULL::jsonb AS wait, ${DUE_SINCE} AS since, CASE
           WHEN attempt > 0 THEN 'retrying'
           WHEN ${IS_BEHIND_KEY} THEN 'behind_key'
           WHEN q.paced > now() - interval '50 ms' THEN 'rate_limited'
@@ -96,11 +96,11 @@ const groupOpenRows = statement<Bounds & { queues: readonly number[] }, OpenRows
         ORDER BY submitted LIMIT ${2 * JOBS_MAX}) blocked
       WHERE NOT starts_with(name, '${JOB_RELAY_PREFIX}')
       UNION ALL
-      SELECT 'suspended', ${2 * JOBS_MAX}, NULL, NULL, name, NULL, wait ->> 'reason',
+      SELECT 'suspended', ${2 * JOBS_MAX}, NULL, NULL, name, NULL, wait,
         coalesce(to_timestamp((wait -> 'sinceMs')::float8 / 1000), submitted), 'suspended'
       FROM (${someSuspended('ASC')} UNION ${someSuspended('DESC')}) suspended
     ) each_row
-    GROUP BY source, state, reason) groups
+    GROUP BY source, state, wait ->> 'reason') groups
   WHERE number = ANY (@queues::integer[])`)
 
 export class PostgresOpenWork {

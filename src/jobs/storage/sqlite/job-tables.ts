@@ -148,8 +148,9 @@ const STATEMENTS = {
     WHERE queue = ? AND ${IS_TICKET} AND ${IS_OPEN_OR_ARRIVING}`,
   deadlines: `SELECT state, value FROM job_part INDEXED BY job_deadline CROSS JOIN job USING (queue, id)
     WHERE queue = ? AND ${IS_DEADLINE} AND ${IS_OPEN_OR_ARRIVING}`,
-  // Beside min(), SQLite takes the plain column `id` from the row that has the minimum.
+  // Beside min(), SQLite takes the plain columns from the row that has the minimum.
   byWait: `SELECT value ->> 'reason' AS reason, count(*) AS count, job.id,
+      value ->> 'kind' AS waitKind, value ->> 'names' AS waitNames,
       min(ifnull(value ->> 'sinceMs', since)) AS sinceMs
     FROM (${someSuspended('ASC')} UNION ${someSuspended('DESC')}) job
     LEFT JOIN job_part part

@@ -234,6 +234,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         ),
         delayMs: optional(number),
         explainsMs: optional(number),
+        namedRun: optional(text),
         cases: optional(affectedCases),
         explainsCases: optional(
           record({

@@ -193,7 +193,7 @@ function stalledNodes(
   isMeant: (stall: Stall, startedAt: number) => boolean,
 ): StalledNode[] {
   const { nodes, recentSeconds } = exam
-  return nodes.flatMap((by) => {
+  return nodes.flatMap((by): StalledNode[] => {
     const startedAt = by.wall_clock - by.uptime_seconds
     const stalls = by.process.stalls.filter(
       (stall) =>

@@ -23,8 +23,7 @@ export function withChain(finding: Finding, waits: WaitChain): Finding {
 }
 
 /** Refers back to a run that the finding has just named, such as the holder of a slot. */
-function endText({ subject, summary }: Finding, waits: WaitChain): string {
-  const [, id] = /\. Run (\S+) /.exec(summary) ?? []
+function endText({ namedRun: id, subject }: Finding, waits: WaitChain): string {
   if (id === undefined) return waits.summary
   return waits.summary.replace(`run ${id} of workflow '${subject}'`, 'that run')
 }

@@ -8,6 +8,7 @@ import {
   type OpenGroup,
   withUnexamined,
 } from '../../front/counts/open-groups.ts'
+import { causeInColumns } from '../../front/jobs/run-waits.ts'
 import { orderKeyIn } from '../../front/key-options.ts'
 import type { StoredMessage } from '../../front/stored-message.ts'
 import type { LocalQueueState } from './local-queue-state.ts'
@@ -69,9 +70,11 @@ async function groupSuspended({ jobs, journal, name }: LocalQueueState): Promise
   if (jobs.suspended === 0) return []
   await journal?.flushed()
   const found = await jobs.archive.table.groupSuspended(name, EXAMINED_MAX / 2)
-  const groups = found.map(({ count, id, reason, sinceMs }): OpenGroup => {
+  const groups = found.map((group): OpenGroup => {
+    const { count, id, sinceMs } = group
+    const wait = causeInColumns(group)
     const oldestMs = Math.max(0, jobs.nowMs() - sinceMs)
-    return { state: 'suspended', count, id, oldestMs, reason: reason ?? undefined }
+    return { state: 'suspended', count, id, oldestMs, reason: wait?.reason, wait }
   })
   return countIn(groups) < EXAMINED_MAX ? groups : withUnexamined(jobs.suspended, groups)
 }

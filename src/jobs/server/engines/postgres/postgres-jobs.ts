@@ -52,6 +52,7 @@ import {
 } from '../../front/jobs/job-store.ts'
 import { JobWatchers } from '../../front/jobs/job-watchers.ts'
 import { redeliverRefused } from '../../front/jobs/refused-completion.ts'
+import { causeOf } from '../../front/jobs/run-waits.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
@@ -295,6 +296,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
       attemptLog: (JSON.parse(job.attemptLog) as LoggedAttempt[]).map(attemptOf),
       children: JSON.parse(job.children ?? '[]'),
       token: job.token ?? undefined,
+      wait: job.wait === null ? undefined : causeOf(JSON.parse(job.wait)),
       failure: job.isFailureLeased === null ? undefined : { isLeased: job.isFailureLeased },
       message: job.message === null ? undefined : jobMessageIn(job.message, this.#state.defaults),
     }

@@ -4,6 +4,7 @@ import { workflowOfQueue } from '../../../../core/wire/index.ts'
 import type { OpenRows } from '../../../storage/index.ts'
 import type { JobsSummary } from '../../../wire/index.ts'
 import { filledUpTo, type OpenGroup, withUnexamined } from '../../front/counts/open-groups.ts'
+import { causeInColumns } from '../../front/jobs/run-waits.ts'
 import type { PostgresRows } from './postgres-rows.ts'
 
 export class PostgresOpenRows {
@@ -40,10 +41,12 @@ export class PostgresOpenRows {
     ]
   }
 
-  #groupOf({ count, firstDelivery, id, key, oldestMs, reason, state }: OpenRows): OpenGroup {
+  #groupOf(rows: OpenRows): OpenGroup {
+    const { count, firstDelivery, id, key, oldestMs, state } = rows
+    const wait = causeInColumns(rows)
     const seenMs = state === 'in_flight' ? this.#seenForMs(firstDelivery) : 0
     const group = { state, count, id, oldestMs: Math.max(seenMs, oldestMs) }
-    return { ...group, key: key ?? undefined, reason: reason ?? undefined }
+    return { ...group, key: key ?? undefined, reason: wait?.reason, wait }
   }
 
   #seenForMs(delivery: string | null): number {

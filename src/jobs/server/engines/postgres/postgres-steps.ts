@@ -8,7 +8,6 @@ import type {
 } from '../../../storage/index.ts'
 import { DUE_SOON_MS } from '../../../storage/index.ts'
 import type { JobHistoryPage, Suspension } from '../../../wire/index.ts'
-import { isJobWait } from '../../front/jobs/run-waits.ts'
 import {
   type Appended,
   type MessageContent,
@@ -126,7 +125,7 @@ export class PostgresSteps implements StepStore {
     wakeAt: number | null,
     wait?: StoredWait,
   ): Promise<Suspension> {
-    const stored = wait && { ...wait, isForJob: isJobWait(wait.reason) }
+    const stored = wait && { ...wait, isForJob: wait.kind === 'job' }
     const request = { ...claim, queue: this.#queue.number, signalsSeen, wakeAt, wait: stored }
     const { ms, outcome, waitMs } = await this.#store.suspend(request)
     if (outcome !== 'suspended') return outcome

@@ -1,7 +1,7 @@
 /**
  * The unfinished messages and jobs of a queue, grouped by their state, as both engines count them.
  */
-import type { OpenRows } from '../../../storage/index.ts'
+import type { OpenRows, WaitCause } from '../../../storage/index.ts'
 
 export interface OpenGroup {
   readonly state: OpenRows['state']
@@ -11,6 +11,7 @@ export interface OpenGroup {
   readonly id?: string | undefined
   /** What suspended jobs wait for, if that is known. */
   readonly reason?: string | undefined
+  readonly wait?: WaitCause | undefined
   /** The order key that holds back most of the messages. */
   readonly key?: string | undefined
 }

@@ -12,7 +12,7 @@ import {
 import type { Queue } from '../queue.ts'
 import { countIn, type OpenGroup } from './open-groups.ts'
 
-export interface OpenWait extends Pick<OpenGroup, 'count' | 'id' | 'key' | 'oldestMs'> {
+export interface OpenWait extends Pick<OpenGroup, 'count' | 'id' | 'key' | 'oldestMs' | 'wait'> {
   /** Words that fit after "wait for". */
   readonly reason: string
 }
@@ -79,8 +79,8 @@ function splitByKeyLimits(queue: Queue, ready: OpenWait): OpenWait[] {
 }
 
 function merged(alike: readonly OpenWait[]): OpenWait {
-  const { id, key, oldestMs, reason } = alike.reduce((a, b) =>
+  const { id, key, oldestMs, reason, wait } = alike.reduce((a, b) =>
     (b.oldestMs ?? -1) > (a.oldestMs ?? -1) ? b : a,
   )
-  return { reason, count: countIn(alike), oldestMs, id, key }
+  return { reason, count: countIn(alike), oldestMs, id, key, wait }
 }

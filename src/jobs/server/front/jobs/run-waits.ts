@@ -1,20 +1,14 @@
-/** Turns a worker's description of a wait into the words that are stored with the suspended run. */
+/** Turns a worker's description of a wait into the record of the suspended run, and reads that. */
 
 import { foldIds } from '../../../../core/base/index.ts'
-import { JOB_WAIT_PATTERN, jobWaitReason, WAIT_FOR_TIMER } from '../../../../core/wire/index.ts'
-import type { StoredWait } from '../../../storage/index.ts'
+import { jobWaitReason, WAIT_FOR_TIMER } from '../../../../core/wire/index.ts'
+import type { StoredWait, WaitCause, WaitColumns } from '../../../storage/index.ts'
 import { type QueueConfig, RUN_WAIT_NAMES_MAX, type RunWait } from '../../../wire/index.ts'
 import { JobArgumentError } from './job-errors.ts'
+import { causeInWords } from './older-waits.ts'
 
 const REASON_CHARACTERS_MAX = 200
 const LACKING_NAME_CHARACTERS_MAX = 150
-/** The words before and after the name in the reason of a wait that only a deploy can end. */
-const LACKS = {
-  code: ["a worker whose code has the change '", "'"],
-  queue: ["queue '", "', which does not exist"],
-} as const
-const LIMIT_PREFIX = 'limit '
-const SIGNAL_PREFIX = 'signal '
 /** The end of the year 9999. */
 export const LATEST_SECONDS = 253_402_300_799
 
@@ -33,10 +27,13 @@ export function storedWaitOf(
     const wanted = `{kind, names, since, signals}, with Unix seconds and lists of at most ${RUN_WAIT_NAMES_MAX} strings`
     throw new JobArgumentError(queue, 'wait', wanted)
   }
-  const reason = reasonOf(kind, names)?.slice(0, REASON_CHARACTERS_MAX).toWellFormed()
+  const kept = keptNames(kind, names)
+  const reason = reasonOf(kind, kept, names[1])?.slice(0, REASON_CHARACTERS_MAX).toWellFormed()
   if (reason === undefined) return undefined
   return {
     reason,
+    kind,
+    names: kept,
     sinceMs: Math.round(since * 1000),
     signals: signals.map(waitName),
     ...(yields_slot === true && !config?.strict_turns && { yieldsSlot: true }),
@@ -48,54 +45,77 @@ export function waitName(name: string): string {
   return storable(foldIds(name))
 }
 
-/** Returns the change or the queue that a reason names as lacking, if it does. */
+/** Returns what a stored wait is for, whichever release has stored it. */
+export function causeOf({ kind, names, reason }: WaitCause): WaitCause {
+  return kind === undefined ? causeInWords(reason) : { reason, kind, names }
+}
+
+export function causeInColumns({
+  reason,
+  waitKind,
+  waitNames,
+}: WaitColumns): WaitCause | undefined {
+  if (reason === null) return undefined
+  const kind = (waitKind ?? undefined) as WaitCause['kind']
+  return causeOf({ reason, kind, names: JSON.parse(waitNames ?? '[]') })
+}
+
+/** Returns the change or the queue that is lacking, if only a deploy can end the wait. */
 export function lackIn(
-  reason: string,
-): { readonly kind: keyof typeof LACKS; readonly name: string } | undefined {
-  for (const kind of ['code', 'queue'] as const) {
-    const [before, after] = LACKS[kind]
-    if (reason.startsWith(before) && reason.endsWith(after))
-      return { kind, name: reason.slice(before.length, -after.length) }
-  }
-  return undefined
+  wait: Omit<WaitCause, 'reason'> | undefined,
+): { readonly kind: 'code' | 'queue'; readonly name: string } | undefined {
+  const { kind, names: [name = ''] = [] } = wait ?? {}
+  return kind === 'code' || kind === 'queue' ? { kind, name } : undefined
 }
 
-/** Whether a reason is one of those that `jobWaitReason` returns. */
-export function isJobWait(reason: string | null): boolean {
-  return reason !== null && new RegExp(JOB_WAIT_PATTERN).test(reason)
+/** Whether a run waits for something that comes from outside, and so may never come. */
+export function awaitsSignal(wait: WaitCause | undefined): boolean {
+  return wait?.kind === 'signal' || wait?.kind === 'request'
 }
 
-/** Whether a reason says that the run waits for the permit of a limit. */
-export function isLimitWait(reason: string): boolean {
-  return reason.startsWith(LIMIT_PREFIX)
+export function isWaitForSignal(wait: WaitCause | undefined, name: string): boolean {
+  return wait?.kind === 'signal' && wait.names?.includes(keptName(name)) === true
 }
 
-export function isWaitForSignal(reason: string, name: string): boolean {
-  return reason.startsWith(SIGNAL_PREFIX) && reason.includes(`'${waitName(name)}'`)
+function keptNames(kind: RunWait['kind'], names: readonly string[]): string[] {
+  const [first = ''] = names
+  if (kind === 'timer') return []
+  if (kind === 'signal') return [...new Set(names.map(keptName))]
+  // The operator needs the exact name, so its ids are not folded.
+  const isExact = kind === 'code' || kind === 'queue'
+  return [isExact ? storable(first.slice(0, LACKING_NAME_CHARACTERS_MAX)) : keptName(first)]
+}
+
+function keptName(name: string): string {
+  return waitName(name).slice(0, REASON_CHARACTERS_MAX).toWellFormed()
 }
 
 function storable(name: string): string {
   return name.replaceAll('\0', '\uFFFD').toWellFormed()
 }
 
-function reasonOf(kind: RunWait['kind'], names: readonly string[]): string | undefined {
-  const [first = '', trouble] = names
-  const quoted = (name: string) => `'${waitName(name)}'`
+/** Releases up to 0.7.0 parse these words, as older-waits.ts does. */
+function reasonOf(
+  kind: RunWait['kind'],
+  names: readonly string[],
+  trouble: string | undefined,
+): string | undefined {
+  const [first = ''] = names
   switch (kind) {
     case 'signal':
-      return SIGNAL_PREFIX + [...new Set(names.map(quoted))].join(' or ')
+      return `signal ${names.map((name) => `'${name}'`).join(' or ')}`
     case 'request':
-      return `request ${quoted(first)}`
+      return `request '${first}'`
     case 'job':
-      return jobWaitReason(waitName(first))
+      return jobWaitReason(first)
     case 'retry':
-      return `a retry of step ${quoted(first)}`
+      return `a retry of step '${first}'`
     case 'limit':
-      return `${LIMIT_PREFIX}${quoted(first)}${trouble ? `, which was ${waitName(trouble)}` : ''}`
+      return `limit '${first}'${trouble ? `, which was ${waitName(trouble)}` : ''}`
     case 'code':
+      return `a worker whose code has the change '${first}'`
     case 'queue':
-      // The operator needs the exact name, so its ids are not folded.
-      return LACKS[kind].join(storable(first.slice(0, LACKING_NAME_CHARACTERS_MAX)))
+      return `queue '${first}', which does not exist`
     case 'timer':
       return WAIT_FOR_TIMER
     default:

@@ -1,5 +1,5 @@
 /** A job as its stores take and return it. */
-import type { JobPart, ScannedJob } from '../../../storage/index.ts'
+import type { JobPart, ScannedJob, WaitCause } from '../../../storage/index.ts'
 import type {
   DependencyFailurePolicy,
   JobAttempt,
@@ -42,7 +42,7 @@ export interface StoredJob extends ScannedJob {
   /** The token of the running delivery. */
   readonly token: string | undefined
   /** What a suspended job waits for, if its worker has said so. */
-  readonly waitReason: string | null
+  readonly wait: WaitCause | undefined
   /** Set while a failure handler has yet to take the job, or to finish with it. */
   readonly failure: { readonly isLeased: boolean } | undefined
 }

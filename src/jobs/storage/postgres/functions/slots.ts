@@ -30,6 +30,7 @@ const SLOTS = `slot, max(abs(slot_depth)) AS depth, max(slot_depth) AS top_depth
       min(abs(slot_depth)) > 0 AS is_inherited,
       (max(ARRAY[lpad(slot_depth::text, 10, '0'), name]) FILTER (WHERE slot_depth >= 0))[2] AS top`
 const WAIT_FOR_SLOT = `'wait', jsonb_build_object(
+          'kind', 'slot', 'names', '[]'::jsonb,
           'reason', 'a slot of their key', 'signals', '[]'::jsonb,
           'sinceMs', round(1000 * date_part('epoch', clock_timestamp())))`
 

@@ -43,6 +43,7 @@ import {
   WAITS_LISTED,
 } from '../../../front/jobs/job-store.ts'
 import { redeliverRefused } from '../../../front/jobs/refused-completion.ts'
+import { causeOf } from '../../../front/jobs/run-waits.ts'
 import type { StepClaim } from '../../../front/jobs/step-store.ts'
 import { storedText } from '../../../front/message-format.ts'
 import type { LocalAcknowledgements } from '../acknowledgements.ts'
@@ -374,6 +375,7 @@ export class LocalJobs implements JobStore, JobMessages {
     ])
     if (row === undefined) return undefined
     const isLeased = this.#records.isLeased(id)
+    const awaited = waitOf(row, wait)
     const text = kept ?? (await this.#messageText(row))
     return {
       ...this.#withDelivery(row),
@@ -382,7 +384,7 @@ export class LocalJobs implements JobStore, JobMessages {
       children: JSON.parse(children ?? '[]'),
       message: text === undefined ? undefined : jobMessageIn(text, defaults),
       token: this.#state.messages.get(id)?.token,
-      waitReason: waitOf(row, wait)?.reason ?? null,
+      wait: awaited && causeOf(awaited),
       failure: row.isUnhandled ? { isLeased } : undefined,
     }
   }

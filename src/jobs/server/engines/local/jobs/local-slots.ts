@@ -45,6 +45,8 @@ import {
   waitsForSlot,
 } from './slot-lines.ts'
 
+const FOR_SLOT = { reason: WAIT_FOR_SLOT, kind: 'slot', names: [], signals: [] } as const
+
 export class LocalSlots implements SlotStore, JobSlots {
   /** For each cancelled run, the delivery that was not allowed to complete it. */
   readonly #refusedTokens = new Map<string, string>()
@@ -246,7 +248,7 @@ export class LocalSlots implements SlotStore, JobSlots {
       return false
     }
     const wakeAt = delaySeconds > 0 ? env.clock.wall() + delaySeconds : null
-    const wait = { reason: WAIT_FOR_SLOT, sinceMs: this.#records.nowMs(), signals: [] }
+    const wait = { ...FOR_SLOT, sinceMs: this.#records.nowMs() }
     const after = mayBeKnown ? this.#storedPart(id, JOB_PARTS.children) : undefined
     const loans = mayBeKnown ? this.#storedPart(id, JOB_PARTS.loans) : undefined
     if (loans !== undefined) this.#records.archive.write(['jobPart', id, JOB_PARTS.loans, null])
@@ -308,7 +310,7 @@ export class LocalSlots implements SlotStore, JobSlots {
 
   #waitToReturn(job: JobRow, ticket: SlotTicket): void {
     const sinceMs = this.#records.nowMs()
-    const wait: WaitPart = { reason: WAIT_FOR_SLOT, sinceMs, signals: [], suspendedMs: job.sinceMs }
+    const wait: WaitPart = { ...FOR_SLOT, sinceMs, suspendedMs: job.sinceMs }
     this.#records.set({ ...job, wakeMs: null })
     this.#records.archive.write(['jobPart', job.id, JOB_PARTS.wait, JSON.stringify(wait)])
     this.#write({ ...ticket, turn: 'returning' })
