@@ -33,6 +33,7 @@ import { plainConsumerPromises } from './plain-consumer-promises.ts'
 import { replacementPromises } from './replacement-promises.ts'
 import { requestPromises } from './request-promises.ts'
 import { slotPromises } from './slots/promises.ts'
+import { storedWaitPromises } from './stored-wait-promises.ts'
 import { tagPromises } from './tag-promises.ts'
 import { treePromises } from './tree-promises.ts'
 import { versionPromises } from './version-promises.ts'
@@ -69,6 +70,7 @@ export function workflowPromises(nodes: () => readonly [Node, Node]): void {
   limitPromises()
   treePromises()
   slotPromises(nodes)
+  storedWaitPromises(nodes)
 }
 
 function stepPromises(nodes: () => readonly [Node, Node]): void {

@@ -49,6 +49,15 @@ it.each([
 
 it.each(['event_loop_stalled', 'cpu_starved'])('blames no child for what %s explains', (code) => {
   const problem = { code, subjects: [], consequences: [{ code: 'work_slower', work: route }] }
-  const facts = { verdict: 'explained', subject: route, problem, ...NOTHING }
-  expect(inAgreement(facts as unknown as Facts, []).verdict).toBe('finding')
+  const chain = [
+    { work: route, terms: [{ work: server, is_cause: true }] },
+    { work: server, terms: [] },
+  ]
+  const found = { chain, not_measured: [{ what: 'remote' }] }
+  const facts = { verdict: 'explained', subject: route, problem, ...NOTHING, ...found }
+  expect(inAgreement(facts as unknown as Facts, [])).toMatchObject({
+    verdict: 'finding',
+    chain: [{ work: route, terms: [{ is_cause: false }] }],
+    not_measured: [],
+  })
 })

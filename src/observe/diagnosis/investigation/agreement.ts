@@ -35,6 +35,8 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   const hasEnded = problem?.until != null
   const all = hasEnded ? own : present.flatMap(statementsOf)
   const agreed = { ...facts, ruled_out: facts.ruled_out.filter((one) => !isAccused(one, own, all)) }
+  if (problem && subject && STALLS.includes(problem.code) && involves(problem, subject))
+    return behindStall(agreed)
   if (problem !== null && knowsMore(problem, facts)) return { ...agreed, verdict: 'finding' }
   if (verdict === 'explained' && problem !== null) {
     const summary = problem.summary.replace(` ${UNKNOWN_CAUSE}`, '')
@@ -44,6 +46,20 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   if (hasEnded || !isUnexplained || subject === null || run !== null) return agreed
   const known = present.find((one) => involves(one, subject))
   return known === undefined ? agreed : { ...agreed, verdict: 'finding', problem: known }
+}
+
+/** The accounts see a stall only as slower children and own time, which are not its cause. */
+function behindStall(facts: Facts): Facts {
+  return {
+    ...facts,
+    verdict: 'finding',
+    chain: facts.chain
+      .slice(0, 1)
+      .map((link) => ({ ...link, terms: link.terms.map((one) => ({ ...one, is_cause: false })) })),
+    // The measured delay of the event loop leaves out the wait for a processor.
+    rest: null,
+    not_measured: facts.not_measured.filter(({ what }) => what !== 'remote' && what !== 'time'),
+  }
 }
 
 function statementsOf(problem: Problem): Statement[] {
@@ -90,8 +106,6 @@ function isSame(work: Named | undefined, { kind, name }: Named): boolean {
 
 /** Whether the problem names a cause of this work's trouble that no account of work contains. */
 function knowsMore(problem: Problem, { chain, subject, verdict }: Facts): boolean {
-  // The accounts see a stall only as slower children and own time, and would blame those.
-  if (STALLS.includes(problem.code) && subject !== null && involves(problem, subject)) return true
   // The accounts follow a circle only part of the way round, and see only the loops that end.
   if (problem.work?.is_circle || problem.work?.is_loop) return true
   // An investigation divides refusals by their senders, and not by the children of the route.

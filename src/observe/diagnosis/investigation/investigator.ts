@@ -231,13 +231,14 @@ export class Investigator {
     const { asked, answered } = this.#sources.coverage()
     const step = facts.periods && this.#sources.resolutionAt(facts.periods.before.since)
     const isCoarse = step !== null && step > WORK_INTERVAL_SECONDS && facts.onset !== null
+    const agreed = inAgreement(facts, this.#sources.problems())
     return worded({
-      ...inAgreement(facts, this.#sources.problems()),
+      ...agreed,
       ...{ asked, answered },
       not_measured: [
         ...gap(answered < asked, 'nodes', asked - answered),
         ...gap(isCoarse, 'resolution', step ?? 0),
-        ...facts.not_measured,
+        ...agreed.not_measured,
       ],
     })
   }
