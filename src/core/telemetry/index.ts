@@ -206,6 +206,7 @@ export {
 export { watchClock } from './doctor/watches/clock-jumps.ts'
 export {
   createStallWatch,
+  lostToOwnThreadsMs,
   type StallWatch,
   type ThreadTimes,
 } from './doctor/watches/event-loop-stalls.ts'

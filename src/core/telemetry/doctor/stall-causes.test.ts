@@ -24,7 +24,9 @@ async function stallWith(growth: ThreadTimes, hasServed = true) {
 describe('a wait for a processor', () => {
   it.each([
     ['other programs', 300, true],
-    ['its own threads', 5_500, false],
+    ['programs that starve its other threads too', 1_500, true],
+    ['its own threads', 11_000, false],
+    ['its own threads, within a small share of the machine,', 3_600, false],
   ])('that %s have caused', async (_cause, othersMs, isHostAtFault) => {
     const stalls = await stallWith({ ranMs: 500, waitedMs: 5_500, othersMs })
     expect(stalls.map(isStarved)).toEqual([isHostAtFault])

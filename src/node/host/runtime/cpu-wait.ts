@@ -3,12 +3,10 @@
  * Only Linux records the wait (see sched-stats in its scheduler documentation).
  */
 import { openSync, readSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
 import type { ThreadTimes } from '../../../core/telemetry/index.ts'
 
 /** The file stays open, because it is read for the whole life of the process. */
 let file: number | undefined
-let processors: number | undefined
 const bytes = Buffer.alloc(128)
 
 export function threadTimes(): ThreadTimes {
@@ -16,8 +14,7 @@ export function threadTimes(): ThreadTimes {
   const scheduled = schedulerTimes()
   // Without the scheduler's figures, Node.js 22.18 can only measure the whole process.
   const ranMs = scheduled?.ranMs ?? usedMs(process.threadCpuUsage?.() ?? process.cpuUsage())
-  processors ??= availableParallelism()
-  return { ranMs, waitedMs: scheduled?.waitedMs, othersMs: (processMs - ranMs) / processors }
+  return { ranMs, waitedMs: scheduled?.waitedMs, othersMs: processMs - ranMs }
 }
 
 function usedMs({ system, user }: NodeJS.CpuUsage): number {

@@ -19,6 +19,7 @@ import {
   HeapGrowth,
   HeapLevel,
   type IntervalUsage,
+  lostToOwnThreadsMs,
   type ProcessProbe,
 } from '../../../core/telemetry/index.ts'
 import { threadTimes } from './cpu-wait.ts'
@@ -152,8 +153,7 @@ class IntervalMeter {
     const [before, now] = [this.#before, timesNow()]
     const passedMs = Math.max(1, now.atMs - before.atMs)
     const waitedMs = (now.waitedMs ?? 0) - (before.waitedMs ?? 0)
-    // The process's other threads may have run only while this one waited, as the collector's do.
-    const ownMs = Math.min(waitedMs, Math.max(0, now.othersMs - before.othersMs))
+    const ownMs = Math.min(waitedMs, lostToOwnThreadsMs(before, now))
     const thread = { ranMs: now.ranMs - before.ranMs, waitedMs: waitedMs - ownMs }
     const delays = loopDelaysMs(this.#loop.gaps, LOOP_RESOLUTION_MS, thread)
     this.#before = now

@@ -23,7 +23,7 @@ export interface ThreadTimes {
   readonly ranMs: number
   /** How long it has waited for a processor, or undefined if that is unknown. */
   readonly waitedMs: number | undefined
-  /** The processor time of the process's other threads, divided by the number of processors. */
+  /** The processor time of the process's other threads. */
   readonly othersMs: number
 }
 
@@ -144,6 +144,16 @@ export function createStallWatch(
   }
 }
 
+/**
+ * Estimates how much of a thread's wait the other threads of its process have caused. A scheduler
+ * divides the processors among containers or sessions first, so the thread could have had their
+ * time. That is less certain if they got no more than it did, because all may have been starved.
+ */
+export function lostToOwnThreadsMs(before: ThreadTimes, after: ThreadTimes): number {
+  const othersMs = Math.max(0, after.othersMs - before.othersMs)
+  return othersMs && othersMs ** 2 / (othersMs + after.ranMs - before.ranMs)
+}
+
 /** Returns what the thread did between two readings, which enclose a stall of this length. */
 function useDuring(
   ms: number,
@@ -155,6 +165,6 @@ function useDuring(
   // Loading also waits for the disk, but a frozen process does not run at all.
   const isComputing = after.ranMs - before.ranMs + waitedMs >= ms / 4
   if (before.waitedMs === undefined || after.waitedMs === undefined) return { isComputing }
-  const ownMs = waitedMs * Math.min(1, (after.othersMs - before.othersMs) / ms)
+  const ownMs = Math.min(waitedMs, lostToOwnThreadsMs(before, after))
   return { isComputing, cpu_wait_ms: waitedMs, ...(ownMs >= 1 && { own_threads_ms: ownMs }) }
 }
