@@ -61,6 +61,7 @@ export interface FabricNames {
 }
 
 const UNDO = 'Undo that change, if you can. Otherwise:'
+const ALIGN = 'Give that node the value that the others have, if you can. Otherwise:'
 const RETRIES =
   'If the additional traffic consists of retries, delay or limit them, because they can keep an overload going.'
 
@@ -305,7 +306,7 @@ function remedyOf(
     coinciding && !((ofAccount || isThrown) && degradation.symptom === 'failures')
   const advice = withOddOneOut(degradation, ofAccount ?? adviceFor(degradation).remedy)
   return [
-    isUndone && !undoes && UNDO,
+    isUndone && !undoes && (change.comparison ? ALIGN : UNDO),
     mayBeOverload && RETRIES,
     isExplained(degradation) || cause ? advice : withoutDoubt(advice),
   ]

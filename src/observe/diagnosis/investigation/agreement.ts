@@ -24,7 +24,8 @@ const CODES_OF_MEASURE: Readonly<Record<string, readonly string[]>> = {
   time: ['work_slower', 'work_stuck', 'function_timed_out', 'queue_unacknowledged'],
   rate: ['work_surged'],
 }
-const OF_PROCESS = ['event_loop_stalled', 'event_loop_delayed', 'cpu_starved']
+const STALLS = ['event_loop_stalled', 'cpu_starved']
+const OF_PROCESS = [...STALLS, 'event_loop_delayed']
 
 /** @param present The ongoing problems, the most severe first. */
 export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
@@ -34,6 +35,8 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   const hasEnded = problem?.until != null
   const all = hasEnded ? own : present.flatMap(statementsOf)
   const agreed = { ...facts, ruled_out: facts.ruled_out.filter((one) => !isAccused(one, own, all)) }
+  if (problem && subject && STALLS.includes(problem.code) && involves(problem, subject))
+    return behindStall(agreed)
   if (problem !== null && knowsMore(problem, facts)) return { ...agreed, verdict: 'finding' }
   if (verdict === 'explained' && problem !== null) {
     const summary = problem.summary.replace(` ${UNKNOWN_CAUSE}`, '')
@@ -43,6 +46,20 @@ export function inAgreement(facts: Facts, present: readonly Problem[]): Facts {
   if (hasEnded || !isUnexplained || subject === null || run !== null) return agreed
   const known = present.find((one) => involves(one, subject))
   return known === undefined ? agreed : { ...agreed, verdict: 'finding', problem: known }
+}
+
+/** The accounts see a stall only as slower children and own time, which are not its cause. */
+function behindStall(facts: Facts): Facts {
+  return {
+    ...facts,
+    verdict: 'finding',
+    chain: facts.chain
+      .slice(0, 1)
+      .map((link) => ({ ...link, terms: link.terms.map((one) => ({ ...one, is_cause: false })) })),
+    // The measured delay of the event loop leaves out the wait for a processor.
+    rest: null,
+    not_measured: facts.not_measured.filter(({ what }) => what !== 'remote' && what !== 'time'),
+  }
 }
 
 function statementsOf(problem: Problem): Statement[] {
