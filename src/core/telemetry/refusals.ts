@@ -37,6 +37,8 @@ export type RefusalKind =
   | 'remote_call'
   /** A message that a queue's node has refused because of a setting. The subject is the queue. */
   | 'send'
+  /** Announcements that a setting keeps from their readers. The subject is the other node. */
+  | 'sync'
   /** Like `route`, for the questions that nodes ask each other by themselves. */
   | 'own_route'
   /** A rejected publication. The subject is the topic. */

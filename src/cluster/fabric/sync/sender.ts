@@ -23,6 +23,7 @@ const STAMP_BYTES = 48
 export class SyncSender {
   readonly #links: MeshLinks
   readonly #catalog: Catalog
+  readonly #onTooLarge: ((peer: string) => void) | undefined
   readonly sentByKind = zeroOfEachKind()
   /**
    * `bytes_sent_estimate` is an upper estimate, because frames that are never encoded have no exact
@@ -30,7 +31,8 @@ export class SyncSender {
    */
   readonly counts = { bytes_sent_estimate: 0, entries_sent: 0, not_delivered: 0 }
 
-  constructor(links: MeshLinks, catalog: Catalog) {
+  constructor(links: MeshLinks, catalog: Catalog, onTooLarge?: (peer: string) => void) {
+    this.#onTooLarge = onTooLarge
     this.#links = links
     this.#catalog = catalog
   }
@@ -91,6 +93,8 @@ export class SyncSender {
   #transmit(peer: string, kind: SyncMessageKind, frame: OutboundObject, bytes: number): boolean {
     if (!this.#links.send(peer, frame)) {
       this.counts.not_delivered++
+      // The entries of one version cannot be divided among frames.
+      if (bytes > this.#links.frameBytesMax(peer)) this.#onTooLarge?.(peer)
       return false
     }
     this.sentByKind[kind]++

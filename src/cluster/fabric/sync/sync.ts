@@ -57,6 +57,8 @@ export interface SyncDeps {
   readonly catalog: Catalog
   /** Called when a peer still has the record of a node that this node considers gone. */
   readonly onUnwanted?: (peer: string, owner: string) => void
+  /** Called when a record does not fit into the largest frame that a peer's link carries. */
+  readonly onTooLarge?: (peer: string) => void
   /** Commits this node's pending changes to its own record, just before the record is sent. */
   readonly commitOwn?: () => void
 }
@@ -146,7 +148,7 @@ export class Sync {
       decode: decodeSync,
       accept: (from, message) => this.#accept(from, message),
     })
-    this.#sender = new SyncSender(links, catalog)
+    this.#sender = new SyncSender(links, catalog, deps.onTooLarge)
     this.#rumors = createRumors(env.clock)
     this.#requests = new Requests(env, ({ epoch, nodeId: owner, peer }) =>
       this.#sendRequest(peer, [this.#requestFor(owner, epoch)]),

@@ -297,6 +297,7 @@ export class Executor {
     const { requestsInFlightMax: max } = this.#options
     if (inFlight.size < max) return undefined
     this.#deps.errors.overloaded()
+    source.onFull?.(cmds[0]?.fun ?? '')
     const why = `${inFlight.size} requests in flight on this connection, limit ${max}`
     const { meters } = this.#deps
     meters?.admissions.refused('requests', meters.originOf(source).program, 'limit', why)

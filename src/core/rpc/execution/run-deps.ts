@@ -22,6 +22,8 @@ export interface RequestSource {
   readonly origin?: WorkOrigin | undefined
   /** The trace of the work inside which the present request is made. */
   readonly traceKey?: string | undefined
+  /** Called when a request is refused because `inFlight` is at its limit. */
+  readonly onFull?: ((fun: string) => void) | undefined
 }
 
 /** Returns the trace of a request. Call it when the request arrives, because a source changes. */

@@ -92,6 +92,8 @@ export interface CallObserver {
   onOutcome?: ((outcome: CallOutcome) => void) | undefined
   /** Called when another node refuses a call because of its operator's rules. */
   onRefused?: ((refused: RefusedCall) => void) | undefined
+  /** Called when this node refuses a call because too many of that neighbour are in flight. */
+  onFull?: ((fun: string) => void) | undefined
   /** Called when the request or the answer of a call is too large for a link. */
   onTooLarge?: ((fun: string, limit: SizeLimit) => void) | undefined
   /** Called when a call has found no path, or has got no answer. */

@@ -237,7 +237,7 @@ export class IncomingRequests {
     const tenant = provenTenant(tenants, headers.metadata, request_id, command)
     const origin = this.#originOf(from, headers)
     const caller = this.#callers.callerOf(from, headers, tenant, isBetweenNodes, origin?.program)
-    return { caller, inFlight, origin, traceKey }
+    return { caller, inFlight, origin, traceKey, onFull: this.#parts.observer.onFull }
   }
 
   #debug(traceKey: string, message: string): void {

@@ -300,7 +300,7 @@ describe('a call to a node without a link', () => {
     const { results } = node.call(entryOn('far', 'fern'))
     const body = { target_cluster: 'fern', federation_path: ['moss'], federation_remaining_hops: 3 }
     expect(node.sent).toMatchObject(Array(2).fill({ to: 'a', body }))
-    expect(node.plans[0]).toEqual({ targetCluster: 'fern', visitedNodes: ['me'] })
+    expect(node.plans[0]).toEqual({ targetCluster: 'fern', visitedNodes: ['me'], fun: 'f' })
     node.answer(refusal({ error: 'fabric_route_loop' }))
     expect(results).toEqual([{ error: 'fabric_route_loop' }])
   })

@@ -160,7 +160,7 @@ function hasStopped(
   const isProgram = count >= STOPPED_TIMES || last - first <= TYPED_SECONDS
   const inAll = Math.min(BURSTS_SECONDS, (last - first_at) / (count - 1))
   return (
-    kind === 'call' &&
+    (kind === 'call' || kind === 'remote_call' || kind === 'send') &&
     isProgram &&
     now - last > Math.max(STOPPED_SECONDS, STOPPED_PAUSES * Math.max(pause, inAll))
   )

@@ -47,6 +47,10 @@ export const faults = {
   nodeKeptOut: about('kept-out'),
   /** The node has no link at all, so it knows only its own functions and queues. */
   nodeAlone: about('alone'),
+  /** The node has links, but a setting keeps announcements from crossing them. */
+  catalogIncomplete: about('catalog'),
+  /** The node has no room for another connection, and so for no new link. */
+  linksRefused: about('full'),
   /** One setting or action of the node refuses work, which may be of several kinds. */
   refusedBy: (nodeId: string, setting: string) => about('refused-by')(`${nodeId} ${setting}`),
   /** The node accepts connections, but does not answer. */

@@ -17,7 +17,7 @@ export interface Decision {
 
 interface RefusalReason {
   /** The problem that it is if it hits work or a link. */
-  readonly code: FindingCode
+  readonly code: FindingCode | 'limit_near'
   /** The setting that decides. A reason without one is an action or a fixed limit. */
   readonly setting?: string
   /** Continues a sentence about the deciding node after a colon. */
@@ -104,6 +104,12 @@ const REASONS = {
     remedy:
       'Declare the queue again, or stop sending to it. The audit log of {node} says whether an operator has run mpreg act queue delete.',
   },
+  too_many_requests: {
+    code: 'limit_near',
+    setting: 'rpc_requests_per_connection_max',
+    cause: 'too many requests of one other node are in flight',
+    remedy: 'Make fewer such calls at a time, or raise {setting} of {node}.',
+  },
   message_too_large: {
     code: 'message_too_large',
     setting: 'peer_message_bytes_max',
@@ -188,6 +194,20 @@ const REASONS = {
     remedy: 'Spread the nodes over more clusters: this node has reached its limit of links.',
   },
 
+  // These keep a node's functions, queues and subscriptions from other nodes.
+  catalog_too_large: {
+    code: 'message_too_large',
+    setting: 'peer_message_bytes_max',
+    cause: 'they exceed the limit that {node} sets for its links',
+    remedy: 'Raise {setting} of {node}.',
+  },
+  catalog_expired: {
+    code: 'function_gone',
+    setting: 'fabric_catalog_ttl_seconds',
+    cause: 'those of {node} expire before its heartbeats arrive',
+    remedy: 'Raise {setting} of {node}. The default is 120.',
+  },
+
   // A node refuses, keeps back or lacks these routes.
   policy: ROUTE_POLICY,
   policy_metrics: ROUTE_POLICY,
@@ -230,12 +250,6 @@ const REASONS = {
     cause: 'link-state updates expire before the next one arrives',
     remedy:
       'Set {setting} of {node} to at least three times its fabric_link_state_announce_interval_seconds.',
-  },
-  catalog_expired: {
-    code: 'function_gone',
-    setting: 'fabric_catalog_ttl_seconds',
-    cause: 'its announcements expire before gossip renews them',
-    remedy: 'Set {setting} of {node} to several times the gossip_interval of the fabric.',
   },
   answer_out_of_hops: {
     code: 'hop_budget_exhausted',

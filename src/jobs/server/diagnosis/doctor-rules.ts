@@ -18,6 +18,7 @@ import {
   rule,
   shellCommand,
   subjects,
+  UNKNOWN_ERROR,
   UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
 import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
@@ -415,7 +416,7 @@ export const queueRules = [
 ]
 
 function fixText(error: string | undefined): string {
-  return remedyForError(error) ?? 'Fix the cause of this error.'
+  return remedyForError(error) ?? UNKNOWN_ERROR
 }
 
 function unitOf(queue: string): string {

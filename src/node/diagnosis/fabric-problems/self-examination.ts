@@ -9,6 +9,7 @@ import { examine, type Finding, type KnownFabric } from '../../../core/telemetry
 import { findingsOf } from '../../../observe/diagnosis/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import type { FactsWanted, NodeFacts } from '../facts/node-facts.ts'
+import { ShortLeases } from '../facts/short-leases.ts'
 import type { BrokenRoutes } from '../routes/broken-routes.ts'
 
 export type SelfExamination = () => readonly Finding[]
@@ -23,11 +24,13 @@ const BORDER_SECONDS = 3_600
 const BORDERS_MAX = 10_000
 
 export function createSelfExamination(
-  { fabric: { catalog }, host }: RunningFabric,
+  running: RunningFabric,
   facts: (wanted: FactsWanted) => NodeFacts,
   brokenRoutes: BrokenRoutes,
 ): SelfExamination {
-  const { declarations, env } = host
+  const { catalog } = running.fabric
+  const { declarations, env } = running.host
+  const shortLeases = new ShortLeases(running)
   /** The clusters that were reachable in the previous run. */
   let reached: ReadonlySet<string> = new Set()
   let turn = 0
@@ -69,6 +72,7 @@ export function createSelfExamination(
 
   return () => {
     brokenRoutes.look()
+    shortLeases.look()
     let index = 0
     turn = (turn + 1) % TURNS
     const own = facts({

@@ -73,6 +73,7 @@ export interface FactSources {
  * is wrong now.
  */
 const REFUSALS_REPORTED_MAX = 200
+const DEADLINES_MAX = 20
 
 export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING): NodeFacts {
   const { brokenRoutes: broken, instanceId, running, telemetry } = sources
@@ -145,16 +146,25 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     ...host.systems.facts(),
     ...(meters && { failures: meters.failures.list() }),
     ...(hanging && { hanging }),
+    ...shortDeadline(host),
     alerts: telemetry === undefined ? [] : crossedThresholds(telemetry, wanted),
   }
 }
 
+/** Lists the calls that have run into this node's own deadline, if an operator has shortened it. */
+function shortDeadline({ settings, work }: NodeHost): Pick<NodeFacts, 'short_deadline'> {
+  const seconds = settings.rpcRequestTimeoutSeconds
+  if (seconds >= (settingFields.rpcRequestTimeoutSeconds.default ?? 0)) return {}
+  const names = work.examples
+    .listed()
+    .filter(({ outcome, span }) => outcome === 'failed' && span.ms >= 0.95 * seconds * 1000)
+    .map(({ span }) => span.name)
+  return { short_deadline: { seconds, functions: [...new Set(names)].slice(0, DEADLINES_MAX) } }
+}
+
 function operatorsChoices({ fabric, host }: RunningFabric): Partial<NodeFacts['settings']> {
-  const seconds = host.settings.rpcRequestTimeoutSeconds
-  const isShort = seconds < (settingFields.rpcRequestTimeoutSeconds.default ?? 0)
   const replaced = Array.from(host.replacedSettings, ([setting, action]) => ({ setting, action }))
   return {
-    ...(isShort && { rpc_request_timeout_seconds: seconds }),
     ...(replaced.length > 0 && { replaced }),
     ...(fabric.isDetached && { is_detached: true }),
   }

@@ -168,7 +168,6 @@ function keepsExpiring({ reason }: RouteBreak): boolean {
 function explains(end: RouteBreak, { cluster, how, isUnanswered, offeredBy }: Failure): boolean {
   if (isUnanswered) return end.reason === 'answer_out_of_hops'
   if (offeredBy === undefined) return true
-  if (end.reason === 'catalog_expired') return how === 'expiry'
   // A node that has said goodbye may be back, without being heard.
   const isUnheard = how === 'expiry' || how === 'departure'
   // The rules for lost nodes report a function whose own node or cluster has gone.

@@ -63,11 +63,3 @@ export function linkStateFault(
     ? { ...self, reason: 'link_state_expired' }
     : undefined
 }
-
-/** Gossip takes up to one interval for each hop, so a shorter lease ends on its way. */
-export function catalogFault(running: RunningFabric, hops: number): RouteBreak | undefined {
-  const { fabricCatalogTtlSeconds: ttl, gossipInterval } = running.host.settings
-  return ttl <= hops * gossipInterval
-    ? { ...ownHop(running), reason: 'catalog_expired' }
-    : undefined
-}

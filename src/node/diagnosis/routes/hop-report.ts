@@ -10,7 +10,6 @@ import {
 import type { RunningFabric } from '../../host/index.ts'
 import {
   admissionRefusal,
-  catalogFault,
   clusterRefusal,
   linkStateFault,
   ownHop,
@@ -53,8 +52,6 @@ export const hopReport = record({
   /** Set if it uses only link-state routes, so that the other routes do not matter. */
   is_link_state_only: optional(flag),
   link_state_fault: optional(routeBreak),
-  /** Why its functions vanish from the catalog of the node that asks. */
-  catalog_fault: optional(routeBreak),
   /** The cluster of the next hop of its latest route. */
   last_cluster: optional(text),
   expired_seconds_ago: optional(number),
@@ -106,7 +103,6 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
   const withheld = previous && withheldFrom(running, target, previous)
   const expiredAgo = routing.lostRoutes.expiredSecondsAgo(target)
   const ofLinkState = linkStateFault(running, neighbors)
-  const ofCatalog = catalogFault(running, path.length - 1)
   const rank = (one: Hop): number =>
     2 * Number(one.cluster_id === target || one.node_id === last?.nodeId) +
     Number(one.cluster_id !== self.cluster_id)
@@ -122,7 +118,6 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
       ...(lost && { lost }),
       ...(routing.linkStateMode === 'only' && { is_link_state_only: true }),
       ...(ofLinkState && { link_state_fault: ofLinkState }),
-      ...(ofCatalog && { catalog_fault: ofCatalog }),
       ...(last && { last_cluster: last.clusterId }),
       ...(expiredAgo !== undefined && { expired_seconds_ago: expiredAgo }),
       lifetime_seconds: isTarget ? settings.fabricRouteTtlSeconds : table.ttlSecondsMax,

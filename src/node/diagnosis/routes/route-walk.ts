@@ -6,7 +6,7 @@
  * link at which the announcements stop: first along the route that was last known, and then
  * breadth-first over all links.
  */
-import type { RouteBreak } from '../../../core/telemetry/index.ts'
+import { isHopLost, type RouteBreak } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import { ownHop } from './hop-decisions.ts'
 import { askHop, isQuestionRefused, outOfTime, PATH_NODES_MAX } from './hop-questions.ts'
@@ -113,26 +113,27 @@ class RouteWalk {
   /** Goes on from the first node of the destination to those that may run the call. */
   async #enter(first: Visit): Promise<Ending> {
     const { asksSiblings, node } = this.#options
+    // Each node of the destination announces the route with its own lifetime.
+    const isExpiring = hasJustExpired(first)
     const siblings = first.report.neighbors.filter(
       ({ cluster_id, node_id }) =>
-        cluster_id === this.#target && (asksSiblings || node_id === node),
+        cluster_id === this.#target && (asksSiblings || isExpiring || node_id === node),
     )
     const steps = await Promise.all(
       siblings.slice(0, SIBLINGS_MAX).map((hop) => this.#visit(hop, first)),
     )
     const ends = steps.flatMap((step) => ('end' in step && step.end ? step.end : []))
-    const refusal = ends.find((end) => !isHidden(end) && end.reason !== 'unlinked')
+    const refusal = ends.find(
+      (end) => !isHidden(end) && !isHopLost(end) && (asksSiblings || end.node_id === node),
+    )
     // Other nodes of the destination may still run a call that is not meant for this one.
     if (refusal) return { last: first, end: refusal, ...(asksSiblings && { arrives: true }) }
     const visits = [first, ...steps.filter((step) => 'report' in step)]
     const runner = visits.find(({ hop }) => hop.node_id === node)
-    const end = runner && (answerFault(runner) ?? runner.report.catalog_fault)
-    if (end) return { last: runner, end }
-    return {
-      last: runner ?? first,
-      arrives: true,
-      end: hasJustExpired(first) ? expiry(first) : undefined,
-    }
+    const fault = runner && answerFault(runner)
+    if (fault) return { last: runner, end: fault }
+    const [end] = isExpiring ? visits.flatMap((one) => expiry(one) ?? []) : []
+    return { last: runner ?? first, arrives: true, end }
   }
 
   /** Updates travel over all links, so the nearest node that stops them is the one at fault. */

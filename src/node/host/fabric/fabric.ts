@@ -179,6 +179,7 @@ export class Fabric {
         uplinks: hubs && (() => hubs.uplinks()),
         catalog,
         onUnwanted: (peer, owner) => membership.correct(peer, owner),
+        onTooLarge: (peer) => this.#onRecordTooLarge(peer),
         commitOwn: () => this.announcer.flush(),
       },
       {
@@ -626,6 +627,14 @@ export class Fabric {
     // If the policy allows the node but it was refused anyway, it connected without TLS or without
     // a certificate.
     meters?.peerRefused(decision?.allowed === true ? 'rejected_insecure' : decision?.verdict)
+  }
+
+  #onRecordTooLarge(peer: string): void {
+    const limit = this.peers.sender.sizeLimit(peer)
+    if (limit === undefined) return
+    const { bytesMax, node } = limit
+    const detail = `a record of the catalog has more than ${bytesMax} bytes`
+    this.#host.refusals.record('sync', peer, 'catalog_too_large', detail, undefined, { node })
   }
 
   #federationReason({ allowed, reason }: ReturnType<Peers['federationAllows']>): string {

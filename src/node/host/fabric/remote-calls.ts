@@ -85,7 +85,6 @@ export class RemoteCalls {
     })
     this.pubsub = this.#createPubsub(onCopyRefused)
     this.router = this.#createRouter()
-    this.router.observeOversized(({ topic }, limit) => this.#recordTooLarge('route', topic, limit))
     this.#stopObserving = [
       peers.events.observe((event) => {
         if (event.type === 'connection_lost') this.forwarder.linkLost(event.node_url)
@@ -203,6 +202,7 @@ export class RemoteCalls {
             work: fun,
             cluster: settings.clusterId,
           }),
+        onFull: (fun) => refusals.record('admission', fun, 'too_many_requests'),
         onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
         onUnrouted: (lost) => {
           if (this.#fabric.isDetached) refusals.record('call', lost.fun, 'detached')

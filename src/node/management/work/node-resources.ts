@@ -37,6 +37,14 @@ export function nodeResources(
     { resource: 'memory', used: memory.rss_bytes, limit: memory.memory_limit_bytes },
     { resource: 'catalog_entries', ...host.offered },
     {
+      resource: 'connections',
+      used: sessions.size,
+      // The limit holds for each listener.
+      limit: settings.connectionsMax * (1 + settings.listen.length),
+      setting: 'connections_max',
+      users: connectionsByProgram(sessions),
+    },
+    {
       resource: 'worker_queue',
       used: workers.snapshot().waiting,
       limit: workers.queueMax,

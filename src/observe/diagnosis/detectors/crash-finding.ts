@@ -8,6 +8,7 @@ import {
   CRASH_RESTARTS_SECONDS,
   commands,
   subjects,
+  UNKNOWN_ERROR,
 } from '../../../core/telemetry/index.ts'
 
 export interface ProcessCrash {
@@ -34,7 +35,7 @@ export function findingsOfCrash(
       detail: asSentence(`Its last process ended with an uncaught error: ${crash.error}`),
       subjects: [subjects.node(nodeId)],
       evidence: [],
-      remedy: 'Fix the cause of this error.',
+      remedy: UNKNOWN_ERROR,
       command: commands.explainPeer(nodeId),
     },
   ]

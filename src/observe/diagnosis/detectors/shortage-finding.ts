@@ -24,12 +24,14 @@ const EFFECTS: Readonly<Record<string, readonly ((nodeId: string) => Fault)[]>> 
 /** At these limits, an operation fails at once. */
 const REFUSING: ReadonlySet<string> = new Set([
   'catalog_entries',
+  'connections',
   'file_descriptors',
   'storage_bytes',
 ])
 /** Only these kinds of work and doors need the resource. All work needs memory and descriptors. */
 const NEEDED_BY: Readonly<Record<string, readonly string[]>> = {
   catalog_entries: ['call', 'message', 'publication', 'subscriptions'],
+  connections: ['call', 'message', 'publication', 'connection', 'connections'],
   database_pool: [...STORED, 'cache', 'step'],
   pending_requests: ['requests'],
   send_buffer: ['requests'],
@@ -78,6 +80,7 @@ export function findingOfShortage(
       ...(isNodeWide
         ? [faults.resourceShort(nodeId, resource)]
         : users.map(({ program }) => faults.limitOfProgram(program))),
+      ...(resource === 'connections' && isExhausted ? [faults.linksRefused(nodeId)] : []),
       // A node without descriptors can neither open nor accept a link.
       ...(resource === 'file_descriptors'
         ? [faults.nodeUnavailable(nodeId), faults.linksBreaking(nodeId)]

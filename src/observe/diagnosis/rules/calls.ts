@@ -26,6 +26,7 @@ import {
   timesRefused,
 } from '../../../core/telemetry/index.ts'
 import { callersLine, currentRefusals } from './decisions.ts'
+import { effectsOfSolitude } from './reachability.ts'
 
 interface CallFault {
   readonly severity: Severity
@@ -74,7 +75,7 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
     what: (name) => `for '${name}', which no longer exists`,
     maybeSlip: false,
     remedy: (name, last) =>
-      `Start the node that offered '${name}' again, or register it elsewhere.${last === undefined ? '' : ` That was ${last}. If it runs, ask its own doctor why it is not heard: mpreg doctor --url ${last}`}`,
+      `Start the node that offered '${name}' again, or register it elsewhere.${last === undefined ? '' : ` That was ${last}. If it runs, mpreg doctor --url ${last} says why it is not heard.`}`,
   },
   unknown: {
     severity: 'warning',
@@ -126,7 +127,9 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
     effects: ({ by, gone, refusal }) => [
       ...gone.map(faults.nodeUnavailable),
       ...(reason === 'gone' ? [faults.callsUnrouted(refusal.subject)] : []),
-      ...(reason === 'gone' || reason === 'unknown' ? [faults.nodeAlone(by.node_id)] : []),
+      ...(reason === 'gone' || reason === 'unknown'
+        ? [...effectsOfSolitude(by), faults.catalogIncomplete(by.node_id)]
+        : []),
     ],
     seenAt: ({ refusal }) => timesOf(refusal),
   }),
@@ -207,17 +210,16 @@ function isOffered(exam: Examination, name: string, wanted: WantedFunction): boo
 /** Adds a fact to the problem of a function whose calls time out, and is no problem by itself. */
 export const shortDeadlines = rule({
   code: 'function_timed_out',
-  find: (exam: Examination) =>
-    exam
-      .refusals('timeout')
-      .filter(({ by }) => by.settings.rpc_request_timeout_seconds !== undefined),
+  find: ({ nodes }: Examination) =>
+    nodes.flatMap(({ node_id: node, short_deadline: deadline }) =>
+      (deadline?.functions ?? []).map((name) => ({ node, name, seconds: deadline?.seconds })),
+    ),
   severity: 'info',
   minor: true,
-  node: ({ by }) => by.node_id,
-  subject: ({ refusal }) => refusal.subject,
-  summary: ({ refusal }) => `Calls of '${refusal.subject}' time out.`,
-  detail: ({ by }) =>
-    `Node ${by.node_id} gives its calls at most ${by.settings.rpc_request_timeout_seconds} s, because of its rpc_request_timeout_seconds.`,
-  remedy: ({ by }) => `Raise rpc_request_timeout_seconds of ${by.node_id}.`,
-  command: ({ refusal }) => commands.explainFunction(refusal.subject),
+  subject: ({ name }) => name,
+  summary: ({ name }) => `Calls of '${name}' time out.`,
+  detail: ({ node, seconds }) =>
+    `Node ${node} gives its calls at most ${seconds} s, because of its rpc_request_timeout_seconds.`,
+  remedy: ({ node }) => `Raise rpc_request_timeout_seconds of ${node}.`,
+  command: ({ name }) => commands.explainFunction(name),
 })

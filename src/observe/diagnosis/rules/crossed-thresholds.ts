@@ -16,6 +16,7 @@ import {
   faults,
   figureText,
   isAlertMetric,
+  NO_LEAD,
   rule,
   subjects,
 } from '../../../core/telemetry/index.ts'
@@ -59,7 +60,7 @@ export const crossedThresholds = rule({
     `${
       fun === undefined
         ? 'Run mpreg work list to see which work fails or is slow, and mpreg top to see the load of each node.'
-        : `Find out why '${fun}' does not work.`
+        : NO_LEAD
     } ${commands.acknowledge(id)} silences the alert meanwhile.`,
   command: ({ alert: { contributor: { function: fun } = {} }, by }) =>
     fun === undefined ? commands.alerts(by.monitoring_url) : commands.explainFunction(fun),

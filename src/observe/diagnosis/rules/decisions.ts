@@ -3,6 +3,7 @@
  * that has decided, so these rules only count it, and say which work it explains.
  */
 import {
+  ASKED_TIMES,
   commands,
   type DecisionWords,
   decisionWords,
@@ -18,6 +19,7 @@ import {
   refusalLine,
   subjects,
   timesOf,
+  timesRefused,
 } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 import { causesOfRefusal } from './reachability.ts'
@@ -41,16 +43,25 @@ export const refusedWork: Rule = {
       .flatMap((refused) => decidedOf(refused) ?? [])
       // Nodes ask each other these questions by themselves, so no application misses the answer.
       .filter((one) => !NODE_QUESTIONS.has(workOf(one)))
+      // A node that has just started lacks its queues until its application has declared them.
+      .filter((one) => one.code !== 'queue_away' || timesRefused(exam, one) >= ASKED_TIMES)
       .map((one) => findingOf(one, aboutWork(one, exam))),
 }
 
 export const refusedLinks: Rule = {
   code: 'peer_refused',
-  examine: (exam) =>
-    exam
+  examine: (exam) => [
+    ...exam
       .refusals('peer')
       .flatMap((refused) => decidedOf(refused) ?? [])
       .map((one) => findingOf(one, aboutLink(one))),
+    ...exam
+      .refusals('sync')
+      // One record may be too large before a link has learnt its limit, and one lease may lapse.
+      .filter((refused) => timesRefused(exam, refused) >= ASKED_TIMES)
+      .flatMap((refused) => decidedOf(refused) ?? [])
+      .map((one) => findingOf(one, aboutAnnouncements(one))),
+  ],
 }
 
 /** A function can be gone at first, and then be refused for another reason. The latest one counts. */
@@ -92,7 +103,8 @@ export function decidedOf({ by, refusal }: Refused): Decided | undefined {
 }
 
 function earlierReasonOf({ by, refusal: { detail, kind, reason } }: Refused): string {
-  if (kind === 'call' && reason === 'policy') return detail.split(':', 1)[0] ?? ''
+  if (kind === 'call' && reason === 'policy')
+    return detail.startsWith('function_not_allowed') ? 'function_not_allowed' : 'function_blocked'
   if (reason !== 'federation') return EARLIER_REASONS[`${kind} ${reason}`] ?? reason
   return by.settings.federation_mode === 'strict_isolation'
     ? 'strict_isolation'
@@ -190,6 +202,16 @@ function aboutLink({ by, cause, refusal }: Decided): About {
     ],
     command: commands.explainRoute(subject),
     causes: causesOfRefusal(by, peer),
+  }
+}
+
+function aboutAnnouncements({ by, cause, node, refusal: { subject: other } }: Decided): About {
+  return {
+    subject: node,
+    summary: `Announcements of functions, queues and subscriptions are lost between ${by.node_id} and ${other}: ${cause}.`,
+    subjects: [by.node_id, other].map((id) => subjects.node(id)),
+    command: commands.explainPeer(other),
+    causes: [faults.nodeUnavailable(other), faults.catalogIncomplete(by.node_id)],
   }
 }
 

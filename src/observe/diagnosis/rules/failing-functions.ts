@@ -30,6 +30,7 @@ import {
   subjects,
   timesOf,
   timesRefused,
+  UNKNOWN_ERROR,
 } from '../../../core/telemetry/index.ts'
 import type { ProblemWork } from '../../../core/wire/index.ts'
 
@@ -51,7 +52,7 @@ export const failingFunctions = rule({
   evidence: ({ by, failing }) => [failureLine(by, failing)],
   remedy: ({ failing: { because, error, name } }) =>
     because === undefined
-      ? `${remedyForError(error) ?? 'Fix the cause of this error.'} If '${name}' worked in the previous release, roll back to it.`
+      ? `${remedyForError(error) ?? UNKNOWN_ERROR} If '${name}' worked in the previous release, roll back to it.`
       : `Find out why '${because}' does not work: '${name}' calls it, and passes on its failure.`,
   command: ({ failing }) => commands.workShow(callsOf(failing.name)),
   work: ({ failing }) => callsOf(failing.name),

@@ -81,7 +81,7 @@ const refusingPeers = rule({
   remedy: ({ by, cluster, node }) =>
     cluster === by.cluster_id
       ? `Read the reason in the log of ${node}.`
-      : `If ${node} belongs to cluster ${by.cluster_id}, correct its cluster_id. Otherwise ask it which part of its federation_config refuses the link: mpreg doctor --url ${node}`,
+      : `If ${node} belongs to cluster ${by.cluster_id}, correct its cluster_id. Otherwise mpreg doctor --url ${node} says which part of its federation_config refuses the link.`,
   command: ({ node }) => commands.explainPeer(node),
   causes: ({ by, node }) => causesOfRefusal(by, node),
 })

@@ -64,20 +64,26 @@ export function causesOfSolitude({ node_id: id, peers }: NodeFacts): Fault[] {
   return peers.some(({ linked }) => linked) ? [] : [faults.nodeAlone(id)]
 }
 
+export function effectsOfSolitude(by: NodeFacts): Fault[] {
+  return causesOfSolitude(by).flatMap((alone) => [alone, faults.linksRefused(by.node_id)])
+}
+
 /**
  * Returns the faults that could explain why a node reaches no node of a cluster.
  */
 export function effectsOfNoWay(
   exam: Examination,
-  { cluster_id: own }: NodeFacts,
+  by: NodeFacts,
   destination: Pick<DestinationFacts, 'cluster_id' | 'planned_path'>,
 ): Fault[] {
+  const { cluster_id: own } = by
   const { cluster_id: cluster, planned_path: planned } = destination
   const way = planned.length > 1 ? planned : wayBetween(exam, own, cluster)
   const beyond = new Set([cluster, ...way].filter((passed) => passed !== own))
   return [
     ...[...beyond].map(faults.clusterImpassable),
     ...(way.length === 0 ? [faults.nodeLostIn(own)] : []),
+    ...effectsOfSolitude(by),
   ]
 }
 

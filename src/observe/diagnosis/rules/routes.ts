@@ -215,9 +215,8 @@ const routeBroken = rule({
   severity: (one) => (hasLostWork(one) ? 'critical' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ cluster_id }) => cluster_id,
-  summary: (one) => {
-    const { by, cluster_id: cluster, end } = one
-    const lack = hasLostWork(one) ? 'Calls do not reach' : `Node ${by.node_id} has no route to`
+  summary: ({ by, calls, cluster_id: cluster, end }) => {
+    const lack = calls.length > 0 ? 'Calls do not reach' : `Node ${by.node_id} has no route to`
     return `${lack} cluster ${cluster}: ${routeBreakWords(end, cluster).cause}.`
   },
   subjects: ({ cluster_id, end }) => [

@@ -57,6 +57,7 @@ export async function play(trial: Trial): Promise<Played> {
     nodes,
     seed: 1,
     monitored: true,
+    network: { exactBytes: true },
     settings: (index) => {
       const usual = settingsOf(trial, index)
       const isOdd = isChanged && index === odd && 'path' in change

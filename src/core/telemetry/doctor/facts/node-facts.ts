@@ -41,8 +41,6 @@ const settings = record({
   require_signatures: flag,
   send_buffer_bytes_max: number,
   peer_message_bytes_max: optional(number),
-  /** Set only if it is shorter than the default. */
-  rpc_request_timeout_seconds: optional(number),
   /** The settings whose values an operator's action has replaced since the start. */
   replaced: optional(listOf(record({ setting: text, action: text }))),
   is_detached: optional(flag),
@@ -465,6 +463,8 @@ const nodeFacts = record({
   functions: listOf(functionFacts),
   /** The node's functions that threw recently. Absent if not reported. */
   failures: optional(listOf(failure)),
+  /** Set if `rpc_request_timeout_seconds` is below its default, with the calls that reached it. */
+  short_deadline: optional(record({ seconds: number, functions: listOf(text) })),
   /** The node's functions whose calls no longer complete. Absent if not reported. */
   hanging: optional(listOf(hanging)),
   /**

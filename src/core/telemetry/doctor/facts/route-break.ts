@@ -94,7 +94,7 @@ function hopWords(
     case 'stopped':
       return {
         cause: `${next} was stopped`,
-        remedy: `Start ${id} again, or add a bridge that reaches ${target} without it. If it runs, ask its own doctor: mpreg doctor --url ${id}`,
+        remedy: `Start ${id} again, or add a bridge that reaches ${target} without it. If it runs, mpreg doctor --url ${id} says why it is not heard.`,
       }
     case 'down':
       return {
