@@ -44,6 +44,14 @@ export const MISSING_FUNCTION_TEXT: FixedText<string> = {
   read: (message) => /it offers no (\w+)/.exec(message)?.[1],
 }
 
+/** Why a cluster does not admit a request to one of its queues. Reading returns only the reason. */
+export const REFUSED_BY_CLUSTER_TEXT = {
+  write: (cluster: string, fun: string, reason: string): string =>
+    `Cluster ${cluster} refuses ${fun} from other clusters: ${reason}`,
+  read: (message: string): string | undefined =>
+    / from other clusters: (\w{1,50})$/.exec(message)?.[1],
+}
+
 /** The clusters of a node that refuses links from other clusters, and of the refused node. */
 export const CLUSTER_MISMATCH_TEXT: FixedText<{ readonly local: string; readonly remote: string }> =
   {

@@ -40,6 +40,7 @@ type FunctionFlags = ExplainFlags & {
 }
 
 const WALK_SHARE = 0.9
+const WALK_MS_MAX = 300_000
 
 const kinds = [
   [
@@ -60,7 +61,7 @@ export function declareExplainCommands(
       (commands) => nextCommands(withCommand, commands, givenOptions(acting, flags)),
       kind,
       flags,
-      question,
+      { ...question, timeout_ms: walkMsOf(acting, kind, flags) },
     )
   addExplainCommand(explain, 'function', 'function')
     .description(
@@ -114,6 +115,13 @@ export function declareExplainCommands(
     })
 }
 
+/** The node must answer before the command gives up, also if a hop does not. */
+function walkMsOf(acting: Command, kind: string, { timeout }: ExplainFlags): string | undefined {
+  const isGiven = acting.getOptionValueSource('timeout') === 'cli'
+  if (!isGiven || (kind !== 'route' && kind !== 'function')) return undefined
+  return String(Math.min(WALK_MS_MAX, Math.ceil(WALK_SHARE * timeout * 1000)))
+}
+
 /**
  * Checks that one of the node's systems can explain `kind`.
  * @throws {UsageError} If none of them can.
@@ -164,12 +172,9 @@ async function showExplanation(
   { format = 'table', ...flags }: ExplainFlags,
   question: Question,
 ): Promise<void> {
-  // The node must answer before the command gives up, also if a hop does not.
-  const walkMs = Math.ceil(WALK_SHARE * flags.timeout * 1000)
-  const walks = kind === 'route' || kind === 'function'
   const { failure, text } = await explained(
     monitorClient(flags),
-    { kind, question: walks ? { ...question, timeout_ms: String(walkMs) } : question },
+    { kind, question },
     format,
     completing,
   )

@@ -177,6 +177,13 @@ export class PeerCore {
       this.sendStatus(link, this.ownStatus({ frame_bytes: own }))
   }
 
+  /** Without the catalog, the peer could not ask this node why it lacks its functions. */
+  reportOmittedCatalog(nodeId: string): void {
+    const [link, own] = [this.links.best(nodeId), this.#frameBytes]
+    if (link !== undefined && own !== undefined)
+      this.sendStatus(link, this.ownStatus({ frame_bytes: { ...own, omits_catalog: true } }))
+  }
+
   sendStatus(
     { connection, status }: Pick<OwnedLink, 'connection' | 'status'>,
     frame: StatusFrame = this.ownStatus(),
@@ -240,6 +247,7 @@ export class PeerCore {
     if (link.instanceId === '') link.instanceId = status.instance_id
     this.links.learn(nodeId, status.instance_id, status.extensions)
     if (body.frame_bytes !== undefined) this.links.learnLimit(nodeId, body.frame_bytes.read)
+    if (body.frame_bytes?.omits_catalog) this.options.onCatalogOmitted?.(nodeId)
     if (restarted) {
       this.events.publish({
         type: 'instance_restarted',

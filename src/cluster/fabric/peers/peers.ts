@@ -189,6 +189,11 @@ export class Peers {
     await told
   }
 
+  /** Tells a peer that a record of the catalog was too large for its limit. */
+  reportOmittedCatalog(nodeId: string): void {
+    this.#core.reportOmittedCatalog(nodeId)
+  }
+
   attach(): void {
     this.#core.admission.isDetached = false
   }

@@ -69,6 +69,8 @@ export interface PeersOptions extends Partial<Omit<LinkTableOptions, 'nodeId'>> 
   readonly gossipIntervalSeconds: number
   /** Called for every peer that was refused. */
   readonly onRefused?: (refusal: RefusalRecord) => void
+  /** Called when a peer says that its catalog exceeds the size limit of this node. */
+  readonly onCatalogOmitted?: (nodeId: string) => void
   /**
    * How long a departed process is refused after its goodbye. With 0, departures are not recorded.
    */

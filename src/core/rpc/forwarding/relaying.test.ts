@@ -50,7 +50,7 @@ describe.each(layouts)('a message in %s order of members', (_, laidOut) => {
       const request = { ...forFern, federation_path, federation_remaining_hops }
       node.receive(laidOut(request), { hop_budget })
       expect(node.plans).toEqual([
-        { targetCluster: 'fern', visited, remainingHops, visitedNodes: ['a', 'me'] },
+        { targetCluster: 'fern', visited, remainingHops, visitedNodes: ['a', 'me'], fun: 'f' },
       ])
       expect(node.sent.map(({ body, to }) => [to, body])).toEqual([
         ['b', { ...forFern, federation_path: ['moss'], federation_remaining_hops: 3 }],

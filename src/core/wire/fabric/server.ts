@@ -36,9 +36,16 @@ const Status = Type.Object({
   monitoring_url: Type.Optional(Type.String()),
   /**
    * The sizes of the largest frames that the sender reads, and that it may write. Only a peer that
-   * has announced extensions is sent them.
+   * has announced extensions is sent them. `omits_catalog` says that a record of the catalog has
+   * just exceeded the limit of the receiver.
    */
-  frame_bytes: Type.Optional(Type.Object({ read: Type.Number(), written: Type.Number() })),
+  frame_bytes: Type.Optional(
+    Type.Object({
+      read: Type.Number(),
+      written: Type.Number(),
+      omits_catalog: Type.Optional(Type.Boolean()),
+    }),
+  ),
 })
 
 export const GOODBYE_REASONS = [

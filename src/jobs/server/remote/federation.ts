@@ -20,6 +20,7 @@ import {
   type QueueEntry,
   type QueueRefusal,
   queueRefusal,
+  REFUSED_BY_CLUSTER_TEXT,
   type SizeLimit,
 } from '../../../core/wire/index.ts'
 import {
@@ -320,13 +321,8 @@ export class QueueFederation {
     const refusal = fun && fabric.refusalOf(headers.source_cluster, fun)
     if (fun !== undefined && refusal !== undefined) {
       this.#counts.requests_refused++
-      const problem = `Cluster ${clusterId} refuses ${fun} from other clusters: ${refusal}`
-      if (payload.kind !== 'queue_request') return
-      const cluster = headers.source_cluster ?? undefined
-      this.#deps.refusals?.record('send', payload.queue_name, refusal, problem, undefined, {
-        cluster,
-      })
-      this.#acknowledge(from, origin, payload, problem)
+      const problem = REFUSED_BY_CLUSTER_TEXT.write(clusterId, fun, refusal)
+      if (payload.kind === 'queue_request') this.#acknowledge(from, origin, payload, problem)
       return
     }
     switch (payload.kind) {
@@ -448,8 +444,18 @@ export class QueueFederation {
     ack: QueueAck,
     scan: FabricScan | undefined,
   ): void {
+    if (!ack.success) this.#recordRefusal(ack, message.headers.routing_path[0] ?? from)
     if (this.#sends.acknowledged(ack) || this.#subscribers?.acknowledged(ack) === true) return
     if (!this.#passToMaker(from, message, ack.ack_token, scan)) this.#counts.late_acknowledgments++
+  }
+
+  /** The node of the queue may refuse this node's questions too, so its doctor cannot be asked. */
+  #recordRefusal({ ack_token, error_message: text }: QueueAck, node: string): void {
+    const queue = this.#sends.queueOf(ack_token)
+    const reason = text === null ? undefined : REFUSED_BY_CLUSTER_TEXT.read(text)
+    const { clusterId: cluster, refusals } = this.#deps
+    if (reason !== undefined && queue !== undefined)
+      refusals?.record('send', queue, reason, text ?? '', undefined, { node, cluster })
   }
 
   #acknowledge(

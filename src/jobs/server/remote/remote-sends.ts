@@ -76,9 +76,9 @@ export class RemoteSends {
   readonly #pending = new TransientMap<RemoteSend>()
   readonly #deadlines: DeadlineQueue<RemoteSend>
   readonly #pins: SendPins
-  /** Set while there are pending sends. */
   /** Why the latest send has not left. One without an acknowledgement learns it only from here. */
   #unsentBecause: QueueRefusal | string | null = null
+  /** Set while there are pending sends. */
   #cancelFailureCheck: Cancel | undefined
   readonly counts = {
     total_federated_messages: 0,
@@ -160,6 +160,11 @@ export class RemoteSends {
       if (size >= send.request.required_cluster_acks) this.#settle(send, null)
     }
     return true
+  }
+
+  /** Returns the queue of the send that waits for this acknowledgement. */
+  queueOf(token: string): string | undefined {
+    return this.#pending.get(token)?.request.queue_name
   }
 
   /** Fails a send that another attempt would not help. */

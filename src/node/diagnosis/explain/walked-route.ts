@@ -77,5 +77,6 @@ function walkOf({ end, hops }: WalkedRoute, target: string): NonNullable<Explana
   const { cause, remedy } = routeBreakWords(end, target)
   const summary = `${cause.charAt(0).toUpperCase()}${cause.slice(1)}.`
   const at = { node_id: end.node_id, cluster_id: end.cluster_id }
-  return { outcome: end.reason, hops, ...(!end.is_out_of_time && { at }), summary, remedy }
+  const outcome = end.reason === 'cluster_isolated' ? 'not_allowed' : end.reason
+  return { outcome, hops, ...(!end.is_out_of_time && { at }), summary, remedy }
 }

@@ -380,6 +380,7 @@ export class Fabric {
       },
       {
         onRefused: (refusal) => this.#onPeerRefused(refusal),
+        onCatalogOmitted: (peer) => this.#recordLargeCatalog(peer, nodeId),
         onBreaker: (...changed) => meters?.breakerChanged(...changed),
         gossipIntervalSeconds: settings.gossipInterval,
         goodbyeGraceSeconds: settings.goodbyeReconnectGraceSeconds,
@@ -630,10 +631,14 @@ export class Fabric {
   }
 
   #onRecordTooLarge(peer: string): void {
-    const limit = this.peers.sender.sizeLimit(peer)
-    if (limit === undefined) return
-    const { bytesMax, node } = limit
-    const detail = `a record of the catalog has more than ${bytesMax} bytes`
+    const node = this.peers.sender.sizeLimit(peer)?.node
+    if (node !== undefined) this.#recordLargeCatalog(peer, node)
+    if (node === peer) this.peers.reportOmittedCatalog(peer)
+  }
+
+  /** @param node The end of the link whose limit was exceeded. */
+  #recordLargeCatalog(peer: string, node: string): void {
+    const detail = 'a record of the catalog does not fit into one frame'
     this.#host.refusals.record('sync', peer, 'catalog_too_large', detail, undefined, { node })
   }
 

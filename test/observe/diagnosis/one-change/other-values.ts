@@ -28,6 +28,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   allowed_origins: 'It concerns only browsers.',
   host: IS_ADDRESS,
   port: IS_ADDRESS,
+  listen: 'A simulated host has only one listener.',
   on_port_assigned: IS_CODE,
   on_monitoring_port_assigned: IS_CODE,
   fabric_route_key_provider: IS_CODE,

@@ -2,10 +2,25 @@
 import { isFigure } from '../../../../src/core/wire/index.ts'
 import { otherActions } from './other-actions.ts'
 import { otherValues } from './other-values.ts'
-import { CLUSTERS_OF, type Played, type Situation, TRAFFIC_NAMES, type Trial } from './play.ts'
+import {
+  CLUSTERS_OF,
+  type Played,
+  play,
+  type Situation,
+  TRAFFIC_NAMES,
+  type Trial,
+} from './play.ts'
 
 export type Verdict = 'refused' | 'harmless' | 'named' | 'named there' | 'missed' | 'false alarm'
 
+interface Result {
+  readonly title: string
+  readonly verdict: Verdict
+  readonly played: Played
+}
+
+export const WRONG: readonly Verdict[] = ['missed', 'false alarm']
+const UNHARMED: readonly Verdict[] = ['refused', 'harmless']
 /** Changes in these sections may matter at each node that a message passes. */
 const OF_THE_FABRIC = new Set(['peers', 'gossip', 'federation', 'routing'])
 const IN_ONE_CLUSTER: readonly Situation[] = ['peers', 'placement', 'returns']
@@ -34,7 +49,7 @@ export function allTrials(change: Trial['change']): Trial[] {
 }
 
 /** Returns the trials in which a change is most likely to do harm. */
-export function firstTrials(change: Trial['change']): Trial[] {
+function firstTrials(change: Trial['change']): Trial[] {
   const isOfFabric = 'path' in change ? OF_THE_FABRIC.has(change.section) : true
   const isOfLinkState = /link.state/.test('path' in change ? change.name : change.action)
   const isOfRoutes = 'path' in change && change.section === 'routing'
@@ -45,16 +60,33 @@ export function firstTrials(change: Trial['change']): Trial[] {
   })
 }
 
+/** Runs the first trials of a change, and all others too if it does harm in any of them. */
+export async function tryChange(change: Trial['change']): Promise<Result[]> {
+  const results = new Map<string, Result>()
+  const run = async (trials: readonly Trial[]): Promise<void> => {
+    for (const trial of trials.filter((one) => !results.has(titleOf(one)))) {
+      const [title, played] = [titleOf(trial), await play(trial)]
+      results.set(title, { title, verdict: verdictOf(trial, played), played })
+    }
+  }
+  await run(firstTrials(change))
+  const isHarmless = [...results.values()].every(({ verdict }) => UNHARMED.includes(verdict))
+  if (!isHarmless) await run(allTrials(change))
+  return [...results.values()]
+}
+
+export function changeTitle(change: Trial['change']): string {
+  return 'path' in change
+    ? `${change.name} = ${JSON.stringify(change.value)}`
+    : `${change.subject} ${change.action} ${JSON.stringify(change.input)}`
+}
+
 export function titleOf({ change, odd, situation, usesFallback, usesLinkState }: Trial): string {
-  const what =
-    'path' in change
-      ? `${change.name} = ${JSON.stringify(change.value)}`
-      : `${change.subject} ${change.action} ${JSON.stringify(change.input)}`
   const modes = [
     usesLinkState ? 'link-state' : 'path-vector',
     usesFallback ? 'fallback' : 'no fallback',
   ]
-  return `${what} at n${odd} in ${[situation, ...(situation === 'clusters' ? modes : [])].join(', ')}`
+  return `${changeTitle(change)} at n${odd} in ${[situation, ...(situation === 'clusters' ? modes : [])].join(', ')}`
 }
 
 export function verdictOf({ change, odd }: Trial, played: Played): Verdict {

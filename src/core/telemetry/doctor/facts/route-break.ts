@@ -72,7 +72,7 @@ export function routeBreakWords(end: RouteBreak, target: string): RouteBreakWord
   if (end.is_out_of_time)
     return {
       cause: `the time was up before node ${node} had answered, which says nothing about the route`,
-      remedy: `Allow it more time, as in mpreg explain route ${target} --timeout 120.`,
+      remedy: `Allow it more time, as in mpreg explain route ${target} --timeout 30.`,
     }
   const words = hopWords(end, target)
   return { ...words, remedy: undoOf({ action, node }) ?? words.remedy }
