@@ -73,7 +73,7 @@ it('names a rate limit only while it refuses calls, also in their traces', async
       .call('quote')
       .catch((error) => error),
   )
-  const { traceId } = (await fabric.settle(Promise.all(calls))).at(-1)
+  const { traceId } = Object((await fabric.settle(Promise.all(calls))).at(-1))
   expect((await ask('function', 'quote')).walk?.outcome).toBe('rate_limited')
 
   const caller = { name: '', address: '', role: null, isLocal: true, mayOperate: false }

@@ -296,6 +296,7 @@ export {
   type Deployment,
   DRAINED_LABEL,
   givenName,
+  isNodeDrained,
   JUDGE_LABEL,
   JUDGES_ALL_KINDS_LABEL,
   JUDGES_ROUTES_LABEL,

@@ -78,3 +78,11 @@ const RELEASE = 'node-release='
 const SHARED_QUEUES = 'node-queues=shared'
 const STORED_HISTORY = 'node-history=stored'
 const NAME_MAX = 100
+
+/** @param reports The catalog's entries of the function with which each node reports on itself. */
+export function isNodeDrained(
+  reports: readonly { readonly node_id: string; readonly tags: readonly string[] }[],
+  nodeId: string,
+): boolean {
+  return reports.some(({ node_id, tags }) => node_id === nodeId && tags.includes(DRAINED_LABEL))
+}

@@ -19,9 +19,12 @@ const NAME_CHARACTERS_MAX = 300
 const PAUSES_MAX = 5
 const PAUSE_SECONDS_MIN = 5
 const KEPT_SECONDS = 3_600
+const WORKING_NAMES_MAX = 10_000
 
 export class FailureStreaks {
   readonly #streaks = new Map<string, FailureStreak>()
+  /** The functions that have ever answered. */
+  readonly #working = new Set<string>()
 
   /** @param at Unix seconds. */
   failed(fun: string, at: number): void {
@@ -35,14 +38,22 @@ export class FailureStreaks {
   }
 
   succeeded(commands: readonly { readonly fun: string }[]): void {
-    if (this.#streaks.size > 0) for (const { fun } of commands) this.#streaks.delete(fun)
+    for (const { fun } of commands) {
+      if (this.#streaks.size > 0) this.#streaks.delete(fun)
+      if (!this.#working.has(fun) && this.#working.size < WORKING_NAMES_MAX)
+        this.#working.add(copiedText(fun, NAME_CHARACTERS_MAX))
+    }
   }
 
-  /** Returns the streaks of the functions that are still being called. */
+  /**
+   * Returns the streaks of the functions that are still being called. A name that has never worked
+   * while others do may be mistyped or forbidden, which is no outage.
+   */
   ongoing(now: number): FailureStreak[] {
     for (const { lastAt, name } of this.#streaks.values())
       if (now - lastAt > KEPT_SECONDS) this.#streaks.delete(name)
-    return [...this.#streaks.values()].filter(({ count, lastAt, since }) => {
+    return [...this.#streaks.values()].filter(({ count, lastAt, name, since }) => {
+      if (this.#working.size > 0 && !this.#working.has(name)) return false
       const pause = Math.max(PAUSE_SECONDS_MIN, (lastAt - since) / count)
       return now - lastAt <= PAUSES_MAX * pause
     })

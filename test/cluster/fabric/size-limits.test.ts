@@ -60,7 +60,7 @@ describe.each(CASES)('with a low limit on node $strict, and dials to the $dialed
     const fabric = await lineWith(strict, dialed)
     const startedMs = fabric.nowMs
     const outcome = await fabric.settle(fabric.node(0).call(fun, ...args)).catch(String)
-    expect(outcome).toContain('MessageTooLargeError')
+    expect(outcome).toMatch(/ha(s|ve) about \d+ bytes, more than the link/)
     expect(outcome).toContain(`peer_message_bytes_max on ${fabric.url(strict)}`)
     expect(fabric.nowMs - startedMs).toBeLessThan(1_000)
     expect(lostLinks(fabric)).toEqual([])

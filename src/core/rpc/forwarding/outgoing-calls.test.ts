@@ -205,10 +205,9 @@ describe('a call that cannot have run', () => {
     const command = { args: ['€'.repeat(2_000)], kwargs: { k: '€'.repeat(2_000) } }
     node.world.frameBytesMax = 12_000
     expect(node.call(b, { command }).results).toEqual([
-      expect.objectContaining({
-        name: 'MessageTooLargeError',
-        message: 'the arguments have about 16108 bytes, more than the link to b carries; send less',
-      }),
+      new RangeError(
+        'the arguments have about 16108 bytes, more than the link to b carries; send less',
+      ),
     ])
     node.world.frameBytesMax = 16_096
     expect(node.call(b, { command: { args: ['x'.repeat(11_994)] } }).results).toEqual([])

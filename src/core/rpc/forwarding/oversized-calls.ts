@@ -5,12 +5,6 @@ import type { ForwarderParts } from './forwarder-parts.ts'
 
 const TOO_LARGE = 'MessageTooLargeError'
 
-/** It is a RangeError for the programs that have always caught it as one. */
-class OversizedCallError extends RangeError {
-  override readonly name = TOO_LARGE
-  readonly code = 'MESSAGE_TOO_LARGE'
-}
-
 export function oversizedRequest(
   parts: ForwarderParts,
   fun: string,
@@ -20,7 +14,7 @@ export function oversizedRequest(
   const limit = parts.links.sizeLimit?.(hop)
   const message = `the arguments have about ${bytes} bytes, more than the link to ${hop} carries; send less${orRaise(limit)}`
   if (limit !== undefined) parts.observer.onTooLarge?.(fun, limit)
-  return new OversizedCallError(message)
+  return new RangeError(message)
 }
 
 /**

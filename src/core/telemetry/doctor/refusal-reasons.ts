@@ -277,15 +277,16 @@ export function decisionWords(decision: Decision): DecisionWords | undefined {
   }
   const filled = (text: string): string =>
     text.replace(/\{(setting|node|cluster)\}/g, (_, name: string) => words[name] ?? '')
-  return { code, setting, cause: filled(cause), remedy: undoOf(decision) ?? filled(remedy) }
+  return { code, setting, cause: filled(cause), remedy: withUndo(filled(remedy), decision) }
 }
 
-/** Editing a setting does not help while an action has replaced it. */
-export function undoOf({ action, node }: Pick<Decision, 'action' | 'node'>): string | undefined {
-  return (
-    action &&
-    `An operator has set this with mpreg act ${action}. Undo that action on ${node}, whose audit log lists it.`
-  )
+/** The setting may have had the same effect before an action replaced it, so both are named. */
+export function withUndo(
+  remedy: string,
+  { action, node }: Pick<Decision, 'action' | 'node'>,
+): string {
+  if (!action) return remedy
+  return `An operator has set this with mpreg act ${action}. Undo that action on ${node}, whose audit log lists it. If that is not enough: ${remedy}`
 }
 
 export function settingOf(reason: string): string | undefined {

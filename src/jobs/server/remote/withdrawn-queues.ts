@@ -2,7 +2,7 @@
 import type { Catalog } from '../../../cluster/fabric/index.ts'
 import type { Cancel } from '../../../core/base/index.ts'
 import {
-  DRAINED_LABEL,
+  isNodeDrained,
   type RefusalLedger,
   type RefusalReasonName,
 } from '../../../core/telemetry/index.ts'
@@ -45,9 +45,7 @@ export class WithdrawnQueues {
     const node = this.#catalog.node(nodeId)
     if (node === undefined) return undefined
     if (!node.capabilities.includes('queue')) return 'queues_off'
-    const report = this.#catalog
-      .functionsNamed(REPORT_FUNCTION)
-      .find((one) => one.node_id === nodeId)
-    return report?.tags.includes(DRAINED_LABEL) ? 'drained' : 'queue_withdrawn'
+    const reports = this.#catalog.functionsNamed(REPORT_FUNCTION)
+    return isNodeDrained(reports, nodeId) ? 'drained' : 'queue_withdrawn'
   }
 }

@@ -26,7 +26,7 @@ export async function withWalk(
   if (end === undefined) return { ...own, walk }
   // The name may be mistyped, and then nothing is broken.
   const wasRouted = running.fabric.routing.lostRoutes.lastHop(target, undefined) !== undefined
-  const isForeign = end.reason === 'not_allowed' || end.reason === 'cluster_isolated'
+  const isForeign = end.reason === 'not_allowed'
   if (verdict === 'unknown' && !wasRouted && (isCauseUnknown(end) || isForeign)) return own
   if (arrives || provesNothing(end)) {
     const lost = {
@@ -77,6 +77,5 @@ function walkOf({ end, hops }: WalkedRoute, target: string): NonNullable<Explana
   const { cause, remedy } = routeBreakWords(end, target)
   const summary = `${cause.charAt(0).toUpperCase()}${cause.slice(1)}.`
   const at = { node_id: end.node_id, cluster_id: end.cluster_id }
-  const outcome = end.reason === 'cluster_isolated' ? 'not_allowed' : end.reason
-  return { outcome, hops, ...(!end.is_out_of_time && { at }), summary, remedy }
+  return { outcome: end.reason, hops, ...(!end.is_out_of_time && { at }), summary, remedy }
 }

@@ -24,3 +24,16 @@ it('does not name a function that was waiting for an answer throughout the stall
   const calls = [call('waiting', 7_990), call('blocking', 20)]
   expect(withFunctions({ at: 1_008, ms: 7_800 }, calls).functions).toEqual(['blocking'])
 })
+
+it('names the function whose nested work has blocked the loop', () => {
+  const call = (name: string, step: string, summary: string, offset_ms: number) => {
+    const steps = [{ id: '', name: step, summary, offset_ms, ms: 7_900, error: '' }]
+    return { name, at: 1_000, ms: 8_000, steps }
+  }
+  const waiting = call('waiting', 'orders', 'SELECT orders', 0)
+  const blocking = call('blocking', 'child process gzip', 'run gzip', 50)
+  expect(withFunctions({ at: 1_008, ms: 7_800 }, [waiting, blocking]).functions).toEqual([
+    'blocking',
+  ])
+  expect(withFunctions({ at: 1_008, ms: 7_800 }, [waiting]).functions).toBeUndefined()
+})

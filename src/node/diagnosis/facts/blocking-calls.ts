@@ -17,6 +17,8 @@ const TOLERANCE_MIN_SECONDS = 0.3
  */
 const FUNCTIONS_MAX = 3
 
+type NestedStep = WorkSpan['steps'][number]
+
 /** @param calls Slow calls, newest first. */
 export function withFunctions(
   stall: Stall,
@@ -26,19 +28,28 @@ export function withFunctions(
   const tolerance = Math.max(TOLERANCE_MIN_SECONDS, TOLERANCE * seconds)
   const isDuring = (from: number, until: number): boolean =>
     from <= stall.at - seconds + tolerance && until >= stall.at - tolerance
-  const ran = calls.filter(({ at, ms, steps = [] }) => {
-    const endedAt = at + ms / 1000
-    // A call that was waiting for nested work throughout the stall has only been delayed by it.
-    const wasWaiting = steps.some(({ ms: stepMs, offset_ms }) => {
-      const from = at + offset_ms / 1000
-      return stepMs !== null && isDuring(from, from + stepMs / 1000)
-    })
-    return (
-      !wasWaiting &&
-      at <= stall.at - seconds + tolerance &&
-      Math.abs(endedAt - stall.at) <= tolerance
+  const ended = calls
+    .filter(
+      ({ at, ms }) =>
+        at <= stall.at - seconds + tolerance && Math.abs(at + ms / 1000 - stall.at) <= tolerance,
     )
-  })
+    .map(({ at, name, steps = [] }) => {
+      const startOf = (step: NestedStep): number => at + step.offset_ms / 1000
+      const step = steps.findLast(
+        (one) => one.ms !== null && isDuring(startOf(one), startOf(one) + one.ms / 1000),
+      )
+      return { name, step, stepAt: step === undefined ? at : startOf(step) }
+    })
+  // A call that was waiting for nested work throughout the stall has only been delayed by it.
+  const busy = ended.filter(({ step }) => step === undefined)
+  // If the nested work has itself blocked the loop, no other work can have begun after it.
+  const latest = ended.toSorted((a, b) => b.stepAt - a.stepAt).slice(0, 1)
+  const ran = busy.length > 0 ? busy : latest.filter(({ step }) => step && mayBlock(step))
   const functions = [...new Set(ran.map((call) => call.name).reverse())].slice(0, FUNCTIONS_MAX)
   return functions.length === 0 ? stall : { ...stall, functions }
+}
+
+/** A child process and the work of `measure` may be synchronous, unlike a query or a nested call. */
+function mayBlock({ id, name, summary }: NestedStep): boolean {
+  return name.startsWith('child process ') || (id === '' && summary === undefined)
 }

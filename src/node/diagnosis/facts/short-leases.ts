@@ -13,6 +13,7 @@ interface Lease {
   /** When its latest heartbeat was sent, by this node's monotonic clock. */
   beatMs: number | undefined
   hasLapsed: boolean
+  instance?: string | undefined
 }
 
 export class ShortLeases {
@@ -42,11 +43,15 @@ export class ShortLeases {
       const ageMs = fabric.catalog.beatAgeMs(node)
       const beatMs = ageMs === undefined ? undefined : host.env.clock.monotonic() - ageMs
       const isRenewed = beatMs !== undefined && beatMs > (lease.beatMs ?? beatMs) + 1
-      if (lease.hasLapsed && isRenewed) {
+      const instance = fabric.catalog.instanceOf(node) ?? lease.instance
+      if (lease.hasLapsed && isRenewed && instance === lease.instance) {
         const detail = `its announcements are valid for ${lease.seconds} s`
         host.refusals.record('sync', node, 'catalog_expired', detail, undefined, { node })
       }
-      lease.hasLapsed = ageMs === undefined || ageMs > lease.seconds * 1000
+      // The lease of a node that has stopped or was cut off is meant to expire.
+      const isUp = (fabric.membership.stateOf(node) ?? 'alive') === 'alive'
+      lease.hasLapsed = isUp && (ageMs === undefined || ageMs > lease.seconds * 1000)
+      lease.instance = instance
       lease.beatMs = beatMs ?? lease.beatMs
     }
   }

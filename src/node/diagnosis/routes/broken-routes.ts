@@ -39,6 +39,8 @@ interface Walk extends WalkedRoute {
   /** When the walk began, in Unix seconds. */
   readonly at: number
   readonly hadRoute: boolean
+  /** The function whose admission was asked. */
+  readonly fun: string | undefined
   /** How many walks in a row before this one had the same result. */
   readonly repeats: number
 }
@@ -46,6 +48,8 @@ interface Walk extends WalkedRoute {
 const CLUSTERS_MAX = 32
 const FUNCTIONS_MAX = 20
 const WALKS_AT_ONCE_MAX = 4
+/** A single call that times out is far more often slow than lost. */
+const TIMEOUTS_MIN = 3
 /**
  * The pause between two walks of a route, which doubles while the result stays the same. Questions
  * count against the quota of other clusters, so a long walk also earns a second for each of them.
@@ -86,7 +90,7 @@ export class BrokenRoutes {
     if (this.#walks.size === 0) return []
     const now = this.#running.host.env.clock.wall()
     return [...this.#failures()].flatMap(([cluster, failed]) => {
-      const { end, hadRoute, hops = [] } = this.#walks.get(cluster) ?? {}
+      const { end, fun, hadRoute, hops = [] } = this.#walks.get(cluster) ?? {}
       if (end === undefined) return []
       if (!hadRoute && this.#hasRoute(cluster) && !keepsExpiring(end)) return []
       const calls = failed.flatMap((failure) => {
@@ -94,6 +98,7 @@ export class BrokenRoutes {
         const series = keepsExpiring(end) ? failure : failure.series
         const { name } = failure
         if (series === undefined || name === undefined || !explains(end, failure)) return []
+        if (concernsOneFunction(end) && name !== fun) return []
         const { count, first_at, last_at } = series
         const isOver = isCauseUnknown(end) && now - last_at > UNEXPLAINED_SECONDS
         return isOver ? [] : { name, count, first_at, last_at }
@@ -114,7 +119,7 @@ export class BrokenRoutes {
       })
       const before = this.#walks.get(cluster)
       const repeats = before && endsAlike(before, walked) ? before.repeats + 1 : 0
-      this.#walks.set(cluster, { ...walked, at, hadRoute, repeats })
+      this.#walks.set(cluster, { ...walked, at, fun: call?.name, hadRoute, repeats })
     } catch (error) {
       this.#running.host.env.log
         .scope('fabric.router')
@@ -134,7 +139,11 @@ export class BrokenRoutes {
     if (fabric.routingOnDemand.ifCreated === undefined) return new Map()
     const since = host.env.clock.wall() - RECENT_SECONDS
     const failures: Failure[] = [
-      ...remote.unrouted.list(),
+      ...remote.unrouted
+        .list()
+        .filter(
+          ({ isUnanswered, series }) => !isUnanswered || (series?.count ?? 0) >= TIMEOUTS_MIN,
+        ),
       ...host.refusals.list().flatMap((refusal) => this.#failureOf(refusal) ?? []),
     ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
     const call = failures.find(({ name }) => name !== undefined)
@@ -159,6 +168,10 @@ export class BrokenRoutes {
     if (cluster === undefined) return undefined
     return { cluster, name: subject, offeredBy, how: last?.how ?? 'expiry', ...series, series }
   }
+}
+
+function concernsOneFunction({ reason }: RouteBreak): boolean {
+  return reason === 'function_blocked' || reason === 'function_not_allowed'
 }
 
 function keepsExpiring({ reason }: RouteBreak): boolean {

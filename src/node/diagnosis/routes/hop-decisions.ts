@@ -1,5 +1,11 @@
 /** Runs the decisions that one node would make about a call, without making the call. */
-import { type RouteBreak, settingOf } from '../../../core/telemetry/index.ts'
+import {
+  particularsOf,
+  RECENT_SECONDS,
+  type RouteBreak,
+  settingOf,
+} from '../../../core/telemetry/index.ts'
+import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
 import type { Hop } from './hop-report.ts'
 
@@ -23,25 +29,32 @@ export function clusterRefusal(running: RunningFabric, cluster: string): RouteBr
   const isIsolated = running.host.foreign.reason === 'cluster_isolated'
   return {
     ...ownHop(running),
-    reason: isIsolated ? 'cluster_isolated' : 'not_allowed',
+    reason: 'not_allowed',
     detail: cluster,
+    ...(isIsolated && { is_isolated: true }),
   }
 }
 
-/**
- * Every node on the way admits a call by the cluster that it comes from, and keeps a function that
- * its rules forbid out of its catalog.
- */
+/** Every node on the way admits a call by the cluster that it comes from. */
 export function admissionRefusal(
   running: RunningFabric,
   origin: string,
-  { fun, target }: { readonly fun?: string | undefined; readonly target: string },
+  fun: string | undefined,
 ): RouteBreak | undefined {
-  const { policy } = running.host.visibility
   const reason = running.remote.admission.preview(origin, fun)
-  if (reason !== undefined) return { ...ownHop(running), reason, detail: origin }
-  if (fun === undefined || !policy.enabled || policy.source(fun, target).allowed) return undefined
-  return withAction(running, { ...ownHop(running), reason: 'namespace_denied' })
+  if (reason === undefined || (reason === 'rate_limited' && !hasLimitedCalls(running, origin)))
+    return undefined
+  return { ...ownHop(running), reason, detail: origin }
+}
+
+/** The questions of a walk use the same quota as calls, and may be all that exceeds it. */
+export function hasLimitedCalls({ host }: RunningFabric, origin: string): boolean {
+  const since = host.env.clock.wall() - RECENT_SECONDS
+  return host.refusals.list().some((refusal) => {
+    const { cluster, work = refusal.subject } = particularsOf(refusal)
+    const isLimit = refusal.reason === 'rate_limited' && refusal.last_at >= since
+    return isLimit && cluster === origin && !NODE_QUESTIONS.has(work)
+  })
 }
 
 /** Returns why link-state routes do not get through this node, if they do not. */

@@ -7,7 +7,7 @@ import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { type RouteBreak, routeBreak } from '../../../core/telemetry/index.ts'
 import { RawJson, REPORT_FUNCTION, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import { clusterRefusal, ownHop } from './hop-decisions.ts'
+import { clusterRefusal, hasLimitedCalls, ownHop } from './hop-decisions.ts'
 import { disclosed } from './hop-disclosure.ts'
 import {
   type Hop,
@@ -92,7 +92,8 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
     if (typeof text !== 'string') {
       // The question has the same quota as a call only if both come from this cluster.
       const isOfCall = path[0]?.cluster_id === host.settings.clusterId
-      return isOfCall && memberAt(text, 'reason') === 'rate_limited'
+      const isLimited = isOfCall && memberAt(text, 'reason') === 'rate_limited'
+      return isLimited && hasLimitedCalls(running, host.settings.clusterId)
         ? { end: { ...ends, reason: 'rate_limited', detail: host.settings.clusterId } }
         : unseen(REFUSES)
     }

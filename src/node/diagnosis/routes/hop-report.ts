@@ -82,7 +82,7 @@ export function reportHop(running: RunningFabric, question: HopQuestion): HopAns
     .map(({ clusterId, nodeId }) => ({ node_id: nodeId, cluster_id: clusterId }))
   if (running.fabric.isDetached) return { end: { ...self, reason: 'detached' } }
   const origin = (path[0] ?? self).cluster_id
-  const refusal = clusterRefusal(running, target) ?? admissionRefusal(running, origin, question)
+  const refusal = clusterRefusal(running, target) ?? admissionRefusal(running, origin, question.fun)
   if (refusal !== undefined) return { end: refusal }
   const isDirect = path.length === 1 && neighbors.some((one) => one.cluster_id === target)
   if (!settings.fabricRoutingEnabled && !isTarget && !isDirect)

@@ -47,7 +47,7 @@ interface Ending {
   readonly arrives?: true
 }
 
-type Links = 'last route' | 'all' | 'link state'
+type Links = 'last route' | 'all'
 
 const WALK_MS = 4_500
 /** A question that has less time than this is not asked. */
@@ -136,7 +136,7 @@ class RouteWalk {
     return { last: runner ?? first, arrives: true, end }
   }
 
-  /** Updates travel over all links, so the nearest node that stops them is the one at fault. */
+  /** Only a node on the route that was last known can be at fault for its loss. */
   async #searchLinkState(start: Visit): Promise<Ending | undefined> {
     const seen = new Set(trailOf(start).map(({ hop }) => hop.node_id))
     for (let level = [start]; level.length > 0; ) {
@@ -145,7 +145,7 @@ class RouteWalk {
         if (end !== undefined) return { last, end }
       }
       const steps = await Promise.all(
-        level.flatMap((from) => this.#visitNeighbors(from, 'link state', seen)),
+        level.flatMap((from) => this.#visitNeighbors(from, 'last route', seen)),
       )
       level = steps.filter((step) => 'report' in step)
     }
@@ -174,8 +174,7 @@ class RouteWalk {
   #visitNeighbors(from: Visit, links: Links, seen: Set<string>): Promise<Visit | Ending>[] {
     const { has_route: hasRoute, last_cluster: lastCluster, neighbors } = from.report
     return neighbors.flatMap((hop) => {
-      const isWanted =
-        hop.cluster_id === lastCluster || (links === 'all' ? !hasRoute : links === 'link state')
+      const isWanted = hop.cluster_id === lastCluster || (links === 'all' && !hasRoute)
       if (!isWanted || seen.has(hop.node_id)) return []
       seen.add(hop.node_id)
       return this.#visit(hop, from)
@@ -191,7 +190,7 @@ class RouteWalk {
       .find((one) => isQuestionRefused(one?.end))
     if (refusal !== undefined) return refusal
     const leftMs = this.#deadlineMs - this.#running.host.env.clock.monotonic()
-    if (leftMs < ANSWER_MS_MIN) return this.#close(hop, from, outOfTime(hop))
+    if (leftMs < ANSWER_MS_MIN && from !== undefined) return this.#close(hop, from, outOfTime(hop))
     if (this.questions >= QUESTIONS_MAX || path.length > PATH_NODES_MAX) {
       const detail = 'where the walk reached its limit of questions'
       return this.#close(hop, from, { ...hop, reason: 'unseen', detail })

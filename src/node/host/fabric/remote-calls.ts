@@ -26,6 +26,9 @@ import { NextHops } from './next-hops.ts'
 import { nodeProblem } from './node-problem.ts'
 import { UnroutedCalls } from './unrouted-calls.ts'
 
+/** Most publications without a subscriber are ordinary, and must not each search the refusals. */
+const HIDDEN_LOOK_MS = 1_000
+
 export type RemoteCallsSnapshot = ReturnType<RemoteCalls['snapshot']>
 
 /**
@@ -51,6 +54,7 @@ export class RemoteCalls {
   readonly #host: NodeHost
   readonly #fabric: Fabric
   readonly #avoidedClusters = new Set<string>()
+  #nextHiddenLookMs = Number.NEGATIVE_INFINITY
   readonly #stopObserving: readonly (() => void)[]
 
   constructor(host: NodeHost, fabric: Fabric, onCopyRefused: (nodeId: string) => void) {
@@ -222,16 +226,19 @@ export class RemoteCalls {
   #recordHiddenSubscriber(topic: string): void {
     const { env, refusals, visibility } = this.#host
     if (!visibility.policy.enabled) return
+    const nowMs = env.clock.monotonic()
+    if (nowMs < this.#nextHiddenLookMs) return
     const since = env.clock.wall() - this.#host.settings.fabricCatalogTtlSeconds
-    const hidden = refusals
+    const keptOut = refusals
       .list()
-      .find(
-        ({ kind, last_at, particulars, subject }) =>
-          kind === 'catalog' &&
-          particulars?.code === 'topics' &&
-          last_at > since &&
-          subject.split(' ').some((pattern) => patternsOverlap(pattern, topic)),
+      .filter(
+        ({ kind, last_at, particulars }) =>
+          kind === 'catalog' && particulars?.code === 'topics' && last_at > since,
       )
+    if (keptOut.length === 0) this.#nextHiddenLookMs = nowMs + HIDDEN_LOOK_MS
+    const hidden = keptOut.find(({ subject }) =>
+      subject.split(' ').some((pattern) => patternsOverlap(pattern, topic)),
+    )
     if (hidden !== undefined) refusals.record('publication', topic, hidden.reason, hidden.detail)
   }
 

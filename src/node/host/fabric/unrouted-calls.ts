@@ -33,7 +33,7 @@ export class UnroutedCalls {
   record({ cluster, fun, isUnanswered, target }: LostCall): void {
     if (NODE_QUESTIONS.has(fun)) return
     const name = copiedText(fun)
-    const key = `${cluster}\n${name}`
+    const key = `${cluster}\n${name}\n${isUnanswered === true}`
     const now = this.#clock.wall()
     const known = this.#calls.get(key)
     const series = extended(known?.series, now)

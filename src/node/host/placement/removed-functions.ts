@@ -6,7 +6,7 @@
 import type { Catalog, CatalogChange, ChangeSource } from '../../../cluster/fabric/index.ts'
 import type { Cancel, Clock } from '../../../core/base/index.ts'
 import { mismatches, type Selector } from '../../../core/rpc/index.ts'
-import { DRAINED_LABEL } from '../../../core/telemetry/index.ts'
+import { isNodeDrained } from '../../../core/telemetry/index.ts'
 import { REPORT_FUNCTION } from '../../../core/wire/index.ts'
 
 export interface RemovedFunction {
@@ -61,12 +61,9 @@ export class RemovedFunctions {
 
   /** Returns an endpoint that would serve the call if its node had not been drained. */
   drainedFor(selector: Selector): RemovedFunction | undefined {
-    const isDrained = (id: string): boolean =>
-      this.#catalog
-        .functionsNamed(REPORT_FUNCTION)
-        .some(({ node_id, tags }) => node_id === id && tags.includes(DRAINED_LABEL))
+    const reports = this.#catalog.functionsNamed(REPORT_FUNCTION)
     return this.endpointsOf(selector.fun).find(
-      (one) => mismatches(one, selector).length === 0 && isDrained(one.node_id),
+      (one) => mismatches(one, selector).length === 0 && isNodeDrained(reports, one.node_id),
     )
   }
 

@@ -142,7 +142,9 @@ export class ActionRunner {
     try {
       const done = this.#done(definition, order, await definition.run(source.api(), orderArguments))
       const setting = done.status === 'unchanged' ? undefined : definition.replaces?.(order.input)
-      if (setting) this.#deps.replacedSettings?.set(setting, `${order.subject} ${order.action}`)
+      if (setting && order.reverts !== undefined) this.#deps.replacedSettings?.delete(setting)
+      else if (setting)
+        this.#deps.replacedSettings?.set(setting, `${order.subject} ${order.action}`)
       outcome =
         plan === undefined
           ? done

@@ -1,5 +1,5 @@
 /** The place at which a route to another cluster ends, and the words that describe it. */
-import { decisionWords, type RefusalReasonName, undoOf } from '../refusal-reasons.ts'
+import { decisionWords, type RefusalReasonName, withUndo } from '../refusal-reasons.ts'
 import { type FactsOf, factsOf } from './facts-shape.ts'
 
 const { flag, optional, record, text, word } = factsOf
@@ -33,6 +33,8 @@ export const routeBreak = record({
   detail: optional(text),
   /** Set if an operator's action has replaced the setting that decides. */
   action: optional(text),
+  /** Set if the node allows no other cluster at all. */
+  is_isolated: optional(flag),
   /** Set if the walk has ended only because its own time was up. */
   is_out_of_time: optional(flag),
 })
@@ -52,10 +54,8 @@ export function isKeptOut({ reason }: RouteBreak): boolean {
 
 const KEEPING_OUT: readonly RouteBreak['reason'][] = [
   'not_allowed',
-  'cluster_isolated',
   'function_blocked',
   'function_not_allowed',
-  'namespace_denied',
 ]
 
 /** Returns whether the walk has ended without finding a cause. */
@@ -65,7 +65,8 @@ export function isCauseUnknown({ reason }: RouteBreak): boolean {
 
 /** Returns a clause that names the cause, and a sentence that says what to do. */
 export function routeBreakWords(end: RouteBreak, target: string): RouteBreakWords {
-  const { action, cluster_id: cluster, detail, node_id: node, reason } = end
+  const { action, cluster_id: cluster, detail, node_id: node } = end
+  const reason = end.is_isolated ? 'cluster_isolated' : end.reason
   const decided = decisionWords({ reason, node, action, cluster: detail ?? target })
   if (decided !== undefined)
     return { ...decided, cause: `at node ${node} of cluster ${cluster}, ${decided.cause}` }
@@ -75,7 +76,7 @@ export function routeBreakWords(end: RouteBreak, target: string): RouteBreakWord
       remedy: `Allow it more time, as in mpreg explain route ${target} --timeout 30.`,
     }
   const words = hopWords(end, target)
-  return { ...words, remedy: undoOf({ action, node }) ?? words.remedy }
+  return { ...words, remedy: withUndo(words.remedy, { action, node }) }
 }
 
 interface RouteBreakWords {
