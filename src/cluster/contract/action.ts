@@ -83,7 +83,9 @@ export interface ActionDefinition<Api = unknown, Members extends ActionMembers =
    * depend on, unless an administrator forces it.
    */
   readonly takesNodeOut?: boolean
-  /** Returns the setting whose value the action replaces, so that the doctor can name the action. */
+  /**
+   * Returns the setting whose value the action replaces, so that the doctor can name the action.
+   */
   replaces?(input: Readonly<Record<string, unknown>>): string
   /**
    * Whether the action changes state that all nodes share. It then runs on the node that receives

@@ -248,14 +248,19 @@ export class MessageRouter {
     else if (isAllowed) hop = this.#nextHop(message, id, home, visited)
     else end = 'cluster_not_allowed'
     if (hop !== undefined) {
-      const frame = fabricFrame(message, scan)
-      if (this.#links.send(hop, frame)) return hop
-      const limit = exceededLimit(this.#links.sizeLimit?.(hop), frame.text)
-      if (limit !== undefined) for (const observer of this.#sizeObservers) observer(message, limit)
+      if (this.#send(hop, message, scan)) return hop
       end = 'not_sent'
     }
     this.drop(message, end, node ?? cluster)
     return undefined
+  }
+
+  #send(hop: string, message: FabricMessage, scan: FabricScan | undefined): boolean {
+    const frame = fabricFrame(message, scan)
+    if (this.#links.send(hop, frame)) return true
+    const limit = exceededLimit(this.#links.sizeLimit?.(hop), frame.text)
+    if (limit !== undefined) for (const observer of this.#sizeObservers) observer(message, limit)
+    return false
   }
 
   #nextHop(

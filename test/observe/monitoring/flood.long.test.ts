@@ -1,6 +1,7 @@
 /**
- * Every call fails, in thousands of ways, while the watchers of the log and of the traces ask on and
- * read no answer. Memory and storage must stay within the bounds of `docs/reference/evidence.md`.
+ * Every call fails, in thousands of ways, while the watchers of the log and of the traces ask on
+ * and read no answer. Memory and storage must stay within the bounds of
+ * `docs/reference/evidence.md`.
  */
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'

@@ -176,7 +176,9 @@ describe('mpreg doctor compared with the dashboard', () => {
     const problems = [{ ...problem('function_failing', 'critical', 'ws://b:1'), traces }]
     const { url } = await startFabric({ problems })
     const { stdout } = await mpreg(['doctor', '--url', url])
-    expect(stdout).toContain(`  $ mpreg trace show ${traces.bad} --beside ${traces.good} --url ${url}\n`)
+    expect(stdout).toContain(
+      `  $ mpreg trace show ${traces.bad} --beside ${traces.good} --url ${url}\n`,
+    )
   })
 
   it('does not say "healthy" before the node has heard from the other nodes', async () => {

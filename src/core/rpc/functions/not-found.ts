@@ -3,7 +3,7 @@
  * candidate that the caller may see, or says that there is none.
  */
 import type { Caller } from '../call.ts'
-import type { Selector } from './registry.ts'
+import type { Selector } from './selector.ts'
 
 export interface Candidate {
   readonly function_id: string

@@ -49,7 +49,9 @@ export function withFunctions(
   return functions.length === 0 ? stall : { ...stall, functions }
 }
 
-/** A child process and the work of `measure` may be synchronous, unlike a query or a nested call. */
+/**
+ * A child process and the work of `measure` may be synchronous, unlike a query or a nested call.
+ */
 function mayBlock({ id, name, summary }: NestedStep): boolean {
   return name.startsWith('child process ') || (id === '' && summary === undefined)
 }

@@ -7,7 +7,8 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { NODE_QUESTIONS } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
-import type { Hop } from './hop-report.ts'
+
+export type Hop = Pick<RouteBreak, 'cluster_id' | 'node_id'>
 
 export function ownHop({ host, nodeId }: RunningFabric): Hop {
   return { node_id: nodeId, cluster_id: host.settings.clusterId }

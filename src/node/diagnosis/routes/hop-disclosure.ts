@@ -1,7 +1,8 @@
 /** Applies this node's export policies to reports that it gives or relays to another cluster. */
 import type { RunningFabric } from '../../host/index.ts'
+import type { Hop } from './hop-decisions.ts'
 import { ownHop } from './hop-decisions.ts'
-import type { Hop, HopAnswer, HopReport } from './hop-report.ts'
+import type { HopAnswer, HopReport } from './hop-report.ts'
 
 interface Disclosure {
   /** The node that has written the report. */

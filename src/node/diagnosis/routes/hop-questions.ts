@@ -7,10 +7,10 @@ import { ownCall, ownCaller } from '../../../core/rpc/index.ts'
 import { type RouteBreak, routeBreak } from '../../../core/telemetry/index.ts'
 import { RawJson, REPORT_FUNCTION, RPC_CODES, RpcError } from '../../../core/wire/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import type { Hop } from './hop-decisions.ts'
 import { clusterRefusal, hasLimitedCalls, ownHop } from './hop-decisions.ts'
 import { disclosed } from './hop-disclosure.ts'
 import {
-  type Hop,
   type HopAnswer,
   type HopQuestion,
   hopQuestion,

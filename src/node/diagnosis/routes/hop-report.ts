@@ -11,6 +11,7 @@ import type { RunningFabric } from '../../host/index.ts'
 import {
   admissionRefusal,
   clusterRefusal,
+  type Hop,
   linkStateFault,
   ownHop,
   withAction,
@@ -20,7 +21,6 @@ import { linkRefusalOf } from './link-refusal.ts'
 const { flag, listOf, number, optional, record, text } = factsOf
 
 const hop = record({ node_id: text, cluster_id: text })
-export type Hop = FactsOf<typeof hop>
 
 export const hopQuestion = record({
   target: text,

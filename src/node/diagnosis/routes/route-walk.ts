@@ -8,9 +8,10 @@
  */
 import { isHopLost, type RouteBreak } from '../../../core/telemetry/index.ts'
 import type { RunningFabric } from '../../host/index.ts'
+import type { Hop } from './hop-decisions.ts'
 import { ownHop } from './hop-decisions.ts'
 import { askHop, isQuestionRefused, outOfTime, PATH_NODES_MAX } from './hop-questions.ts'
-import type { Hop, HopReport } from './hop-report.ts'
+import type { HopReport } from './hop-report.ts'
 
 export interface WalkedRoute {
   /** The nodes that have answered on the way to the cluster or to the break, this node first. */
@@ -28,7 +29,9 @@ export interface WalkOptions {
   /** The function of the call, and the node of the destination that has it or had it. */
   readonly fun?: string | undefined
   readonly node?: string | undefined
-  /** Whether to ask the other nodes of the destination too, each of which admits calls by itself. */
+  /**
+   * Whether to ask the other nodes of the destination too, each of which admits calls by itself.
+   */
   readonly asksSiblings?: boolean
   readonly timeoutMs?: number | undefined
 }

@@ -1,6 +1,5 @@
 /** When rare work that always fails is reported, and for how long. */
 import { expect, it } from 'vitest'
-import { Dice } from '../../../../test/observe/diagnosis/dice.ts'
 import { Bench, row, timed } from '../../../../test/support/judge-bench.ts'
 import { createSeededRandom } from '../../../core/base/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
@@ -47,8 +46,8 @@ it.each([1, 3, 30, 90, 360].flatMap((pause) => [0, 5, 40].map((past) => [pause, 
 )
 
 it.each([1, 2, 3, 4, 5])('keeps that problem while requests come at random: seed %i', (seed) => {
-  const dice = new Dice(createSeededRandom(`pauses ${seed}`, () => 0))
-  const pause = () => 1 + Math.floor(-90 * Math.log(1 - dice.uniform()))
+  const random = createSeededRandom(`pauses ${seed}`, () => 0)
+  const pause = () => 1 + Math.floor(-90 * Math.log(1 - random.int(2 ** 30) / 2 ** 30))
   const seen = play(withFlag(), `${'.'.repeat(20)}${'F'.repeat(20)}`, pause)
   expect(seen.slice(22)).toEqual(Array(18).fill(OUTAGE))
 })

@@ -73,10 +73,7 @@ export function findingOfShortage(
     command: commandOf(reading, nodeId),
     explainsCases: { kinds: NEEDED_BY[resource] },
     causes: [
-      ...(isNodeWide && isExhausted ? [faults.limitReached(nodeId)] : []),
-      ...(isNodeWide && isExhausted && !REFUSING.has(resource)
-        ? [faults.limitDelaying(nodeId)]
-        : []),
+      ...(isNodeWide && isExhausted ? faultsOfExhaustion(resource, nodeId) : []),
       ...(isNodeWide
         ? [faults.resourceShort(nodeId, resource)]
         : users.map(({ program }) => faults.limitOfProgram(program))),
@@ -91,6 +88,11 @@ export function findingOfShortage(
         ? (EFFECTS[resource]?.map((fault) => fault(nodeId)) ?? [])
         : [faults.backlog(clusterId, queue)],
   }
+}
+
+function faultsOfExhaustion(resource: ResourceReading['resource'], nodeId: string): Fault[] {
+  const reached = faults.limitReached(nodeId)
+  return REFUSING.has(resource) ? [reached] : [reached, faults.limitDelaying(nodeId)]
 }
 
 function queueOf({ name, resource }: ResourceReading): string | undefined {

@@ -30,7 +30,9 @@ interface Decided extends Refused, DecisionWords {
 
 type About = Pick<Finding, 'causes' | 'command' | 'subject' | 'subjects' | 'summary'>
 
-/** The ledger has these names for some reasons, because the doctors of earlier releases read them. */
+/**
+ * The ledger has these names for some reasons, because the doctors of earlier releases read them.
+ */
 const EARLIER_REASONS: Readonly<Record<string, string>> = {
   'call namespace_policy': 'namespace_denied',
   'peer rate_limited': 'too_many_connections',
@@ -64,7 +66,9 @@ export const refusedLinks: Rule = {
   ],
 }
 
-/** A function can be gone at first, and then be refused for another reason. The latest one counts. */
+/**
+ * A function can be gone at first, and then be refused for another reason. The latest one counts.
+ */
 export function currentRefusals(
   exam: Examination,
   kinds: readonly RefusalKind[],

@@ -1,4 +1,7 @@
-/** Tries every setting and action. One that does harm is then tried at every place and in every mode. */
+/**
+ * Tries every setting and action. One that does harm is then tried at every place and in every
+ * mode.
+ */
 import { expect, it } from 'vitest'
 import { allChanges, changeTitle, tryChange, WRONG } from './trials.ts'
 

@@ -20,7 +20,7 @@ const IS_NOTICE = 'It only decides who hears of a problem.'
 const NEEDS_JOBS = 'It concerns single jobs, and the traffic has only messages.'
 
 /** The actions that are not tried, each with its reason. A subject covers all its actions. */
-export const EXEMPT_ACTIONS: Readonly<Record<string, string>> = {
+const EXEMPT_ACTIONS: Readonly<Record<string, string>> = {
   problem: IS_NOTICE,
   kind: IS_NOTICE,
   cluster: IS_NOTICE,

@@ -1,4 +1,6 @@
-/** Derives other values for each setting from its kind, so that a new setting is tried by itself. */
+/**
+ * Derives other values for each setting from its kind, so that a new setting is tried by itself.
+ */
 import type { AnyKind, Fields } from '../../../../src/core/settings/kinds.ts'
 import { Place, snakeCase } from '../../../../src/core/settings/report.ts'
 import { sections } from '../../../../src/core/settings/schema.ts'
@@ -20,11 +22,12 @@ export const SMALL_BYTES = 40_000
 
 const NEEDS_FILES = 'The simulator has no files. `test/observe/doctor` tries it on real processes.'
 const NEEDS_SOCKETS = 'It opens a real socket, which the simulator forbids.'
+const NEEDS_STORAGE = 'It needs a database on disk, which the simulator does not have.'
 const IS_ADDRESS = 'The simulator knows a node by this address.'
 const IS_CODE = 'It is a function of the application.'
 
 /** The settings that are not tried, each with its reason. A name also covers its fields. */
-export const EXEMPT: Readonly<Record<string, string>> = {
+const EXEMPT: Readonly<Record<string, string>> = {
   allowed_origins: 'It concerns only browsers.',
   host: IS_ADDRESS,
   port: IS_ADDRESS,
@@ -38,6 +41,9 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   auth_token_file: NEEDS_FILES,
   token_key_files: NEEDS_FILES,
   fabric_route_key_file: NEEDS_FILES,
+  'persistence_config.mode': NEEDS_STORAGE,
+  coordination_members: NEEDS_STORAGE,
+  raft_members: NEEDS_STORAGE,
   database_url: NEEDS_SOCKETS,
   'persistence_config.postgres_url': NEEDS_SOCKETS,
   'fabric_route_security_config.signature_algorithm': 'It has only one value.',

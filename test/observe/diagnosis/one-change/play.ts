@@ -9,7 +9,8 @@ import { type OtherValue, SMALL_BYTES } from './other-values.ts'
 /**
  * The situations of the troubleshooting guide. In `peers`, the far node alone has the function. In
  * `placement`, a sibling has it too, but without the resource and in another version. In `returns`,
- * the far node restarts after the change. In `clusters`, it is three bridges away, and restarts too.
+ * the far node restarts after the change. In `clusters`, it is three bridges away, and restarts
+ * too.
  */
 export type Situation = 'peers' | 'placement' | 'returns' | 'clusters'
 

@@ -1,4 +1,6 @@
-/** What the nodes read about the sessions of a real PostgreSQL, as a user without special rights. */
+/**
+ * What the nodes read about the sessions of a real PostgreSQL, as a user without special rights.
+ */
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Database } from '../../../../src/core/storage/postgres/database.ts'
