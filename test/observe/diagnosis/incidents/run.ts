@@ -7,7 +7,7 @@
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
  * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
- * `unseen`, `shop`, `marketplace` and `evidence`.
+ * `unseen`, `shop`, `marketplace`, `tickets` and `evidence`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * The README in this folder explains the verdicts.
@@ -26,6 +26,7 @@ import { MARKETPLACE_INCIDENTS } from './marketplace/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
 import { SHOP_INCIDENTS } from './shop/set.ts'
+import { TICKET_INCIDENTS } from './tickets/set.ts'
 import { UNSEEN_INCIDENTS } from './unseen/set.ts'
 
 const SETS = new Map([
@@ -37,6 +38,7 @@ const SETS = new Map([
   ['unseen', UNSEEN_INCIDENTS],
   ['shop', SHOP_INCIDENTS],
   ['marketplace', MARKETPLACE_INCIDENTS],
+  ['tickets', TICKET_INCIDENTS],
   ['evidence', EVIDENCE_INCIDENTS],
 ])
 
