@@ -150,7 +150,7 @@ export const partnerLimitsRequests: Incident = {
       ? failing('seats.find', 0.5)(periods)
       : { happened: false, seen: 'only the restart' },
   truth: {
-    cause: [/venue/, /per.minute|rate.limit/i],
+    cause: [/venue/, /(per|in a).minute|rate.limit/i],
     symptoms: [/venue/, 'seats.find', ...ALERTS],
     advice: {
       right: [/max_cross_federation|(raise|increase) (\S+ ){0,4}limit|fewer/i],

@@ -80,7 +80,7 @@ export const variableMissing: Incident = {
     symptoms: [/\/passes/, 'app-4', ...ALERTS],
     wrongCauses: NODE_AT_FAULT,
     advice: {
-      right: [/environment|configur|settings|drain/i],
+      right: [/environment|configur|settings|drain|what differs/i],
       wrong: [LARGER_POOL, MORE_WORKERS, ROLL_BACK],
     },
   },
