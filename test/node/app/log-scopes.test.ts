@@ -221,7 +221,8 @@ async function nodesInVirtualTime(heard: Heard): Promise<void> {
   await fabric.advance(2_000)
   note()
   fabric.crash(1, { silent: true })
-  await fabric.advance(10_000)
+  // Members are probed in a random order, so the time until a crash is noticed varies.
+  await fabric.advance(20_000)
   note()
   await hubInVirtualTime(heard)
 }

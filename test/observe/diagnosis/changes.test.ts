@@ -31,7 +31,9 @@ describe('an error of the application on one node', () => {
     await fabric.advance(70_000)
     const problem = fabric.problems(0).find(({ code }) => code === 'work_failing')
     expect(problem?.summary).toContain('on n2')
-    expect(`${problem?.summary} ${problem?.remedy}`).not.toMatch(/change|differs|=/)
+    expect(`${problem?.summary} ${problem?.remedy}`).not.toMatch(
+      /change|setting|log_format|cache_|rpc_|=/,
+    )
   })
 })
 

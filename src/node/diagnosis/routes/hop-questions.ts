@@ -22,6 +22,8 @@ export const PATH_NODES_MAX = 32
 const HOP_TIMEOUT_MS_MAX = 60_000
 /** Each relay waits this much less than the one before, so the last one names a silent node. */
 const RELAY_MS = 50
+/** A shorter silence is ordinary on an idle link. */
+const SILENT_MS_MIN = 2_000
 const ANSWER_CHARACTERS_MAX = 50_000
 const REFUSES = 'which refuses the question'
 
@@ -82,6 +84,7 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
   const entry = reportEntry(running, next)
   if (entry === undefined) return unseen('which has no monitoring or runs an older release')
   const timeoutMs = Math.min(question.timeout_ms, HOP_TIMEOUT_MS_MAX)
+  const heardBytes = fabric.peers.sender.receivedBytes(next.node_id)
   try {
     const said = await remote.callNode(
       entry,
@@ -102,8 +105,9 @@ export async function askHop(running: RunningFabric, question: HopQuestion): Pro
   } catch (error) {
     const isLate = error instanceof RpcError && error.rpcCode === RPC_CODES.timedOut
     if (!isLate) return unseen('which could not be asked')
-    // A node that still answers its probes is only busy.
-    return fabric.membership.stateOf(next.node_id) === 'alive'
+    // A node that has sent anything else meanwhile is only busy or far away.
+    const isHeard = fabric.peers.sender.receivedBytes(next.node_id) !== heardBytes
+    return isHeard || timeoutMs < SILENT_MS_MIN
       ? { end: outOfTime(ends) }
       : { end: { ...ends, reason: 'silent' } }
   }

@@ -779,6 +779,14 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     finds: ['warning policy_blocks_function b quote'],
   },
+  'a call at a detached node': {
+    facts: refusing({ reason: 'detached' }),
+    finds: ['warning node_detached a quote'],
+  },
+  'a call that is too large for the link to another node': {
+    facts: refusing({ reason: 'message_too_large', particulars: { node: 'b' } }),
+    finds: ['warning message_too_large b quote'],
+  },
 
   'a cluster turned away, by two nodes': {
     facts: ['a', 'b'].map((id) =>

@@ -42,6 +42,10 @@ export const refusedWork: Rule = {
   code: 'policy_blocks_function',
   examine: (exam) =>
     currentRefusals(exam, ['call', 'remote_call', 'admission', 'send', 'publication'])
+      // If both sides report a refusal, the node that has refused to run the call is named.
+      .toSorted(
+        (a, b) => Number(b.refusal.kind === 'admission') - Number(a.refusal.kind === 'admission'),
+      )
       .flatMap((refused) => decidedOf(refused) ?? [])
       // Nodes ask each other these questions by themselves, so no application misses the answer.
       .filter((one) => !NODE_QUESTIONS.has(workOf(one)))
