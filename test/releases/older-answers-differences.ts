@@ -23,7 +23,10 @@ const OPEN_TRACES = 'Run mpreg trace show to open a bad trace beside a good one.
 
 /** The sentences and commands of the doctor that have been rewritten, in the order of replacing. */
 const REWORDED: readonly (readonly [string | RegExp, string])[] = [
-  [/Mend what the error names(, or the consumer)?/, 'Fix the cause of this error'],
+  [
+    /Mend what the error names(, or the consumer)?\./,
+    `Fix this error where it arises. ${OPEN_TRACES}`,
+  ],
   ['before its last release, start that one again', 'in the previous release, roll back to it'],
   ['put the messages back', 'redrive the dead letters'],
   [
@@ -74,6 +77,8 @@ export function differences(released: unknown, present: unknown) {
 }
 
 function agree(at: string, was: unknown, is: unknown): boolean {
+  // Every call now belongs to a trace, and not only one whose caller has named it.
+  if (was === null && at.endsWith(' trace_id')) return is === null || typeof is === 'string'
   // An alert's text has figures of the moment, and names a cause only while one stands out.
   if (typeof was === 'string' && typeof is === 'string' && / error rate at node /.test(was))
     return at.startsWith(' repaired')

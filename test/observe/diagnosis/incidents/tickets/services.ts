@@ -21,7 +21,8 @@ const PROVIDER = '127.0.0.11'
 /**
  * A provider's new load balancer forgets connections after one idle second, and resets them.
  * Answer: POST /quotes fails at the provider, and only reused keep-alive connections are reset.
- * Severity: warning or critical. Step: shorten the keep-alive timeout, or retry on a new connection.
+ * Severity: warning or critical. Step: shorten the keep-alive timeout, or retry on a new
+ * connection.
  */
 export const idleConnectionsReset: Incident = {
   name: 'idle-connections-reset',
