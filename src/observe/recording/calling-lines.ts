@@ -73,6 +73,10 @@ export class CallingLines {
     return (isSevere ? this.#ofSevere : this.#ofSlow).tryTake()
   }
 
+  isFirst(caller: string | undefined, kind: string): boolean {
+    return this.#kindOf(caller, kind).count === 1
+  }
+
   /** Notes the duration of a request that has succeeded, and returns whether it was unusual. */
   isUnusual(caller: string | undefined, kind: string, ms: number): boolean {
     const known = this.#kindOf(caller, kind)
@@ -117,6 +121,10 @@ export class CallOrigin {
   /** The slow or failed steps that have ended without a line. */
   #lacking: RequestStep[] | undefined
   #isSevere = false
+  /**
+   * The first request of a kind has no usual duration, so a flood must not use its budget either.
+   */
+  #isFirst = false
   #isAwaited = false
 
   constructor(lines: CallingLines, caller: string | undefined) {
@@ -150,6 +158,7 @@ export class CallOrigin {
     const isSevere = isFailed || this.#lines.isUnusual(this.#caller, this.#latestKind, ms)
     if (!isSevere && ms < EXAMPLE_MS_MIN) return
     this.#isSevere ||= isSevere
+    this.#isFirst ||= this.#lines.isFirst(this.#caller, this.#latestKind)
     const line = this.#known()
     if (!this.#isAwaited) this.#want()
     if (line !== undefined || !this.#isAwaited) return step.setLine(line)
@@ -170,7 +179,7 @@ export class CallOrigin {
   /** Returns whether a step lacks its line, and the budget allows a call of {@link useStack}. */
   reserveStack(): boolean {
     if (this.#lacking === undefined) return false
-    if (this.#lines.takesAtEnd(this.#isSevere)) return true
+    if (this.#lines.takesAtEnd(this.#isSevere || this.#isFirst)) return true
     this.#lacking = undefined
     return false
   }
