@@ -119,12 +119,14 @@ export {
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
 export {
+  fromReportedBreak,
   isCauseUnknown,
   isHopLost,
   isKeptOut,
   type RouteBreak,
   routeBreak,
   routeBreakWords,
+  toReportedBreak,
 } from './doctor/facts/route-break.ts'
 export { type Fault, faults, faultText, slowNodesIn, suspected } from './doctor/faults.ts'
 export {

@@ -66,6 +66,9 @@ export type RefusalKind =
    */
   | 'output'
 
+/** Custom systems that were written for release 0.7 do not expect these kinds. */
+const UNLISTED_KINDS: ReadonlySet<RefusalKind> = new Set(['send', 'sync', 'own_route'])
+
 /**
  * The requirements of a refused call besides the function name. They are used to tell when the call
  * could be served.
@@ -152,8 +155,9 @@ export interface RefusalLedger {
   /**
    * Returns the records, newest first.
    * @param max The maximum number to return.
+   * @param options The kinds `send`, `sync` and `own_route` are listed only with `ofAllKinds`.
    */
-  list(max?: number): Refusal[]
+  list(max?: number, options?: { readonly ofAllKinds?: boolean }): Refusal[]
   snapshot(): RefusalLedgerSnapshot
 }
 
@@ -208,7 +212,10 @@ export function createRefusalLedger(
       latestFirst(records).filter(
         (record) => record.kind === kind && record.subject === subject.slice(0, TEXT_MAX),
       ),
-    list: (limit = max) => latestFirst(records).slice(0, limit),
+    list: (limit = max, { ofAllKinds = false } = {}) =>
+      latestFirst(records)
+        .filter(({ kind }) => ofAllKinds || !UNLISTED_KINDS.has(kind))
+        .slice(0, limit),
     snapshot: () => ({
       kept: records.size,
       max,

@@ -33,6 +33,7 @@ export const CONSTANT: Readonly<Record<string, readonly string[]>> = {
       'fabric_routing_max_hops',
       'gossip_interval_seconds',
       'send_buffer_bytes_max',
+      'peer_message_bytes_max',
     ),
     ...on(
       '/discovery/summary',
@@ -304,6 +305,14 @@ export const ELSEWHERE: readonly Elsewhere[] = [
  * been refused.
  */
 export const NOT_ALWAYS_THERE: readonly string[] = [
+  // These describe a link that was closed, a stall beside busy threads, and calls that time out.
+  ...on(
+    '/diagnosis',
+    'diagnosis.',
+    'peers[].link.last_disconnect_code',
+    'process.stalls[].own_threads_ms',
+    'short_deadline.seconds',
+  ),
   // This number appears when no single function accounts for half of a metric.
   ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'failed', 'seen_at[]', 'shares[].share'),
   ...on('/diagnosis', 'diagnosis.alerts[].contributor.', 'queues[].share'),

@@ -149,7 +149,7 @@ export interface PeerSender {
   /** Returns the size, in bytes, that a frame to the peer should not exceed. */
   frameBytesMax(nodeId: string): number
   /** Returns that size with the node that sets it, unless it is the fixed one of a Python node. */
-  sizeLimit(nodeId: string): SizeLimit | undefined
+  sizeLimit?(nodeId: string): SizeLimit | undefined
   /**
    * Returns the round-trip time of the peer's link in milliseconds, smoothed if it is measured
    * repeatedly. Returns undefined before the first measurement.

@@ -130,7 +130,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     },
     keys: keyFacts(fabric),
     refusals: [
-      ...refusals.list(),
+      ...refusals.list(undefined, { ofAllKinds: true }),
       ...host.errorAnswers.timeouts(host.declarations.builtins.isBuiltin),
     ]
       .sort((a, b) => b.last_at - a.last_at)

@@ -11,6 +11,7 @@ import {
   RECENT_SECONDS,
   type Refusal,
   type RouteBreak,
+  toReportedBreak,
 } from '../../../core/telemetry/index.ts'
 import type { RemovedFunction, RunningFabric } from '../../host/index.ts'
 import { isQuestionRefused } from './hop-questions.ts'
@@ -104,7 +105,12 @@ export class BrokenRoutes {
         return isOver ? [] : { name, count, first_at, last_at }
       })
       const path = hops.map((hop) => hop.node_id)
-      return { cluster_id: cluster, path, end, calls: calls.slice(0, FUNCTIONS_MAX) }
+      return {
+        cluster_id: cluster,
+        path,
+        end: toReportedBreak(end),
+        calls: calls.slice(0, FUNCTIONS_MAX),
+      }
     })
   }
 
@@ -144,7 +150,9 @@ export class BrokenRoutes {
         .filter(
           ({ isUnanswered, series }) => !isUnanswered || (series?.count ?? 0) >= TIMEOUTS_MIN,
         ),
-      ...host.refusals.list().flatMap((refusal) => this.#failureOf(refusal) ?? []),
+      ...host.refusals
+        .list(undefined, { ofAllKinds: true })
+        .flatMap((refusal) => this.#failureOf(refusal) ?? []),
     ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
     const call = failures.find(({ name }) => name !== undefined)
     // Other clusters without a route may lie behind the same hop, and then belong to its problem.

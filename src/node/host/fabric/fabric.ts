@@ -631,7 +631,7 @@ export class Fabric {
   }
 
   #onRecordTooLarge(peer: string): void {
-    const node = this.peers.sender.sizeLimit(peer)?.node
+    const node = this.peers.sender.sizeLimit?.(peer)?.node
     if (node !== undefined) this.#recordLargeCatalog(peer, node)
     if (node === peer) this.peers.reportOmittedCatalog(peer)
   }

@@ -7,6 +7,7 @@ import type {
   Finding,
   NodeFacts,
   Refusal,
+  RouteBreak,
 } from '../../../core/telemetry/index.ts'
 import {
   ASKED_TIMES,
@@ -16,6 +17,7 @@ import {
   type Examination,
   type Fault,
   faults,
+  fromReportedBreak,
   isCauseUnknown,
   isHopLost,
   KEY_EXPIRY_NOTICE_SECONDS,
@@ -202,7 +204,11 @@ const areasDiffer = rule({
 /** Calls that fail for less time than this have met routes that were converging. */
 const FAILING_SECONDS = 4
 
-interface BrokenRoute extends BrokenRouteFacts {
+interface WalkedFacts extends Omit<BrokenRouteFacts, 'end'> {
+  readonly end: RouteBreak
+}
+
+interface BrokenRoute extends WalkedFacts {
   readonly exam: Examination
   readonly by: NodeFacts
 }
@@ -261,8 +267,12 @@ function faultOf({ detail, node_id: node, reason }: BrokenRoute['end']): Fault {
 }
 
 /** Returns the broken routes on which this node's calls keep failing, or which it lacks itself. */
-function brokenRoutes(exam: Examination, by: NodeFacts): readonly BrokenRouteFacts[] {
-  return (by.routes.broken ?? []).filter(
+function brokenRoutes(exam: Examination, by: NodeFacts): readonly WalkedFacts[] {
+  const broken = (by.routes.broken ?? []).map((one) => ({
+    ...one,
+    end: fromReportedBreak(one.end),
+  }))
+  return broken.filter(
     ({ calls, cluster_id: cluster, end }) =>
       calls.some(
         ({ count, first_at, last_at }) =>

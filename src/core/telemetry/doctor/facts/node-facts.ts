@@ -11,7 +11,7 @@
  */
 import type { Refusal, RefusalKind } from '../../refusals.ts'
 import { type FactsCheck, type FactsOf, factsOf } from './facts-shape.ts'
-import { routeBreak } from './route-break.ts'
+import { reportedBreak } from './route-break.ts'
 
 const {
   constraint,
@@ -249,7 +249,7 @@ const brokenRoute = record({
   cluster_id: text,
   /** The nodes that have answered on the way. */
   path: listOf(text),
-  end: routeBreak,
+  end: reportedBreak,
   /** The functions whose calls from this node have failed for that reason. */
   calls: listOf(record({ name: text, first_at: time, last_at: time, count: number })),
 })

@@ -4,26 +4,27 @@ import { type FactsOf, factsOf } from './facts-shape.ts'
 
 const { flag, optional, record, text, word } = factsOf
 
-export const routeBreak = record({
-  reason: word<
-    | 'stopped'
-    | 'down'
-    | 'unlinked'
-    | 'link_refused'
-    | 'silent'
-    | 'expired'
-    | 'not_exported'
-    | 'withdrawn'
-    | 'filtered'
-    | 'unsigned'
-    | 'refused'
-    | 'out_of_hops'
-    | 'not_allowed'
-    | 'routing_off'
-    | 'unseen'
-    | 'no_route'
-    | RefusalReasonName
-  >(),
+const HOP_REASONS = [
+  'stopped',
+  'down',
+  'unlinked',
+  'link_refused',
+  'silent',
+  'expired',
+  'not_exported',
+  'withdrawn',
+  'filtered',
+  'unsigned',
+  'refused',
+  'out_of_hops',
+  'not_allowed',
+  'routing_off',
+  'unseen',
+  'no_route',
+] as const
+type HopReason = (typeof HOP_REASONS)[number]
+
+const place = {
   /** The node at fault. If the cause is unknown, it is the node at which the view ends. */
   node_id: text,
   cluster_id: text,
@@ -37,8 +38,28 @@ export const routeBreak = record({
   is_isolated: optional(flag),
   /** Set if the walk has ended only because its own time was up. */
   is_out_of_time: optional(flag),
-})
+}
+
+export const routeBreak = record({ reason: word<HopReason | RefusalReasonName>(), ...place })
 export type RouteBreak = FactsOf<typeof routeBreak>
+
+/** Programs read the facts of a node, so their `reason` has a closed set of values. */
+export const reportedBreak = record({
+  reason: word<HopReason>(),
+  /** The reason of a node's decision that has ended the route. `reason` is then `no_route`. */
+  decision: optional(text),
+  ...place,
+})
+type ReportedBreak = FactsOf<typeof reportedBreak>
+
+export function toReportedBreak(end: RouteBreak): ReportedBreak {
+  const reason = HOP_REASONS.find((one) => one === end.reason)
+  return reason ? { ...end, reason } : { ...end, reason: 'no_route', decision: end.reason }
+}
+
+export function fromReportedBreak({ decision, ...end }: ReportedBreak): RouteBreak {
+  return { ...end, reason: (decision as RefusalReasonName | undefined) ?? end.reason }
+}
 
 /** Returns whether a node on the way has gone, so that nothing behind it is heard any more. */
 export function isHopLost({ reason }: RouteBreak): boolean {
