@@ -46,7 +46,7 @@ export function chooseTraces(
   const own = spans.filter((span) => isOf(span, work)).sort((a, b) => b.at - a.at)
   const candidates = own.filter((span) => span.at + span.ms / 1000 >= since && isBad(span))
   const isWait = symptom === 'slow' || lost === 'abandoned'
-  // Of the refusals, those with an exception say most.
+  // A refusal that has an exception is the most informative, so it is preferred.
   const rank = (span: KeptSpan): number => (isWait ? weightOf(span) : Number(!!span.stack))
   const [bad] = candidates.sort((a, b) => rank(b) - rank(a))
 
