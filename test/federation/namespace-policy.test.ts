@@ -61,7 +61,7 @@ describe('a namespace policy', () => {
       candidates: [
         {
           reasons: [
-            { code: 'namespace_denied', text: "is kept out by this node's namespace policy" },
+            { code: 'namespace_denied', text: "is kept out by this node's discovery_policy_rules" },
           ],
         },
       ],
@@ -75,7 +75,7 @@ describe('a namespace policy', () => {
       expect.objectContaining({
         code: 'policy_blocks_function',
         subject: 'svc.mine',
-        summary: `Node ${fabric.url(0)} is asked for 'svc.mine', which its namespace rules block.`,
+        summary: `Node ${fabric.url(0)} refuses calls of 'svc.mine': its namespace rules block that name.`,
       }),
     )
   })

@@ -263,8 +263,7 @@ function notFound({ fabric, host, removed }: RunningFabric, name: string): Expla
       ...unanswered(name, 'blocked', reason),
       since: latest.first_at,
       candidates: keptOut.map(({ count, detail, last_at, reason: code }) => {
-        const rule = code === 'namespace_denied' ? 'namespace policy' : settingOf(code)
-        const text = `is kept out by this node's ${rule ?? 'rules'}`
+        const text = `is kept out by this node's ${settingOf(code) ?? 'rules'}`
         return unfitCandidate(detail, code, text, { refused_total: count, last_at })
       }),
       next: [...rules, 'mpreg doctor'],
