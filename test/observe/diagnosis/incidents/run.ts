@@ -7,7 +7,7 @@
  *     node test/observe/diagnosis/incidents/run.ts healthy [--minutes 30]
  *
  * The sets are `known`, which is the default, `public`, `causes`, `applications`, `postmortems`,
- * `unseen`, `shop`, `marketplace`, `tickets` and `evidence`.
+ * `unseen`, `shop`, `marketplace`, `tickets`, `subscriptions`, `federation` and `evidence`.
  *
  * The exit code is 0 if every verdict is "right", or if the healthy run had no problem.
  * The README in this folder explains the verdicts.
@@ -16,6 +16,7 @@ import { parseArgs } from 'node:util'
 import { APPLICATION_INCIDENTS } from './applications/set.ts'
 import { CAUSE_INCIDENTS } from './causes/set.ts'
 import { EVIDENCE_INCIDENTS } from './evidence/set.ts'
+import { FEDERATION_INCIDENTS } from './federation/set.ts'
 import { holdIncident } from './harness/hold.ts'
 import { areRight } from './harness/judge.ts'
 import type { Incident } from './harness/scenario.ts'
@@ -26,6 +27,7 @@ import { MARKETPLACE_INCIDENTS } from './marketplace/set.ts'
 import { POSTMORTEM_INCIDENTS } from './postmortems/set.ts'
 import { PUBLIC_INCIDENTS } from './public/set.ts'
 import { SHOP_INCIDENTS } from './shop/set.ts'
+import { SUBSCRIPTION_INCIDENTS } from './subscriptions/set.ts'
 import { TICKET_INCIDENTS } from './tickets/set.ts'
 import { UNSEEN_INCIDENTS } from './unseen/set.ts'
 
@@ -39,6 +41,8 @@ const SETS = new Map([
   ['shop', SHOP_INCIDENTS],
   ['marketplace', MARKETPLACE_INCIDENTS],
   ['tickets', TICKET_INCIDENTS],
+  ['subscriptions', SUBSCRIPTION_INCIDENTS],
+  ['federation', FEDERATION_INCIDENTS],
   ['evidence', EVIDENCE_INCIDENTS],
 ])
 

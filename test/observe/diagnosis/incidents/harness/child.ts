@@ -58,6 +58,11 @@ const role: Role = {
   folder: assignment.folder,
   httpPort: assignment.httpPort,
   databaseUrl: assignment.databaseUrl,
+  urlOf(node) {
+    const url = assignment.urls[node]
+    if (url === undefined) throw new Error(`the scenario has no node ${node}`)
+    return url
+  },
   isFaulty: () => isFaulty,
   onFault: (begin) => void fault.promise.then(begin),
   onStop: (stop) => void stops.push(stop),
@@ -74,7 +79,8 @@ const role: Role = {
 async function runNode(plan: NodePlan): Promise<void> {
   // Programs start faster without the code of a node.
   const { createNode } = await import('../../../../../src/node/app/index.ts')
-  const node = await createNode({ ...assignment.settings, ...(await plan.settingsOf?.(role)) })
+  const settings = { ...assignment.settings, ...(await plan.settingsOf?.(role)) }
+  const node = await createNode(settings, plan.deps)
   plan.setUp?.(node, role)
   await node.start()
   role.onStop(() => node.stop())
@@ -84,18 +90,15 @@ async function runNode(plan: NodePlan): Promise<void> {
 }
 
 async function runProgram(plan: ProgramPlan): Promise<void> {
-  const { urls } = assignment
   await plan.run({
     ...role,
     async connect(node, options) {
-      const url = urls[node]
-      if (url === undefined) throw new Error(`the scenario has no node ${node}`)
-      const client = await connect({ url, ...options })
+      const client = await connect({ url: role.urlOf(node), ...options })
       role.onStop(() => client.close())
       return client
     },
     async connectCluster() {
-      const client = await connectCluster({ seeds: Object.values(urls) })
+      const client = await connectCluster({ seeds: Object.values(assignment.urls) })
       role.onStop(() => client.close())
       return client
     },

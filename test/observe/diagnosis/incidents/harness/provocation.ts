@@ -57,6 +57,14 @@ export function failing(series: string, share: number): Provocation {
   }
 }
 
+/** At least so many operations have failed since the fault began. */
+export function someFailed(series: string, atLeast: number): Provocation {
+  return ({ after }) => {
+    const { count, failures } = after(series)
+    return { happened: failures >= atLeast, seen: `${series}: ${failures} of ${count} failed` }
+  }
+}
+
 /** At least so many events were counted, at three times the earlier rate or more. */
 export function counted(series: string, atLeast: number): Provocation {
   return ({ after, before }) => {

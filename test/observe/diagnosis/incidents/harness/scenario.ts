@@ -8,7 +8,7 @@ import type {
   ClusterClient,
   QueueOptions,
 } from '../../../../../src/client-node.ts'
-import type { Node, SettingsInput } from '../../../../../src/node/app/index.ts'
+import type { Node, NodeDeps, SettingsInput } from '../../../../../src/node/app/index.ts'
 import type { Truth } from './judge.ts'
 import type { Provocation } from './provocation.ts'
 
@@ -68,6 +68,7 @@ export interface NodePlan extends ProcessPlan {
   readonly isMember?: boolean
   /** The queues that this node creates. */
   readonly queues?: Readonly<Record<string, QueueOptions>>
+  readonly deps?: NodeDeps
   /** Returns the settings that only the node's own process can know. */
   settingsOf?(role: Role): Promise<SettingsInput>
   /** Runs before the node starts. */
@@ -92,6 +93,7 @@ export interface Role {
   readonly httpPort: number
   /** Empty unless the storage is PostgreSQL. */
   readonly databaseUrl: string
+  urlOf(node: string): string
   isFaulty(): boolean
   /** Calls `begin` when the fault begins, or at once in a process that started after that. */
   onFault(begin: () => unknown): void
