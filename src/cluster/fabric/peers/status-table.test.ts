@@ -20,6 +20,22 @@ function table(listed: ReadonlySet<string> = new Set()) {
 }
 
 describe('the peer status table', () => {
+  it.each([
+    ['a status that was held up', [0, -40, 0], [0, 0, 0]],
+    ['a clock that is set back a little', [0, -40, -40], [0, 0, -40]],
+    ['a clock that is set back to before its last status', [0, -360, -360], [0, -360, -360]],
+    ['a clock that is set forward', [0, 40, 40], [0, 40, 40]],
+  ])('measures the offset of %s', async (_, seeming, measured) => {
+    const { env, statuses } = table()
+    const offsets = []
+    for (const seconds of seeming) {
+      await env.advance(60_000)
+      const stored = statuses.set(status('a', { timestamp: env.clock.wall() + seconds })).status
+      offsets.push(statuses.clockOffsetSeconds(stored))
+    }
+    expect(offsets).toEqual(measured)
+  })
+
   it('keeps the time at which a peer was first found disconnected, and its last known status', async () => {
     const { env, statuses } = table()
     statuses.set(status('a', { funs: ['f'], locs: ['cpu'], active_clients: 4, instance_id: 'i' }))

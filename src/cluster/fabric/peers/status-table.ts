@@ -50,6 +50,8 @@ export interface PeerStatus {
    * milliseconds.
    */
   readonly sinceMs: number
+  /** How much longer than the previous status this one was on its way, or waited to be read. */
+  readonly lateMs?: number
 }
 
 export interface StatusTableDeps {
@@ -89,14 +91,14 @@ export class StatusTable {
   }
 
   /**
-   * Returns the current difference between the peer's clock and this node's, ignoring the status's
+   * Returns the current difference between the peer's clock and this node's, ignoring the usual
    * transit time. Returns undefined if the status had no timestamp.
    */
-  clockOffsetSeconds({ sinceMs, hasTime, timestamp }: PeerStatus): number | undefined {
+  clockOffsetSeconds({ sinceMs, hasTime, lateMs = 0, timestamp }: PeerStatus): number | undefined {
     if (!hasTime) return undefined
     // Extrapolate the peer's current time with this node's monotonic clock, because either wall
     // clock may have been set since the status arrived.
-    return timestamp + (this.#clock.monotonic() - sinceMs) / 1000 - this.#clock.wall()
+    return timestamp + (this.#clock.monotonic() - sinceMs + lateMs) / 1000 - this.#clock.wall()
   }
 
   /**
@@ -104,7 +106,8 @@ export class StatusTable {
    */
   set(body: StatusBody): { readonly status: PeerStatus; readonly restarted: boolean } {
     const { server_url: nodeId } = body
-    const known = this.#statuses.get(nodeId)?.instance_id ?? ''
+    const before = this.#statuses.get(nodeId)
+    const known = before?.instance_id ?? ''
     const instanceId = body.instance_id ?? ''
     const restarted = instanceId !== '' && known !== '' && instanceId !== known
     const status: PeerStatus = {
@@ -123,6 +126,7 @@ export class StatusTable {
       hasTime: body.timestamp !== undefined,
       extensions: names(body.extensions),
       sinceMs: this.#clock.monotonic(),
+      lateMs: restarted ? 0 : latenessMs(before, body.timestamp, this.#clock.monotonic()),
     }
     this.#statuses.set(nodeId, status)
     if (restarted) this.#restartsTotal++
@@ -180,6 +184,19 @@ export class StatusTable {
       forgotten_total: this.#forgottenTotal,
     }
   }
+}
+
+/**
+ * A status that was held up looks like a clock that has been set back. So it counts as late, unless
+ * its time is before that of the previous one. The next status settles which of the two it was.
+ */
+function latenessMs(
+  before: PeerStatus | undefined,
+  sentAt: number | undefined,
+  nowMs: number,
+): number {
+  if (before?.hasTime !== true || sentAt === undefined || sentAt < before.timestamp) return 0
+  return Math.max(0, nowMs - before.sinceMs - 1000 * (sentAt - before.timestamp))
 }
 
 /**
