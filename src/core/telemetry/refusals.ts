@@ -97,8 +97,9 @@ export interface RefusalParticulars {
   readonly work?: string | undefined
   /** The version that `node` offers. It is set together with `former_version`. */
   readonly version?: string | undefined
-  /** A version that would have served the call, and that `former_node` no longer offers. */
+  /** The version that `former_node` had, if the call was refused because of its version. */
   readonly former_version?: string | undefined
+  /** A node that would have served the call, and no longer offers such a function. */
   readonly former_node?: string | undefined
 }
 

@@ -35,6 +35,21 @@ describe.each(['call', 'run'])('the severity of a %s', (kind) => {
 })
 
 it.each([
+  ['are lost', 0, 'critical'],
+  ['succeed in a retry', 20, 'warning'],
+])('rates a queue in which most messages fail and %s', async (_, maxRetries, severity) => {
+  const { fabric, load, node, problemsAfter } = await application()
+  let [isBroken, count] = [false, 0]
+  await fabric.settle(node.declareQueue('scans', { maxRetries }))
+  const scan = () => (isBroken && count++ % 10 < 7 ? Promise.reject(new Error('torn')) : undefined)
+  node.consume('scans', scan, { onError() {} })
+  load(500, () => node.send('scans', 1))
+  expect(await problemsAfter(90)).toEqual([])
+  isBroken = true
+  expect((await problemsAfter(70))[0]).toMatchObject({ severity, subject: 'scans' })
+})
+
+it.each([
   ['sleeps', false, false],
   ['waits for an approval', true, false],
   ['hangs', true, true],
@@ -175,6 +190,18 @@ it('names the deploy that has replaced the version which callers ask for', async
   expect(await problemsAfter(50)).toMatchObject([
     { code: 'version_unsatisfied', severity: 'critical', summary },
   ])
+})
+
+it('names the node that has left with the resource which callers ask for', async () => {
+  const { fabric, load, node, problemsAfter } = await application(2)
+  fabric.register(0, 'render', () => 0)
+  fabric.register(1, 'render', () => 1, { resources: ['gpu'] })
+  await fabric.advance(3_000)
+  load(300, () => node.callWith({ locs: ['gpu'] }, 'render'))
+  await problemsAfter(90)
+  await fabric.stop(1)
+  const summary = expect.stringContaining(`${fabric.url(1)} used to offer it`)
+  expect(await problemsAfter(50)).toMatchObject([{ code: 'resource_missing', summary }])
 })
 
 it.each([

@@ -140,7 +140,7 @@ export interface SlowPart {
   readonly statement?: string | undefined
 }
 
-/** What the users of one route, function or workflow lose at present. */
+/** What the users of one route, function, workflow or queue lose at present. */
 export interface Harm {
   /** The share of that work which fails or is stuck, from 0 to 1. */
   readonly share: number

@@ -72,11 +72,7 @@ export function recordNotFound(
   )
   if (nearest !== undefined) {
     const code = mismatches(nearest, selector)[0]?.code ?? 'node'
-    const former = code === 'version' ? removed?.endpointsOf(fun)[0] : undefined
-    const wouldFit =
-      former !== undefined &&
-      former.how !== 'policy' &&
-      mismatches({ ...nearest, version: former.version }, selector).length === 0
+    const former = removed?.fitting(selector).find(({ how }) => how !== 'policy')
     refusals.record(
       'call',
       fun,
@@ -85,11 +81,9 @@ export function recordNotFound(
       wantedBy(selector),
       {
         node: nearest.node_id,
-        ...(wouldFit && {
-          version: nearest.version,
-          former_version: former.version,
-          former_node: former.node_id,
-        }),
+        ...(former && { former_node: former.node_id }),
+        ...(former &&
+          code === 'version' && { version: nearest.version, former_version: former.version }),
       },
     )
     return

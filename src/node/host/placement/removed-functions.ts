@@ -59,27 +59,31 @@ export class RemovedFunctions {
     return this.#removed.get(name) ?? []
   }
 
+  /** Returns the removed endpoints that would serve a call, the latest first. */
+  fitting(selector: Selector): RemovedFunction[] {
+    return this.endpointsOf(selector.fun).filter((one) => mismatches(one, selector).length === 0)
+  }
+
   /** Returns an endpoint that would serve the call if its node had not been drained. */
   drainedFor(selector: Selector): RemovedFunction | undefined {
     const reports = this.#catalog.functionsNamed(REPORT_FUNCTION)
-    return this.endpointsOf(selector.fun).find(
-      (one) => mismatches(one, selector).length === 0 && isNodeDrained(reports, one.node_id),
-    )
+    return this.fitting(selector).find(({ node_id }) => isNodeDrained(reports, node_id))
   }
 
   #note({ delta, source }: CatalogChange): void {
     for (const { identity, node_id, resources } of delta.functions)
-      if (resources.length > 0)
+      if (resources.length > 0 || this.#removed.has(identity.name))
         keep(this.#resources, keyOf(identity, node_id), resources, RESOURCES_MAX)
     for (const { cluster_id, identity, node_id } of delta.function_removals) {
       const { function_id, name, version } = identity
-      const resources = this.#resources.get(keyOf(identity, node_id)) ?? []
+      const known = this.endpointsOf(name)
+      const same = known.find((one) => one.node_id === node_id && one.version === version)
+      // A second notice of the same removal finds the resources only in the record of the first.
+      const resources = this.#resources.get(keyOf(identity, node_id)) ?? same?.resources ?? []
       this.#resources.delete(keyOf(identity, node_id))
       const [at, how] = [this.#clock.wall(), source.kind]
       const removed = { name, version, function_id, resources, node_id, cluster_id, at, how }
-      const others = this.endpointsOf(name).filter(
-        (one) => one.node_id !== node_id || one.version !== version,
-      )
+      const others = known.filter((one) => one !== same)
       keep(this.#removed, name, [removed, ...others].slice(0, ENDPOINTS_PER_NAME_MAX), NAMES_MAX)
     }
   }

@@ -1,12 +1,17 @@
-/** Measures how much of a route, a function or a workflow its users lose, whatever the cause. */
+/** Measures how much of some work its users lose, whatever the cause. */
 import { type Harm, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import { isChildWait, isSignalWait, WAIT_FOR_TIMER } from '../../../core/wire/index.ts'
+import {
+  isChildWait,
+  isSignalWait,
+  WAIT_FOR_TIMER,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
 import { rateOf } from '../accounts/load.ts'
 import { openIn, per, unitsOf } from '../accounts/sheet.ts'
 import { changeOf, growthOf } from '../accounts/time.ts'
 import { type Degradation, isHabit, isOfOneRequester } from './degradation.ts'
 
-/** All other work matters to users only through these kinds. */
+/** Apart from messages, all other work matters to users only through these kinds. */
 const USER_FACING: ReadonlySet<string> = new Set(['route', 'call', 'run'])
 /** Fewer successes than this can be missing by chance. */
 const EXPECTED_MIN = 5
@@ -15,9 +20,17 @@ const PROMPT_RUN_MS = 30_000
 /** @param now The end of the latest interval, in Unix seconds. */
 export function measuredHarmOf(degradation: Degradation, now: number): Harm | undefined {
   const { affected, series, since } = degradation
-  if (isHabit(degradation) || !USER_FACING.has(series.kind)) return undefined
-  const share = lostShareOf(degradation)
+  if (isHabit(degradation)) return undefined
+  const share = USER_FACING.has(series.kind) ? lostShareOf(degradation) : unhandledOf(degradation)
   return share > 0 ? { share, count: affected, seconds: now - since } : undefined
+}
+
+/** A retry may save a message that has failed, so only the missing successes count as lost. */
+function unhandledOf(degradation: Degradation): number {
+  const { overallShare = 0, series, symptom } = degradation
+  const isHandler = series.kind === 'message' && series.operation === 'handle'
+  if (!isHandler || symptom !== 'failures' || workflowOfQueue(series.name) !== undefined) return 0
+  return Math.min(overallShare, missingShareOf(degradation, series.operation))
 }
 
 function lostShareOf(degradation: Degradation): number {
@@ -79,10 +92,10 @@ function unservedShareOf({ books, reading, seenAt, since }: Degradation): number
 }
 
 /** Returns the share of the usual successes that no longer happen. */
-function missingShareOf({ books, series }: Degradation): number {
+function missingShareOf({ books, series }: Degradation, operation?: string): number {
   if (books === undefined) return 0
   const { before, now } = changeOf(books, (sheet) => {
-    const { count, failures } = sheet.own(undefined)
+    const { count, failures } = sheet.own(operation)
     return per(Math.max(0, count - failures), sheet.seconds)
   })
   const expected = series.kind === 'run' ? Math.min(before, rateOf(books, 'start').now) : before

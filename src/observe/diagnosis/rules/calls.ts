@@ -135,13 +135,20 @@ export const callRules: readonly Rule[] = Object.entries(CALL_FAULTS).map(([reas
   }),
 )
 
-/** Describes what has become of the version that the callers ask for, if a node has had it. */
+/** Describes what has become of the function that the callers ask for, if a node has had it. */
 function replacementOf({ by, refusal }: Refused) {
   const { former_node: from, former_version: former, node, version } = particularsOf(refusal)
-  if (!from || !former || !node || !version) return undefined
+  if (!from || !node) return undefined
   const isInPlace = from === node
+  const otherNodes = [...new Set([from, node])].filter((id) => id !== by.node_id)
+  if (!former || !version)
+    return {
+      otherNodes,
+      detail: `Node ${from} used to offer it.`,
+      remedy: `Have ${from} offer '${refusal.subject}' as it did before, or let another node do so.`,
+    }
   return {
-    otherNodes: [...new Set([from, node])].filter((id) => id !== by.node_id),
+    otherNodes,
     detail: isInPlace
       ? `A deploy has replaced ${former} by ${version} on ${node}.`
       : `Version ${former} has gone from ${from}, and ${node} offers ${version} instead.`,
@@ -171,9 +178,9 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
       const isSlip = maybeSlip && (askedInAll.get(refusal.subject) ?? 0) < ASKED_TIMES
       const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
       const asked = isSlip ? `was asked ${times}` : 'is asked'
-      const { node = '' } = particularsOf(refusal)
-      const gone = refusal.reason === 'gone' && node !== '' ? [node] : []
-      return { by, refusal, isSlip, asked, gone }
+      const { former_node: former, node } = particularsOf(refusal)
+      const last = refusal.reason === 'gone' ? node : former !== node && former
+      return { by, refusal, isSlip, asked, gone: last ? [last] : [] }
     })
     .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))
 }
