@@ -108,6 +108,12 @@ function isRestarting({ nodes, sightings }: Exam, leader: string, node: string):
   return lostAt != null && now !== undefined && now - lostAt < RESTART_SECONDS
 }
 
+/** Adds whether all members that this one misses have said goodbye. */
+function withStopped({ sightings }: Exam, member: MemberFacts) {
+  const hasLeft = (node: string) => sightings.get(node)?.some(({ peer }) => peer.departed) === true
+  return { ...member, departed: member.missing.length > 0 && member.missing.every(hasLeft) }
+}
+
 /**
  * Finds groups whose members' settings differ. For each it returns the first member and one that
  * differs from it.
@@ -150,15 +156,20 @@ export const raftDoctor = doctorOf(nodeFacts, [
     find: (exam: Exam) =>
       groupsIn(exam)
         .filter((group) => group.every(({ leader }) => leader === undefined))
-        .map(([first]) => first as MemberFacts),
+        .map(([first]) => withStopped(exam, first as MemberFacts)),
     severity: 'critical',
     subject: 'coordination',
     summary:
       'The coordination group has no leader: locks cannot be acquired, and shared settings cannot be changed.',
+    detail: ({ departed, missing }) =>
+      missing.length === 0
+        ? undefined
+        : `These members ${departed ? 'have been stopped' : 'are out of reach'}: ${missing.join(', ')}.`,
     evidence: reachOf,
-    remedy:
-      'Start the members that are down, or repair the network between them. A majority of the members must be able to reach each other.',
+    remedy: ({ departed }) =>
+      `Start the members that are down${departed ? '' : ', or repair the network between them'}. A majority of the members must be able to reach each other.`,
     command: ({ node }) => shellCommand('mpreg raft status --url', node),
+    causes: ({ cluster }) => [faults.leaderless(cluster), faults.callsFailing('lock_acquire')],
     effects: ({ members = [], missing, node: own }) => [
       ...missing.flatMap((node) => [faults.memberStopped(node), faults.nodeUnavailable(node)]),
       // The leader may be running while its messages do not arrive.

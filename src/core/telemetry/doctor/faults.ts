@@ -98,6 +98,8 @@ export const faults = {
   nodeLostIn: about('loss'),
   /** Nothing gets into or through the cluster. */
   clusterImpassable: about('reachability'),
+  /** Its coordination group has no leader, so no lock can be acquired. */
+  leaderless: about('leaderless'),
   routeMissing: about('route'),
   signatureInvalid: about('signature'),
   pathBroken: between('way'),

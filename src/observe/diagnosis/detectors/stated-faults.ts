@@ -223,7 +223,11 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
       ...when(isStorage && !hasOwnError(degradation), faults.databaseStrained(clusterId)),
       ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),
       ...when(isUnauthorized(degradation), faults.tokenRefused(clusterId)),
-      ...when(series.kind === 'lock' && effect !== 'surged', faults.lockKept(series.name)),
+      ...when(
+        series.kind === 'lock' && effect !== 'surged',
+        faults.lockKept(series.name),
+        faults.leaderless(clusterId),
+      ),
     ],
   }
 }
