@@ -89,7 +89,7 @@ function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): Ope
   if (reason === WAIT_FOR_EXIT)
     return {
       ...{ kind: 'dependency', name, ms, text: `the exit of ${name}` },
-      remedy: `Find out why ${name} does not exit, and give it a timeout. It may be waiting for input, or for its output to be read.`,
+      remedy: `Give ${name} a timeout. A program that does not exit may be waiting for input, or for its output to be read.`,
     }
   return {
     ...{ kind: 'dependency', name, ms },
@@ -97,7 +97,7 @@ function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): Ope
     text: `${AWAITED.get(reason) ?? 'an answer from'} ${name}`,
     remedy:
       reason === WAIT_FOR_LOOKUP
-        ? `Find out why the name servers take so long to resolve ${name}, or whether the thread pool of Node.js is full.`
-        : `Find out why ${name} takes so long, and give the requests to it a timeout.`,
+        ? `Time a lookup of ${name} on that machine. If it is slow, check the name servers. Otherwise the thread pool of Node.js is full.`
+        : `Ask the operators of ${name} why it takes so long, and give the requests to it a timeout.`,
   }
 }

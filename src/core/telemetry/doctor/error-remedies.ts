@@ -42,6 +42,18 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     'Make these transactions take their locks in the same order, and retry the one that fails.',
   ],
   [
+    /\bSQLSTATE 40001\b|could not serialize access/,
+    'At this isolation level, concurrent transactions fail. Retry them, or check whether the level has been raised.',
+  ],
+  [
+    /\b25P03\b|idle-in-transaction timeout/,
+    'Move the slow work out of the transaction, or raise idle_in_transaction_session_timeout.',
+  ],
+  [
+    /\bMISCONF\b/,
+    'Redis accepts no writes, because it cannot save its data. Its log says what is wrong with its disk or folder.',
+  ],
+  [
     /no partition of relation\b/,
     'Create the missing partition, and check the job that should have done so.',
   ],

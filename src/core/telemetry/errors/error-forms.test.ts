@@ -69,6 +69,7 @@ const PHRASES = [
     DEPTH_ZERO_SELF_SIGNED_CERT; Error: aborted; ws://ada; quota; rate_limit; DEADLINE_EXCEEDED
     timeoutMs is wrong; AdaTimeoutError; ADA_TIMEOUT; the socket was closed; no leader; HTTP 401
     Deadlock Detected; too many clients already; violates unique constraint; QueueFullError
+    could not serialize access; 25P03; MISCONF
     ENOENT EPERM EEXIST EACCES; ENOSPC; could not be reached`.split(/; |\n +/),
 ]
 
