@@ -52,6 +52,9 @@ export const REFUSED_BY_CLUSTER_TEXT = {
     / from other clusters: (\w{1,50})$/.exec(message)?.[1],
 }
 
+/** Why a node that is stopping refuses a link. */
+export const NODE_STOPPING_TEXT = 'Node is shutting down'
+
 /** The clusters of a node that refuses links from other clusters, and of the refused node. */
 export const CLUSTER_MISMATCH_TEXT: FixedText<{ readonly local: string; readonly remote: string }> =
   {

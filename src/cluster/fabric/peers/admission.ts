@@ -3,7 +3,7 @@
 import { BoundedQueue, KeyedRateLimiter, type LogScope } from '../../../core/base/index.ts'
 import type { OncePer } from '../../../core/telemetry/index.ts'
 import type { Connection } from '../../../core/transport/index.ts'
-import { TEMPORARY_REFUSAL_TEXTS } from '../../../core/wire/index.ts'
+import { NODE_STOPPING_TEXT, TEMPORARY_REFUSAL_TEXTS } from '../../../core/wire/index.ts'
 import { EVENTS_KEPT, FOREIGN_CLUSTERS_MAX, ID_LENGTH_MAX } from './constants.ts'
 import type { Departures } from './departures.ts'
 import {
@@ -146,7 +146,7 @@ export class Admission {
 
   #checkIdentity(nodeId: string, clusterId: string, instanceId: string): Refusal | undefined {
     const { self } = this.#deps
-    if (this.#isStopping) return { reason: 'stopping', message: 'Node is shutting down' }
+    if (this.#isStopping) return { reason: 'stopping', message: NODE_STOPPING_TEXT }
     if (this.isDetached) return { reason: 'stopping', message: TEMPORARY_REFUSAL_TEXTS.detached }
     if (instanceId !== '' && instanceId === self.instanceId)
       return { reason: 'self', message: 'Connection to self' }

@@ -4,6 +4,7 @@
  */
 import type { DialExplanation } from '../../../cluster/fabric/index.ts'
 import { particularsOf, RECENT_SECONDS, type Refusal } from '../../../core/telemetry/index.ts'
+import { NODE_STOPPING_TEXT } from '../../../core/wire/index.ts'
 import type { NodeHost, PeerExplanation } from '../../host/index.ts'
 
 /** These refusals pass without a change of settings. */
@@ -29,12 +30,11 @@ export function linkRefusalOf(
 
 function isRefused({ detail, failure, refused }: DialExplanation): boolean {
   if (failure?.code === 'credential' || failure?.code === 'certificate') return true
-  // The protocol has no code for the refusal of a stopping node, only this phrase.
-  return refused === true && !detail.includes('Node is shutting down')
+  return refused === true && !detail.includes(NODE_STOPPING_TEXT)
 }
 
 function keepsOut(refusal: Refusal, nodeId: string): boolean {
-  const { detail, kind, reason } = refusal
-  if (kind === 'connection') return particularsOf(refusal).node === nodeId
-  return kind === 'peer' && !PASSING.has(reason) && detail.startsWith(`${nodeId}: `)
+  const { kind, reason } = refusal
+  const isLasting = kind === 'connection' || (kind === 'peer' && !PASSING.has(reason))
+  return isLasting && particularsOf(refusal).node === nodeId
 }

@@ -4,7 +4,6 @@
  * a group of stored runs may also be the only one whose child sleeps.
  */
 import { type OpenWait, waitIds } from '../../../core/telemetry/index.ts'
-import { isSignalWait } from '../../../core/wire/index.ts'
 import { CAUSE_MS_MIN } from './chain-wording.ts'
 import {
   type FollowedWaits,
@@ -20,7 +19,8 @@ import type { WaitGraph } from './wait-graph.ts'
 type WaitTest = (wait: OpenWait) => boolean
 
 const isHarmless: WaitTest = ({ is_fault }) => is_fault === false
-const isPlanned: WaitTest = (wait) => isHarmless(wait) || isSignalWait(wait.text)
+/** The only stored wait that may be a fault is that for a signal. */
+const isPlanned: WaitTest = (wait) => isHarmless(wait) || wait.kind === 'stored'
 
 /** A sleeper that holds what others need is in their way, so it hides nothing. */
 export function mayHideWaits({ stages }: FollowedWaits): boolean {

@@ -10,7 +10,7 @@ export function withoutPlannedWaits(findings: readonly Finding[]): Finding[] {
     const { cases, waits } = finding
     if (!isChildWait(cases?.wait)) return finding
     // A sleeper that has the child's slot is in its way, and is no part of its plan.
-    const end = waits?.is_contended ? null : (waits?.links.at(-1)?.waits_for ?? null)
+    const end = waits?.end === 'edge' && !waits.is_contended ? waits.subject : null
     if (end === WAIT_FOR_TIMER) return []
     const isStuck = waits?.is_cause === true && !isSignalWait(end)
     return isStuck ? finding : { ...finding, harm: undefined }
