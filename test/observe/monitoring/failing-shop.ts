@@ -1,4 +1,5 @@
 /** Two real nodes, on which `checkout` calls `reserve`, which fails for a sold-out item. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, vi } from 'vitest'
 import { connect, type MpregError, type SettingsInput, setAttribute } from '../../../src/index.ts'
 import { type MonitoredNode, startMonitored } from '../../support/monitored-node.ts'
@@ -29,7 +30,8 @@ export async function startFailingShop() {
     setAttribute('item', item)
     if (item !== 'tea') throw new TypeError(`${MARKUP} is sold out`)
   })
-  web.node.register('checkout', (item: string) => web.node.call('reserve', item))
+  // The wall clock has whole milliseconds, so spans that begin closer together have no fixed order.
+  web.node.register('checkout', (item: string) => sleep(5).then(() => web.node.call('reserve', item)))
   const client = await connect(web.node.url)
   const headers = { authorization: `Bearer ${OPERATOR}` }
   // A call that came too early would leave a failed trace, which the tests would find.
