@@ -98,6 +98,6 @@ function serverWait({ name, operation, waitsFor }: OpenRequest, ms: number): Ope
     remedy:
       reason === WAIT_FOR_LOOKUP
         ? `Time a lookup of ${name} on that machine. If it is slow, check the name servers. Otherwise the thread pool of Node.js is full.`
-        : `Ask the operators of ${name} why it takes so long, and give the requests to it a timeout.`,
+        : `Look at the server ${name} itself, or ask those who run it. Give the requests to it a timeout.`,
   }
 }

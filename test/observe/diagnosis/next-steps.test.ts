@@ -1,7 +1,7 @@
 /** The next step of a problem follows from its odd one out, or else opens a bad trace. */
 import { describe, expect, it } from 'vitest'
 import type { Finding, NodeFacts } from '../../../src/core/telemetry/index.ts'
-import { SIZE_LIMIT_TEXT } from '../../../src/core/wire/index.ts'
+import { SIZE_LIMIT_TEXT, WAIT_FOR_NEW_CONNECTION } from '../../../src/core/wire/index.ts'
 import { withSlowPart } from '../../../src/observe/diagnosis/index.ts'
 import { linkBreakWords } from '../../../src/observe/diagnosis/rules/link-breaks.ts'
 import { afterHealthyMinute, row, timed } from '../../support/judge-bench.ts'
@@ -84,6 +84,27 @@ describe('a problem without a lead', () => {
     expect(problem?.summary).toContain('The cause is unknown.')
     expect(problem?.remedy).toMatch(new RegExp(`^Run ${command} `))
   })
+})
+
+it('advises on the error with which a pool fails, and not on the time of its failures', () => {
+  const labels = { operation: 'acquire', reason: WAIT_FOR_NEW_CONNECTION }
+  const error = 'SQLSTATE 28P01'
+  const errors = { [error]: { count: 100, example: error } }
+  const bench = afterHealthyMinute([
+    row('dependency', 'db:5432', timed(100, 1), { operation: 'acquire' }),
+  ])
+  bench.run(6, [row('dependency', 'db:5432', { ...timed(100, 30), failures: 100, errors }, labels)])
+  expect(failing(bench.roots())?.remedy).toMatch(/^The server refuses the credentials/)
+})
+
+it('points at a server that does not answer', async () => {
+  const { load, node, pause, problemsAfter } = await application()
+  let ms = 20
+  node.register('order', () => node.measure('pay.test', () => pause(ms)))
+  load(500, () => node.call('order'))
+  await problemsAfter(90)
+  ms = 3_600_000
+  expect((await problemsAfter(70))[0]?.remedy).toMatch(/^Look at the server pay\.test .* timeout/)
 })
 
 describe('a link that keeps breaking', () => {

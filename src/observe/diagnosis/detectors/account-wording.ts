@@ -56,7 +56,7 @@ export function accountWords(
   const { kind, operation } = endedWorkOf(degradation)
   const effect = effectOf(degradation)
   if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged')
-    return holderWords(books, kind, shown)
+    return hasKnownError(degradation) ? NO_WORDS : holderWords(books, kind, shown)
   if (isRouteRefusal(degradation)) return refusalWords(books, shown)
   const loop = loopOf(degradation)
   if (loop !== undefined) return loopWords({ ...loop, line: shown(loop.line) })
@@ -76,6 +76,11 @@ export function accountWords(
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
   return { evidence, ...(isFailing && fatalAnswerWords(degradation, books, shown)) }
+}
+
+/** An error such as a refused login says more than the time that the failed requests have taken. */
+function hasKnownError({ error, symptom }: Degradation): boolean {
+  return symptom === 'failures' && remedyForError(error) !== undefined
 }
 
 function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {

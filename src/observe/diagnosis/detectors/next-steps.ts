@@ -116,7 +116,6 @@ const BY_KIND: Readonly<Record<string, Advice>> = {
     'Check what that caller does while it holds the connection. Release it, or end the transaction, before waiting for anything else.',
   ),
   'route refused': lost(`Compare what its clients send with what the route expects. ${FIRST_LOOK}`),
-  'dependency age': acceptable('work_stuck', `${NO_LEAD} Give these requests a timeout.`),
   'resource time': acceptable(
     'event_loop_delayed',
     'Make the blocking code faster, split it into smaller steps, or run it in a worker thread.',

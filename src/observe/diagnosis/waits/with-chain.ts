@@ -1,5 +1,5 @@
 /** Adds to a finding what its chain of waits has shown. */
-import { type Finding, faults } from '../../../core/telemetry/index.ts'
+import { type Finding, faults, UNKNOWN_WHY } from '../../../core/telemetry/index.ts'
 import type { WaitChain } from '../../../core/wire/index.ts'
 
 /** The summary and the advice change only if the chain has found more than the finding states. */
@@ -31,6 +31,13 @@ function endText({ namedRun: id, subject }: Finding, waits: WaitChain): string {
 
 /** A problem must not call its cause unknown while one of its consequences has found it. */
 export function withChainAmong(root: Finding, consequences: readonly Finding[]): Finding {
+  const finding = withBestChain(root, consequences)
+  const { remedy, subject, waits } = finding
+  if (waits?.subject !== subject || !(waits.is_cause || isBehindServer(waits))) return finding
+  return { ...finding, remedy: remedy.replace(UNKNOWN_WHY, () => waits.remedy) }
+}
+
+function withBestChain(root: Finding, consequences: readonly Finding[]): Finding {
   const chains = consequences.flatMap(({ waits }) => waits ?? [])
   const waits = chains.find(({ is_cause }) => is_cause)
   if (root.unexplained !== undefined && waits !== undefined) return withChain(root, waits)
