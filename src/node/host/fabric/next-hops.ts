@@ -44,15 +44,17 @@ export class NextHops {
    * Returns the next hop towards `target`, which is not a neighbour, or undefined if there is none.
    * Another cluster is reached through the routing plan. Within this cluster, the target's id
    * selects the neighbour, so that detours are spread over the neighbours.
+   * @param how With `preview`, no message is waiting, so a missing route is no refusal.
    */
   find(
     target: string,
     visited: readonly string[],
     cluster = this.#fabric.catalog.node(target)?.cluster_id,
+    how: 'plan' | 'preview' = 'plan',
   ): string | undefined {
     const { hubs, peers } = this.#fabric
     if (cluster !== undefined && cluster !== this.#clusterId) {
-      const plan = this.#fabric.routing.plan({ targetCluster: cluster, visitedNodes: visited })
+      const plan = this.#fabric.routing[how]({ targetCluster: cluster, visitedNodes: visited })
       return plan.next_peer_url ?? undefined
     }
     // A leaf does not know the nodes of other clusters, such as one that is waiting for a reply, so
@@ -75,16 +77,16 @@ export class NextHops {
    * through a neighbour, this resolves with false immediately while the dial continues.
    */
   async connect(id: string, context: DialContext): Promise<boolean> {
-    const { dialing, nodeId, peers } = this.#fabric
+    const { dialing, peers } = this.#fabric
     const failed = this.#failedDials
     const dial = dialing.dial(id, context).then(({ kind }) => {
       if (kind === 'linked') failed.delete(id)
       else if (failed.has(id) || failed.size < FAILED_DIALS_MAX)
-        failed.set(id, { atMs: this.#env.clock.monotonic(), hop: this.find(id, [nodeId]) })
+        failed.set(id, { atMs: this.#env.clock.monotonic(), hop: this.#wayAround(id) })
       return kind === 'linked'
     })
     const hasDetour =
-      failed.has(id) && !peers.sender.isConnected(id) && this.find(id, [nodeId]) !== undefined
+      failed.has(id) && !peers.sender.isConnected(id) && this.#wayAround(id) !== undefined
     return hasDetour ? false : dial
   }
 
@@ -108,7 +110,7 @@ export class NextHops {
     if (failed === undefined || this.#env.clock.monotonic() - failed.atMs >= RETRY_MS)
       return undefined
     if (failed.hop === undefined || !this.#isLiveClusterPeer(failed.hop))
-      failed.hop = this.find(id, [this.#fabric.nodeId])
+      failed.hop = this.#wayAround(id)
     return failed.hop
   }
 
@@ -122,6 +124,10 @@ export class NextHops {
     return this.#fabric.peers.sender
       .connectedWith('sync/1')
       .filter((id) => this.#isLiveClusterPeer(id))
+  }
+
+  #wayAround(id: string): string | undefined {
+    return this.find(id, [this.#fabric.nodeId], undefined, 'preview')
   }
 
   #dialInBackground(id: string): void {
