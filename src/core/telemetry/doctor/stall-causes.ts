@@ -4,6 +4,8 @@ import { STALL_MS } from './thresholds.ts'
 
 /** A host that has starved a process this recently is taken to be still as busy. */
 const STARVING_SECONDS = 60
+/** An ordinary collection needs less processor time, but takes long in a starved process. */
+const COLLECTING_CPU_MS_MIN = STALL_MS / 4
 
 /** Returns whether the stall would have been harmless without the other programs of the host. */
 export function isStarved(stall: Stall): boolean {
@@ -12,9 +14,9 @@ export function isStarved(stall: Stall): boolean {
 
 /** Returns for how long other programs have kept the process from running. */
 export function starvedMs(stall: Stall): number {
-  const { cpu_wait_ms: waitMs = 0, garbage_collection: pauses, ms } = stall
+  const { cpu_ms: cpuMs = stall.ms, cpu_wait_ms: waitMs = 0, garbage_collection: pauses, ms } = stall
   // The collector has threads of its own, which not every release and runtime can measure.
-  const isCollecting = (pauses?.total_ms ?? 0) >= ms / 2
+  const isCollecting = (pauses?.total_ms ?? 0) >= ms / 2 && cpuMs >= COLLECTING_CPU_MS_MIN
   return isCollecting || isCrowdedOut(stall) ? 0 : waitMs
 }
 

@@ -32,6 +32,12 @@ describe('a stall', () => {
     ])
   })
 
+  it('is not blamed on a short collection that has had to wait for a processor', () => {
+    const garbage_collection = { total_ms: 5_500, forced_ms: 0 }
+    const found = findingsOf({ cpu_ms: 120, cpu_wait_ms: 5_600, garbage_collection })
+    expect(found).toMatchObject([{ code: 'cpu_starved' }])
+  })
+
   it('is blamed on the other threads of the process, if they have had the processors', () => {
     expect(findingsOf({ cpu_wait_ms: 5_500, own_threads_ms: 5_000 })).toMatchObject([
       {

@@ -54,6 +54,8 @@ const stall = record({
   cpu_wait_ms: optional(number),
   /** The part of that wait in which the process's other threads had the processors. */
   own_threads_ms: optional(number),
+  /** The processor time of all threads of the process during the stall. Absent if unknown. */
+  cpu_ms: optional(number),
   /** Set if the process was computing, and had not yet served any work of the application. */
   is_before_work: optional(flag),
   /** The pauses of garbage collection during the stall. Absent if they were short or unknown. */

@@ -159,12 +159,13 @@ function useDuring(
   ms: number,
   before: ThreadTimes | undefined,
   after: ThreadTimes | undefined,
-): Pick<Stall, 'cpu_wait_ms' | 'own_threads_ms'> & { readonly isComputing: boolean } {
+): Pick<Stall, 'cpu_ms' | 'cpu_wait_ms' | 'own_threads_ms'> & { readonly isComputing: boolean } {
   if (before === undefined || after === undefined) return { isComputing: false }
   const waitedMs = Math.min(ms, (after.waitedMs ?? 0) - (before.waitedMs ?? 0))
   // Loading also waits for the disk, but a frozen process does not run at all.
   const isComputing = after.ranMs - before.ranMs + waitedMs >= ms / 4
   if (before.waitedMs === undefined || after.waitedMs === undefined) return { isComputing }
   const ownMs = Math.min(waitedMs, lostToOwnThreadsMs(before, after))
-  return { isComputing, cpu_wait_ms: waitedMs, ...(ownMs >= 1 && { own_threads_ms: ownMs }) }
+  const cpu_ms = after.ranMs - before.ranMs + Math.max(0, after.othersMs - before.othersMs)
+  return { isComputing, cpu_ms, cpu_wait_ms: waitedMs, ...(ownMs >= 1 && { own_threads_ms: ownMs }) }
 }
