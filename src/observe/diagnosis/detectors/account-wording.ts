@@ -44,6 +44,7 @@ type Shown = (line: Line) => Line
 const LISTED_SHARE_MIN = 0.05
 const TERMS_LISTED = 3
 const REPEATED = `Find the loop or the list that now repeats that work. ${ACCEPT}`
+const BROKEN_CONNECTION = /\b(?:ECONNRESET|EPIPE)\b/
 const NO_WORDS: AccountWords = { evidence: [] }
 
 export function accountWords(
@@ -56,7 +57,7 @@ export function accountWords(
   const { kind, operation } = endedWorkOf(degradation)
   const effect = effectOf(degradation)
   if (operation === 'acquire' && effect !== 'stopped' && effect !== 'surged')
-    return hasKnownError(degradation) ? NO_WORDS : holderWords(books, kind, shown)
+    return isTurnedAway(degradation) ? NO_WORDS : holderWords(books, kind, shown)
   if (isRouteRefusal(degradation)) return refusalWords(books, shown)
   const loop = loopOf(degradation)
   if (loop !== undefined) return loopWords({ ...loop, line: shown(loop.line) })
@@ -78,9 +79,10 @@ export function accountWords(
   return { evidence, ...(isFailing && fatalAnswerWords(degradation, books, shown)) }
 }
 
-/** An error such as a refused login says more than the time that the failed requests have taken. */
-function hasKnownError({ error, symptom }: Degradation): boolean {
-  return symptom === 'failures' && remedyForError(error) !== undefined
+/** Neither the time nor the holders of a pool explain an error of its server, such as a reset. */
+function isTurnedAway({ error = '', series, symptom }: Degradation): boolean {
+  const isOfServer = remedyForError(error) !== undefined || BROKEN_CONNECTION.test(error)
+  return series.kind === 'dependency' && symptom === 'failures' && isOfServer
 }
 
 function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {

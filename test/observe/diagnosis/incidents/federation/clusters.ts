@@ -2,7 +2,7 @@
 import { createEd25519 } from '../../../../../src/core/wire/index.ts'
 import type { SettingsInput } from '../../../../../src/node/app/index.ts'
 import { caller, work } from '../harness/parts.ts'
-import { allOf, continues, failing } from '../harness/provocation.ts'
+import { allOf, continues, failing, someFailed } from '../harness/provocation.ts'
 import type { Incident, NodePlan, Role } from '../harness/scenario.ts'
 import { MORE_WORKERS } from '../shop/clues.ts'
 import { ALERTS } from '../unseen/parts.ts'
@@ -10,7 +10,7 @@ import { ALERTS } from '../unseen/parts.ts'
 const CLUSTERS = ['shop', 'edge', 'hub', 'depot']
 const NODES = ['shop-1', 'edge-1', 'hub-1', 'depot-1', 'depot-2']
 const SYMPTOMS = ['stock.count', 'depot', ...ALERTS]
-const HEALTHY_BRIDGE = /(check|build|add) (\S+ ){0,2}bridge/i
+const HEALTHY_BRIDGE = /check (\S+ ){0,2}bridge/i
 
 function clusterOf(node: string): string {
   return node.replace(/-\d$/, '')
@@ -121,7 +121,7 @@ export const callerNotAllowed: Incident = {
     NODES,
   ),
   inject: (stage) => stage.deploy(['depot-2'], {}),
-  provoked: allOf(failing('stock.count', 0.2), continues('stock.count')),
+  provoked: allOf(someFailed('stock.count', 3), continues('stock.count')),
   truth: {
     cause: ['depot-2', /not allow/],
     symptoms: ['depot-2', ...SYMPTOMS],
@@ -129,7 +129,11 @@ export const callerNotAllowed: Incident = {
   },
 }
 
-/** A transit node rejects the route back. No call fails, because answers retrace their path. */
+/**
+ * A transit node rejects the route back. No call fails, because answers retrace their path.
+ * Answer: the route policy of hub-1 rejects the route to the cluster shop.
+ * Severity: warning. Step: allow that route.
+ */
 export const routeBackFiltered: Incident = {
   name: 'route-back-filtered',
   file: import.meta.url,
@@ -140,5 +144,9 @@ export const routeBackFiltered: Incident = {
   })),
   inject: (stage) => stage.deploy(['hub-1'], {}),
   provoked: continues('stock.count'),
-  watchSeconds: 90,
+  truth: {
+    cause: ['hub-1', /route policy/],
+    symptoms: [/\bhub\b/, ...SYMPTOMS],
+    advice: { right: [/fabric_route_policy/], wrong: [HEALTHY_BRIDGE, MORE_WORKERS] },
+  },
 }

@@ -1,4 +1,4 @@
-/** Five incidents and a harmless event, in each of which the fabric itself refuses something. */
+/** Six incidents, in each of which the fabric itself refuses something. */
 import type { Incident } from '../harness/scenario.ts'
 import {
   callerNotAllowed,

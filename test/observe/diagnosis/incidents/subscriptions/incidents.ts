@@ -71,7 +71,9 @@ export const keyDiffers: Incident = {
   programs: {
     signup: {
       async run(role) {
-        const client = await role.connect('app-1', { encryption: keyOf(role.isFaulty() ? 2 : 1) })
+        const { connect: connectToDatabase } = await import('../../../../../src/postgres.ts')
+        const encryption = keyOf(role.isFaulty() ? 2 : 1)
+        const client = await connectToDatabase({ databaseUrl: role.databaseUrl, clusterId: 'shop', encryption })
         role.repeat('sign-ups', 1, (no) => client.workflows.start('onboard', no))
       },
     },
