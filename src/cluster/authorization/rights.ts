@@ -10,11 +10,13 @@ import {
   RelayedUser,
   UNPROVED_USER,
 } from '../../core/rpc/index.ts'
-import type { Frame, Subscription } from '../../core/wire/index.ts'
+import type { RefusalLedger } from '../../core/telemetry/index.ts'
+import type { Frame, RpcError, Subscription } from '../../core/wire/index.ts'
 import { functionsFor, type TokenRights } from './token-rights.ts'
 import type { UserRights } from './user-rights.ts'
 
-interface BuiltinRules {
+interface RightsDeps {
+  readonly refusals: Pick<RefusalLedger, 'record'>
   isBuiltin(name: string): boolean
   /** Maps a function to the other functions that the right to call it also grants. */
   readonly includedRights: Readonly<Record<string, readonly string[]>>
@@ -25,14 +27,14 @@ const NAME_CHARACTERS_SHOWN = 200
 /** Each `demand` method throws an `RpcError` with code 403 if the caller lacks the right. */
 export class Rights {
   readonly #tokens: TokenRights | undefined
-  readonly #builtins: BuiltinRules
+  readonly #deps: RightsDeps
   /** The rights are kept apart from the user, because functions see the user and may log it. */
   readonly #ofUsers = new WeakMap<User, UserRights>()
 
   /** @param tokens Undefined if no token is restricted. */
-  constructor(tokens: TokenRights | undefined, builtins: BuiltinRules) {
+  constructor(tokens: TokenRights | undefined, deps: RightsDeps) {
     this.#tokens = tokens
-    this.#builtins = builtins
+    this.#deps = deps
   }
 
   /** Gives rights to the callers whose `user` is this very object. */
@@ -41,6 +43,23 @@ export class Rights {
   }
 
   demandCall(caller: Caller, fun: string): void {
+    try {
+      this.checkCall(caller, fun)
+    } catch (error) {
+      // The application decides about its users, and their mistakes are no fault of a setting.
+      if (knownUser(caller) === undefined)
+        this.#deps.refusals.record(
+          'call',
+          fun,
+          'right_missing',
+          (error as RpcError).details as string,
+        )
+      throw error
+    }
+  }
+
+  /** Like `demandCall`, for a call that nobody has made. */
+  checkCall(caller: Caller, fun: string): void {
     const user = knownUser(caller)
     if (user === undefined) return this.#tokens?.demandCall(caller, fun)
     if (user === UNPROVED_USER)
@@ -82,13 +101,13 @@ export class Rights {
   }
 
   #mayCall(user: User, fun: string): boolean {
-    if (this.#builtins.isBuiltin(fun)) return this.#isNamed(user, fun)
+    if (this.#deps.isBuiltin(fun)) return this.#isNamed(user, fun)
     return coversName(this.#ofUsers.get(user)?.call ?? [], fun)
   }
 
   /** Returns whether the grant names a built-in function in full. Wildcards do not count. */
   #isNamed(user: User, fun: string): boolean {
-    const { includedRights: included } = this.#builtins
+    const { includedRights: included } = this.#deps
     return (this.#ofUsers.get(user)?.call ?? []).some(
       (name) => name === fun || (Object.hasOwn(included, name) && included[name]?.includes(fun)),
     )

@@ -31,7 +31,9 @@ export async function startFailingShop() {
     if (item !== 'tea') throw new TypeError(`${MARKUP} is sold out`)
   })
   // The wall clock has whole milliseconds, so spans that begin closer together have no fixed order.
-  web.node.register('checkout', (item: string) => sleep(5).then(() => web.node.call('reserve', item)))
+  web.node.register('checkout', (item: string) =>
+    sleep(5).then(() => web.node.call('reserve', item)),
+  )
   const client = await connect(web.node.url)
   const headers = { authorization: `Bearer ${OPERATOR}` }
   // A call that came too early would leave a failed trace, which the tests would find.

@@ -122,6 +122,19 @@ const REASONS = {
     cause: 'the messages are too large to leave it again',
     remedy: 'Send a reference to the data, or raise both {setting} of {node}.',
   },
+  right_missing: {
+    code: 'policy_blocks_function',
+    setting: 'token_rights',
+    cause: "the caller's token lacks the right",
+    remedy:
+      'If that token is meant to make these calls, add the function to its list "call" in {setting} of {node}. Otherwise stop its caller.',
+  },
+  not_relayed: {
+    code: 'publication_refused',
+    setting: 'fabric_routing_enabled',
+    cause: 'its routing is switched off, so it passes nothing on to other clusters',
+    remedy: 'Switch on {setting} of {node}, or add a bridge that avoids this node.',
+  },
   topic_refused: {
     code: 'publication_refused',
     cause: 'a rule forbids it',

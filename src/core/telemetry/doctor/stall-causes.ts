@@ -14,7 +14,12 @@ export function isStarved(stall: Stall): boolean {
 
 /** Returns for how long other programs have kept the process from running. */
 export function starvedMs(stall: Stall): number {
-  const { cpu_ms: cpuMs = stall.ms, cpu_wait_ms: waitMs = 0, garbage_collection: pauses, ms } = stall
+  const {
+    cpu_ms: cpuMs = stall.ms,
+    cpu_wait_ms: waitMs = 0,
+    garbage_collection: pauses,
+    ms,
+  } = stall
   // The collector has threads of its own, which not every release and runtime can measure.
   const isCollecting = (pauses?.total_ms ?? 0) >= ms / 2 && cpuMs >= COLLECTING_CPU_MS_MIN
   return isCollecting || isCrowdedOut(stall) ? 0 : waitMs

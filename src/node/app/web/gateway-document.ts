@@ -87,7 +87,7 @@ export class GatewayDocument {
 
   #mayCall(caller: Caller, fun: string): boolean {
     try {
-      this.#host.visibility.rights?.demandCall(caller, fun)
+      this.#host.visibility.rights?.checkCall(caller, fun)
       return true
     } catch (error) {
       if (error instanceof RpcError) return false

@@ -242,6 +242,15 @@ export class RemoteCalls {
     if (hidden !== undefined) refusals.record('publication', topic, hidden.reason, hidden.detail)
   }
 
+  /** A node without a subscriber gets a publication only so that it passes it on. */
+  #recordUnrelayed(from: string, topic: string): void {
+    const near = [this.#host.settings.clusterId, this.links.clusterOf(from)]
+    if (
+      this.#fabric.catalog.matchTopics(topic).some(({ cluster_id }) => !near.includes(cluster_id))
+    )
+      this.#host.refusals.record('publication', topic, 'not_relayed')
+  }
+
   #createHubCalls(): HubCalls | undefined {
     const { env, settings } = this.#host
     const { hubs, sync } = this.#fabric
@@ -296,6 +305,7 @@ export class RemoteCalls {
         hubsFor: this.hubs?.hubsFor,
         unwanted: (from, topic) => {
           this.#recordHiddenSubscriber(topic)
+          if (!settings.fabricRoutingEnabled) this.#recordUnrelayed(from, topic)
           if (hubs?.role === 'hub' && hubs.isLeafLink(from))
             this.links.send(from, hubFrame({ kind: 'unwanted', topic }))
         },

@@ -1594,3 +1594,9 @@ it('advises on file descriptors, not on the peer or the network, when dials fail
     expect.stringMatching(/^Node a has no file descriptors left/),
   ])
 })
+
+it('does not advise starting a configured peer that answers with 503', () => {
+  const failed = dial({ last_error: 'WebSocket connection failed: ws://b answered 503' })
+  const [found] = diagnose(seeing(samplePeer('b', { ...neverLinked, dial: failed })))
+  expect(found?.remedy).toMatch(/^Something answers at .* connections_max/)
+})

@@ -49,9 +49,16 @@ export const refusedWork: Rule = {
       .flatMap((refused) => decidedOf(refused) ?? [])
       // Nodes ask each other these questions by themselves, so no application misses the answer.
       .filter((one) => !NODE_QUESTIONS.has(workOf(one)))
-      // A node that has just started lacks its queues until its application has declared them.
-      .filter((one) => one.code !== 'queue_away' || timesRefused(exam, one) >= ASKED_TIMES)
+      .filter((one) => !mayBeSlip(one) || timesRefused(exam, one) >= ASKED_TIMES)
       .map((one) => findingOf(one, aboutWork(one, exam))),
+}
+
+/**
+ * A node that has just started lacks its queues until its application has declared them, and a
+ * person may try a call with the wrong token.
+ */
+function mayBeSlip({ code, refusal }: Decided): boolean {
+  return code === 'queue_away' || refusal.reason === 'right_missing'
 }
 
 export const refusedLinks: Rule = {

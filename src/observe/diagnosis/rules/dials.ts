@@ -20,6 +20,7 @@ import {
   subjects,
   UNDER_WAY_SECONDS,
 } from '../../../core/telemetry/index.ts'
+import { DIAL_STATUS_TEXT } from '../../../core/wire/index.ts'
 import { certificateProblemIn } from './certificates.ts'
 import { isCredentialRefused } from './credentials.ts'
 import { livedOn } from './lost-nodes.ts'
@@ -71,7 +72,9 @@ function lacksDescriptors(dial: PeerDialFacts): boolean {
   return dialFailureOf(dial)?.code === 'no_descriptors'
 }
 
-function descriptorsRemedy(by: NodeFacts, dial: PeerDialFacts): string | undefined {
+function remedyOfFailure(by: NodeFacts, dial: PeerDialFacts): string | undefined {
+  if (DIAL_STATUS_TEXT.read(dial.last_error) === 503)
+    return `Something answers at ${dial.url}, but admits no connection. If it is the node, it is starting, is stopping or has reached its connections_max. Run mpreg doctor with the http address of its monitoring service as --url. If it is a proxy, check the node behind it.`
   return lacksDescriptors(dial)
     ? `Node ${by.node_id} has no file descriptors left. Find out which program holds its connections (mpreg monitor clients), or raise the limit (ulimit -n).`
     : undefined
@@ -98,7 +101,7 @@ export const seedUnreachable = rule({
   ],
   remedy: ({ by, certificate, dial }) =>
     certificate?.remedy ??
-    descriptorsRemedy(by, dial) ??
+    remedyOfFailure(by, dial) ??
     `Start the node at ${dial.url}, or correct the address in the setting peers (--peer) of ${by.node_id}.`,
   command: ({ peer }) => commands.explainPeer(peer.node_id),
   causes: ({ by }) => causesOfSolitude(by),
@@ -127,7 +130,7 @@ export const linkMissing = rule({
   ],
   remedy: ({ by, certificate, dial, peer }) =>
     certificate?.remedy ??
-    descriptorsRemedy(by, dial) ??
+    remedyOfFailure(by, dial) ??
     `Make ${dial.url} reachable from ${by.node_id} (firewall, routing, name service), or let ${peer.node_id} advertise another address (advertised_urls).`,
   command: ({ peer }) => commands.explainPeer(peer.node_id),
   causes: ({ by, exam, peer }) => [

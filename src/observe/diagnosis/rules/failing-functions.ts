@@ -139,6 +139,9 @@ export const functionsThatHung = rule({
   explainsCases: DELAYED_CASES,
 })
 
+const LONGER_DEADLINE =
+  'If it is meant to take so long, raise the timeout of its callers, or rpc_request_timeout_seconds of their node.'
+
 function remedyOf(name: string): string {
   return `Find what '${name}' waits for or polls (a database, another service, a lock), and give that its own time limit; call.signal aborts at the deadline.`
 }
@@ -170,7 +173,7 @@ export const hangingFunctions = rule({
           `${by.node_id}: ${expired.detail} ${expired.count === 1 ? 'once' : `${expired.count} times`}, the last time ${duration(by.wall_clock - expired.last_at)} ago`,
         ]),
   ],
-  remedy: ({ name }) => remedyOf(name),
+  remedy: ({ name, open }) => (open ? remedyOf(name) : `${remedyOf(name)} ${LONGER_DEADLINE}`),
   command: ({ name }) => commands.workShow(callsOf(name)),
   work: ({ name }) => callsOf(name),
   causes: (one) => (isRare(one) ? [] : [faults.callsFailing(one.name)]),

@@ -47,7 +47,7 @@ const unwantedSeeds = rule({
     `${by.node_id}: ${reasonWords(dial.reason)}: ${dial.last_error || 'no reason given'}`,
   ],
   remedy: ({ by, dial }) =>
-    `Let the two clusters accept each other (federation_config on both sides), or remove ${dial.url} from the peers of ${by.node_id}.`,
+    `Let the two clusters accept each other (federation_config on both sides), or remove ${dial.url} from the peers of ${by.node_id}. If both nodes belong to one cluster, give them the same cluster_id instead. mpreg doctor --url ${dial.url} names the setting with which that node refuses the link.`,
   command: ({ peer }) => commands.explainPeer(peer),
   causes: ({ by, peer }) => causesOfRefusal(by, peer),
 })

@@ -167,5 +167,10 @@ function useDuring(
   if (before.waitedMs === undefined || after.waitedMs === undefined) return { isComputing }
   const ownMs = Math.min(waitedMs, lostToOwnThreadsMs(before, after))
   const cpu_ms = after.ranMs - before.ranMs + Math.max(0, after.othersMs - before.othersMs)
-  return { isComputing, cpu_ms, cpu_wait_ms: waitedMs, ...(ownMs >= 1 && { own_threads_ms: ownMs }) }
+  return {
+    isComputing,
+    cpu_ms,
+    cpu_wait_ms: waitedMs,
+    ...(ownMs >= 1 && { own_threads_ms: ownMs }),
+  }
 }

@@ -73,7 +73,11 @@ export const keyDiffers: Incident = {
       async run(role) {
         const { connect: connectToDatabase } = await import('../../../../../src/postgres.ts')
         const encryption = keyOf(role.isFaulty() ? 2 : 1)
-        const client = await connectToDatabase({ databaseUrl: role.databaseUrl, clusterId: 'shop', encryption })
+        const client = await connectToDatabase({
+          databaseUrl: role.databaseUrl,
+          clusterId: 'shop',
+          encryption,
+        })
         role.repeat('sign-ups', 1, (no) => client.workflows.start('onboard', no))
       },
     },

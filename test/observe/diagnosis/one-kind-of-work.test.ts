@@ -1,11 +1,12 @@
-/** A missing route is critical only if work needs it. */
+/** The traffic of `one-change` has all kinds of work, so one of them could speak for the others. */
 import { expect, it } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
 
 const CLUSTERS = ['c0', 'c1', 'c2', 'c3']
 
-it('only warns of a filtered route back while the calls across it succeed', async () => {
-  using fabric = await createTestFabric({
+/** Returns four clusters in a row, whose third has other settings. */
+function rowOfClusters(ofThird: object) {
+  return createTestFabric({
     nodes: CLUSTERS.length,
     seed: 1,
     monitored: true,
@@ -21,9 +22,13 @@ it('only warns of a filtered route back while the calls across it succeed', asyn
         ),
         allowedForeignClusterIds: CLUSTERS.toSpliced(at, 1),
       },
-      ...(at === 2 && { fabricRoutePolicy: { allowedDestinations: ['c1', 'c3'] } }),
+      ...(at === 2 && ofThird),
     }),
   })
+}
+
+it('only warns of a filtered route back while the calls across it succeed', async () => {
+  using fabric = await rowOfClusters({ fabricRoutePolicy: { allowedDestinations: ['c1', 'c3'] } })
   fabric.register(3, 'stock', () => 7)
   await fabric.advance(15_000)
   for (let second = 0; second < 90; second++) {
@@ -34,4 +39,17 @@ it('only warns of a filtered route back while the calls across it succeed', asyn
   }
   const problem = fabric.problems(0).find(({ code }) => code === 'policy_blocks_route')
   expect(problem?.severity).toBe('warning')
+})
+
+it('names the node that relays no publications', async () => {
+  using fabric = await rowOfClusters({ fabricRoutingEnabled: false })
+  let received = 0
+  fabric.node(3).subscribe('orders.#', () => received++)
+  await fabric.advance(15_000)
+  for (let second = 0; second < 30; second++) {
+    fabric.node(1).publish('orders.new', {})
+    await fabric.advance(1_000)
+  }
+  expect(received).toBe(0)
+  expect(fabric.problems(1)[0]?.remedy).toContain(`fabric_routing_enabled of ${fabric.url(2)}`)
 })
