@@ -58,7 +58,7 @@ export class Rights {
     }
   }
 
-  /** Like `demandCall`, for a call that nobody has made. */
+  /** Like `demandCall`, but it records no refusal. */
   checkCall(caller: Caller, fun: string): void {
     const user = knownUser(caller)
     if (user === undefined) return this.#tokens?.demandCall(caller, fun)

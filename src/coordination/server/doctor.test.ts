@@ -114,6 +114,7 @@ function examined(
   return raftDoctor.examine({
     nodes,
     sightings,
+    isDeparted: (id: string) => id.startsWith('stopped'),
   } as unknown as Examination<CoordinationNodeFacts>)
 }
 
@@ -136,6 +137,15 @@ describe('the doctor on coordination groups', () => {
         ],
       },
     ])
+  })
+
+  it.each([
+    [['stopped-1', 'stopped-2'], 'have been stopped', false],
+    [['stopped-1', 'n2'], 'are out of reach', true],
+  ])('says of the missing members %j that they %s', (missing, words, mayBeNetwork) => {
+    const [found] = examined([{ missing }])
+    expect(found?.detail).toBe(`These members ${words}: ${missing.join(', ')}.`)
+    expect(found?.remedy.includes('network')).toBe(mayBeNetwork)
   })
 
   it('attributes the effects of a cut link between two members to that link', () => {

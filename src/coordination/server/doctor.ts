@@ -109,9 +109,9 @@ function isRestarting({ nodes, sightings }: Exam, leader: string, node: string):
 }
 
 /** Adds whether all members that this one misses have said goodbye. */
-function withStopped({ sightings }: Exam, member: MemberFacts) {
-  const hasLeft = (node: string) => sightings.get(node)?.some(({ peer }) => peer.departed) === true
-  return { ...member, departed: member.missing.length > 0 && member.missing.every(hasLeft) }
+function withStopped(exam: Exam, member: MemberFacts) {
+  const { missing } = member
+  return { ...member, departed: missing.length > 0 && missing.every((id) => exam.isDeparted(id)) }
 }
 
 /**

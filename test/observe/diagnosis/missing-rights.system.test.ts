@@ -19,6 +19,7 @@ it('reports the third call for which a token has never had the right', async () 
   expect([await findingsAfterCall(), await findingsAfterCall()]).toEqual([[], []])
   expect(await findingsAfterCall()).toMatchObject([
     {
+      severity: 'info',
       evidence: [expect.stringContaining('token_rights.shop'), `${node.url}: called by shop`],
       remedy: expect.stringContaining(`token_rights of ${node.url}`),
     },

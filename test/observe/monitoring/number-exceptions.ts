@@ -310,7 +310,6 @@ export const NOT_ALWAYS_THERE: readonly string[] = [
     '/diagnosis',
     'diagnosis.',
     'peers[].link.last_disconnect_code',
-    'process.stalls[].cpu_ms',
     'process.stalls[].own_threads_ms',
     'short_deadline.seconds',
   ),

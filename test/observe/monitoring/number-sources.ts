@@ -453,6 +453,7 @@ export const MOVED_BY: Readonly<Partial<Record<NumberEvent, readonly string[]>>>
       'loop_delay_max_ms',
       'loop_delay_p99_ms',
       'stalls[].at',
+      'stalls[].cpu_ms',
       'stalls[].cpu_wait_ms',
       'stalls[].ms',
     ),

@@ -213,7 +213,7 @@ describe('a child process', () => {
     await expect.poll(() => waitsOf('convert'), PATIENCE).toEqual(['the exit of child process cat'])
     await expect
       .poll(async () => (await chainOfCall(node, 'convert'))?.remedy, PATIENCE)
-      .toContain('why child process cat does not exit')
+      .toContain('Give child process cat a timeout')
     expect(await waitsOf('launch')).toEqual([])
     expect(children.map((child) => child.eventNames())).toEqual([[], ['exit', 'error']])
     children[1]?.stdin?.end()

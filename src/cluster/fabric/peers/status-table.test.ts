@@ -27,7 +27,7 @@ describe('the peer status table', () => {
     ['a clock that is set forward', [0, 40, 40], [0, 40, 40]],
   ])('measures the offset of %s', async (_, seeming, measured) => {
     const { env, statuses } = table()
-    const offsets = []
+    const offsets: (number | undefined)[] = []
     for (const seconds of seeming) {
       await env.advance(60_000)
       const stored = statuses.set(status('a', { timestamp: env.clock.wall() + seconds })).status

@@ -99,7 +99,8 @@ function mostFailures({
   const isMost = failed >= SHARE_MIN * total
   // For a call that this node refused, the refusal ledger has more detail: which node had the
   // function, and what happened to it.
-  const [refused] = refusals.of('call', fun)
+  // A call that was forbidden is not among the failures.
+  const refused = refusals.of('call', fun).find((one) => one.reason !== 'right_missing')
   // The latest failure does not speak for the others, if those have ended in another way.
   const isOwnError = largest.isOwnError && (refused?.count ?? 0) < SHARE_MIN * failed
   const isRefused =

@@ -145,7 +145,7 @@ function replacementOf({ by, refusal }: Refused) {
     return {
       otherNodes,
       detail: `Node ${from} used to offer it.`,
-      remedy: `Have ${from} offer '${refusal.subject}' as it did before, or let another node do so.`,
+      remedy: `Unless ${from} has been retired, have it offer '${refusal.subject}' as it did before. Otherwise: ${CALL_FAULTS[refusal.reason]?.remedy(refusal.subject, from)}`,
     }
   return {
     otherNodes,
@@ -179,7 +179,8 @@ function refusedFor(exam: Examination, reason: string, { maybeSlip }: CallFault)
       const times = timesRefused(exam, { by, refusal }) === 1 ? 'once' : 'twice'
       const asked = isSlip ? `was asked ${times}` : 'is asked'
       const { former_node: former, node } = particularsOf(refusal)
-      const last = refusal.reason === 'gone' ? node : former !== node && former
+      const elsewhere = former === node ? undefined : former
+      const last = refusal.reason === 'gone' ? node : elsewhere
       return { by, refusal, isSlip, asked, gone: last ? [last] : [] }
     })
     .filter(({ by, gone }) => !gone.some((nodeId) => isRestarting(by, nodeId)))

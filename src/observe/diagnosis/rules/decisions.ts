@@ -50,15 +50,21 @@ export const refusedWork: Rule = {
       // Nodes ask each other these questions by themselves, so no application misses the answer.
       .filter((one) => !NODE_QUESTIONS.has(workOf(one)))
       .filter((one) => !mayBeSlip(one) || timesRefused(exam, one) >= ASKED_TIMES)
-      .map((one) => findingOf(one, aboutWork(one, exam))),
+      .map((one) => ({ ...findingOf(one, aboutWork(one, exam)), ...ofMissingRight(one) })),
 }
 
 /**
- * A node that has just started lacks its queues until its application has declared them, and a
- * person may try a call with the wrong token.
+ * A node that has just started lacks its queues until its application has declared them, a person
+ * may try a call with the wrong token, and a publication may arrive just after its subscriber left.
  */
-function mayBeSlip({ code, refusal }: Decided): boolean {
-  return code === 'queue_away' || refusal.reason === 'right_missing'
+function mayBeSlip({ code, refusal: { reason } }: Decided): boolean {
+  return code === 'queue_away' || reason === 'right_missing' || reason === 'not_relayed'
+}
+
+/** Rights are meant to refuse calls, and a token may be public. So only lost work raises this. */
+function ofMissingRight({ refusal: { count, reason } }: Decided): Partial<Finding> {
+  if (reason !== 'right_missing') return {}
+  return { severity: 'info', explainsCases: { endings: ['refused'], count } }
 }
 
 export const refusedLinks: Rule = {

@@ -74,7 +74,7 @@ function lacksDescriptors(dial: PeerDialFacts): boolean {
 
 function remedyOfFailure(by: NodeFacts, dial: PeerDialFacts): string | undefined {
   if (DIAL_STATUS_TEXT.read(dial.last_error) === 503)
-    return `Something answers at ${dial.url}, but admits no connection. If it is the node, it is starting, is stopping or has reached its connections_max. Run mpreg doctor with the http address of its monitoring service as --url. If it is a proxy, check the node behind it.`
+    return `Something answers at ${dial.url}, but admits no connection. If it is the node, it is starting or stopping, cannot check the login, or has reached its connections_max. Run mpreg doctor with the http address of its monitoring service as --url. If it is a proxy, check the node behind it.`
   return lacksDescriptors(dial)
     ? `Node ${by.node_id} has no file descriptors left. Find out which program holds its connections (mpreg monitor clients), or raise the limit (ulimit -n).`
     : undefined

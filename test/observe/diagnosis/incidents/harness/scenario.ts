@@ -46,6 +46,8 @@ export interface Deployment {
   start(name: string, change: Change): Promise<void>
   /** Stops a process gracefully. */
   stop(name: string): Promise<void>
+  /** Runs a command of `mpreg` against the first node, and returns its output. */
+  follow(command: string): Promise<string>
 }
 
 /** What a restart changes about a process. */

@@ -1,6 +1,7 @@
 /** Incidents of a shop that sells subscriptions. */
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
+import type { Node, ServerMethods } from '../../../../../src/index.ts'
 import { currentShop } from '../evidence/parts.ts'
 import { work } from '../harness/parts.ts'
 import { allOf, continues, someFailed, stopped } from '../harness/provocation.ts'
@@ -23,7 +24,7 @@ export const eventFieldMoved: Incident = {
         on: { event: 'invoice.paid', key: 'invoiceId' },
       })
       app.post('/webhooks', async ({ body }, response) => {
-        await node.events.send('invoice.paid', body)
+        await (node as Node & ServerMethods).events.send('invoice.paid', body)
         response.sendStatus(204)
       })
     },
