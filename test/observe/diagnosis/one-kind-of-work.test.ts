@@ -44,7 +44,7 @@ it('only warns of a filtered route back while the calls across it succeed', asyn
 it('names the node that relays no publications', async () => {
   using fabric = await rowOfClusters({ fabricRoutingEnabled: false })
   let received = 0
-  fabric.node(3).subscribe(['orders.#'], () => received++)
+  fabric.node(3).subscribe(['orders.#'], () => void received++)
   await fabric.advance(15_000)
   for (let second = 0; second < 30; second++) {
     fabric.node(1).publish('orders.new', {})
