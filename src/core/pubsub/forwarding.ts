@@ -86,6 +86,8 @@ export interface ForwardingRoutes {
   connectsTo(clusterId: string): boolean
   /** Returns whether the subscribers in a cluster may receive messages. */
   allowsCluster(clusterId: string): boolean
+  /** It is set if no other node may get a publication, and is then called for each one. */
+  readonly withholds?: ((topic: string) => void) | undefined
 }
 
 export interface PubsubForwardingDeps extends RefusedCopies {
@@ -265,6 +267,7 @@ export class PubsubForwarding {
   published(message: Message, span?: TraceSpan): PlanReason {
     const plan = this.#plans.for(message.topic)
     this.#published[plan.reason]++
+    this.#routes.withholds?.(message.topic)
     if (message.messageId !== '' && message.topic !== '')
       this.#forward(message, plan, undefined, span?.context)
     else if (plan.targets.length > 0) this.#counts.unaddressable++

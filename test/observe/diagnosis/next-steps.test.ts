@@ -86,15 +86,17 @@ describe('a problem without a lead', () => {
   })
 })
 
-it('advises on the error with which a pool fails, and not on the time of its failures', () => {
+it.each([
+  ['SQLSTATE 28P01', /^The server refuses the credentials/],
+  ['Error ECONNRESET', /^The doctor does not know why/],
+])('does not blame a pool that fails with %s', (error, advice) => {
   const labels = { operation: 'acquire', reason: WAIT_FOR_NEW_CONNECTION }
-  const error = 'SQLSTATE 28P01'
   const errors = { [error]: { count: 100, example: error } }
   const bench = afterHealthyMinute([
     row('dependency', 'db:5432', timed(100, 1), { operation: 'acquire' }),
   ])
   bench.run(6, [row('dependency', 'db:5432', { ...timed(100, 30), failures: 100, errors }, labels)])
-  expect(failing(bench.roots())?.remedy).toMatch(/^The server refuses the credentials/)
+  expect(failing(bench.roots())?.remedy).toMatch(advice)
 })
 
 it('points at a server that does not answer', async () => {

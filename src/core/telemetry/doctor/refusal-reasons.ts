@@ -132,8 +132,8 @@ const REASONS = {
   not_relayed: {
     code: 'publication_refused',
     setting: 'fabric_routing_enabled',
-    cause: 'its routing is switched off, so it passes nothing on to other clusters',
-    remedy: 'Switch on {setting} of {node}, or add a bridge that avoids this node.',
+    cause: 'its routing is switched off, so it passes nothing on to other nodes',
+    remedy: 'Switch on {setting} of {node}.',
   },
   topic_refused: {
     code: 'publication_refused',

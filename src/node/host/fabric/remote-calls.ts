@@ -242,13 +242,15 @@ export class RemoteCalls {
     if (hidden !== undefined) refusals.record('publication', topic, hidden.reason, hidden.detail)
   }
 
-  /** A node without a subscriber gets a publication only so that it passes it on. */
-  #recordUnrelayed(from: string, topic: string): void {
-    const near = [this.#host.settings.clusterId, this.links.clusterOf(from)]
-    if (
-      this.#fabric.catalog.matchTopics(topic).some(({ cluster_id }) => !near.includes(cluster_id))
-    )
-      this.#host.refusals.record('publication', topic, 'not_relayed')
+  /** @param from The neighbour that has sent it, and has served its own cluster and this one. */
+  #recordUnrelayed(topic: string, from?: string): void {
+    const { catalog, nodeId } = this.#fabric
+    const served =
+      from === undefined ? [] : [this.#host.settings.clusterId, this.links.clusterOf(from)]
+    const isMissed = catalog
+      .matchTopics(topic)
+      .some(({ cluster_id, node_id }) => node_id !== nodeId && !served.includes(cluster_id))
+    if (isMissed) this.#host.refusals.record('publication', topic, 'not_relayed')
   }
 
   #createHubCalls(): HubCalls | undefined {
@@ -300,12 +302,15 @@ export class RemoteCalls {
         connect: (id) => this.hops.connect(id, 'cluster_get_or_open'),
         connectsTo: (cluster) => cluster === settings.clusterId,
         allowsCluster: (cluster) => this.routesTo(cluster),
+        withholds: settings.fabricRoutingEnabled
+          ? undefined
+          : (topic) => this.#recordUnrelayed(topic),
       },
       hubs: {
         hubsFor: this.hubs?.hubsFor,
         unwanted: (from, topic) => {
           this.#recordHiddenSubscriber(topic)
-          if (!settings.fabricRoutingEnabled) this.#recordUnrelayed(from, topic)
+          if (!settings.fabricRoutingEnabled) this.#recordUnrelayed(topic, from)
           if (hubs?.role === 'hub' && hubs.isLeafLink(from))
             this.links.send(from, hubFrame({ kind: 'unwanted', topic }))
         },

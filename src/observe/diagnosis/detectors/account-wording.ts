@@ -18,7 +18,14 @@ import { type Books, openIn } from '../accounts/sheet.ts'
 import { accountOfTime, type Change, growthOf, type TimeTerm } from '../accounts/time.ts'
 import { listed, timeText } from './amounts.ts'
 import { remedyForAnswer, shiftText } from './answer-wording.ts'
-import { type Degradation, effectOf, endedWorkOf, isRouteRefusal, loopOf } from './degradation.ts'
+import {
+  type Degradation,
+  effectOf,
+  endedWorkOf,
+  isRouteRefusal,
+  isTurnedAway,
+  loopOf,
+} from './degradation.ts'
 import { ACCEPT, remedyForWait } from './next-steps.ts'
 import { callerText, isHandler, operationsOf } from './wording.ts'
 
@@ -44,7 +51,6 @@ type Shown = (line: Line) => Line
 const LISTED_SHARE_MIN = 0.05
 const TERMS_LISTED = 3
 const REPEATED = `Find the loop or the list that now repeats that work. ${ACCEPT}`
-const BROKEN_CONNECTION = /\b(?:ECONNRESET|EPIPE)\b/
 const NO_WORDS: AccountWords = { evidence: [] }
 
 export function accountWords(
@@ -77,12 +83,6 @@ export function accountWords(
         : `${percent(share)} of the running time is spent in ${childText(line)}`,
     )
   return { evidence, ...(isFailing && fatalAnswerWords(degradation, books, shown)) }
-}
-
-/** Neither the time nor the holders of a pool explain an error of its server, such as a reset. */
-function isTurnedAway({ error = '', series, symptom }: Degradation): boolean {
-  const isOfServer = remedyForError(error) !== undefined || BROKEN_CONNECTION.test(error)
-  return series.kind === 'dependency' && symptom === 'failures' && isOfServer
 }
 
 function holderWords(books: Books, kind: WorkKind, shown: Shown): AccountWords {

@@ -184,6 +184,14 @@ export function hasTimedOut({ error = '', isConsumerSilent, series }: Degradatio
   return isConsumerSilent === true || hasWaited || TIMED_OUT.test(error)
 }
 
+const BROKEN_CONNECTION = /\b(?:ECONNRESET|EPIPE)\b/
+
+/** Neither the time nor the holders of a pool explain an error of its server, such as a reset. */
+export function isTurnedAway({ error = '', series, symptom }: Degradation): boolean {
+  const isOfServer = remedyForError(error) !== undefined || BROKEN_CONNECTION.test(error)
+  return series.kind === 'dependency' && symptom === 'failures' && isOfServer
+}
+
 /** Returns the child that the work keeps repeating, if that is why it does not end. */
 export function loopOf(degradation: Degradation): Loop | undefined {
   const { books, series, symptom } = degradation

@@ -21,7 +21,7 @@ import {
   WAIT_FOR_SOCKET,
   type WorkSplit,
 } from '../../../core/wire/index.ts'
-import { blockingCommandOf, type Degradation, type Symptom } from './degradation.ts'
+import { blockingCommandOf, type Degradation, isTurnedAway, type Symptom } from './degradation.ts'
 import { delayMsOf, lostSecondsOf } from './harm.ts'
 import { TABLE_AMOUNTS_MIN } from './levels.ts'
 
@@ -176,9 +176,10 @@ export function adviceFor(degradation: Degradation): Advice {
   const { error, series, symptom } = degradation
   if (blockingCommandOf(degradation) !== undefined) return BLOCKED
   const remedy = symptom === 'failures' ? remedyForError(error) : undefined
-  if (remedy === undefined) return adviceForSymptom(degradation)
+  if (remedy === undefined && !isTurnedAway(degradation)) return adviceForSymptom(degradation)
   const code = 'work_failing'
-  return series.kind === 'dependency' ? acceptable(code, remedy) : { code, remedy }
+  const advice = remedy ?? NO_LEAD
+  return series.kind === 'dependency' ? acceptable(code, advice) : { code, remedy: advice }
 }
 
 function adviceForSymptom({

@@ -18,6 +18,7 @@ it.each([
   ['queue delete {', 'n1 in peers', 'named'],
   ['cluster_id', 'n1 in peers', 'named'],
   ['cluster_id', 'n2 in placement', 'named'],
+  ['fabric_routing_enabled', 'n0 in peers', 'named'],
   ['peer_message_bytes_max', 'n0 in peers', 'named'],
   ['fabric_catalog_ttl_seconds = 1 ', `n4 in clusters, ${STRICT}`, 'named'],
   ['fabric_routing_max_hops = 1 ', `n4 in clusters, ${STRICT}`, 'named'],
