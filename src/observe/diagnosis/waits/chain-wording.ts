@@ -26,6 +26,9 @@ export const CAUSE_MS_MIN: Readonly<Record<End, number>> = {
   divided: Number.POSITIVE_INFINITY,
 }
 
+/** Begins the last sentence of a remedy, if the holders may be meant to take so long. */
+export const IF_NORMAL = 'If that time is normal'
+
 export function wordedChain({ at, isPartial }: WaitGraph, followed: FollowedWaits): WaitChain {
   const { end, stages } = followed
   const last = stages.at(-1) as readonly Member[]
@@ -124,5 +127,5 @@ function otherRemedyOf({ end, stages }: FollowedWaits): string[] {
     .slice(0, -1)
     .flatMap(([first]) => first?.wait?.if_normal ?? [])
     .at(-1)
-  return other === undefined ? [] : [`If that time is normal, ${other}.`]
+  return other === undefined ? [] : [`${IF_NORMAL}, ${other}.`]
 }

@@ -1,6 +1,7 @@
 /** Adds to a finding what its chain of waits has shown. */
 import { type Finding, faults, UNKNOWN_WHY } from '../../../core/telemetry/index.ts'
 import type { WaitChain } from '../../../core/wire/index.ts'
+import { IF_NORMAL } from './chain-wording.ts'
 
 /** The summary and the advice change only if the chain has found more than the finding states. */
 export function withChain(finding: Finding, waits: WaitChain): Finding {
@@ -34,7 +35,9 @@ export function withChainAmong(root: Finding, consequences: readonly Finding[]):
   const finding = withBestChain(root, consequences)
   const { remedy, subject, waits } = finding
   if (waits?.subject !== subject || !(waits.is_cause || isBehindServer(waits))) return finding
-  return { ...finding, remedy: remedy.replace(UNKNOWN_WHY, () => waits.remedy) }
+  // The finding has measured that this time is not normal.
+  const [advice = ''] = waits.remedy.split(` ${IF_NORMAL}`)
+  return { ...finding, remedy: remedy.replace(UNKNOWN_WHY, () => advice) }
 }
 
 function withBestChain(root: Finding, consequences: readonly Finding[]): Finding {
