@@ -72,7 +72,7 @@ export const discoveryActions = [
       const outcome = (await discovery.replaceRules(requestOf(input), actor)) as Replaced
       if (!outcome.applied) throw new Error(outcome.errors.join('; '))
       return {
-        summary: `${name} has ${counted(outcome.rule_count, 'namespace rule')} in place of ${before.length}`,
+        summary: `${name} has ${counted(outcome.rule_count, 'namespace rule')} in place of ${before.length}${switchesOf({ defaultAllow, enabled }, input)}`,
         details: { rules: outcome.rule_count, rules_before: before.length },
         undo: {
           action: 'namespace-policy',
@@ -109,4 +109,17 @@ function asJson(rule: NamespaceRule): unknown {
 
 function notResolver(name: string): Error {
   return new Error(`${name} keeps no copy of the catalog: discovery_resolver_mode is not set there`)
+}
+
+/** Continues a sentence about the rules with the switches that an action has changed. */
+function switchesOf(
+  before: { readonly defaultAllow: boolean; readonly enabled: boolean },
+  { default_allow: allows, enabled }: { default_allow?: boolean; enabled?: boolean },
+): string {
+  const changed = [
+    enabled === !before.enabled && `${enabled ? 'enforces' : 'ignores'} its rules`,
+    allows === !before.defaultAllow && `${allows ? 'allows' : 'hides'} names without a rule`,
+  ]
+  const words = changed.filter(Boolean).join(' and ')
+  return words && `, and now ${words}`
 }
