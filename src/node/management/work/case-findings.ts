@@ -37,15 +37,16 @@ interface Round {
 }
 
 interface Inquiry {
-  attempts: number
+  readonly sinceMs: number
   nextAtMs: number
   round?: Round | undefined
   sentence?: string | undefined
   traces?: Finding['traces']
 }
 
-/** A young problem has few cases. The pause before the next comparison grows by this each time. */
-const RETRY_MS = 5_000
+/** A young problem has few cases, so it is compared again after this share of its age. */
+const RETRY_SHARE = 0.1
+const RETRY_MS_MIN = 5_000
 const RETRY_MS_MAX = 120_000
 /** Nodes poll every five seconds. One poll fetches the request, and the next brings the report. */
 const ROUND_MS = 12_000
@@ -88,7 +89,7 @@ export class CaseFindings implements CaseCollector {
       const { badCases } = finding
       if (badCases === undefined || this.#inquiries.size >= REQUESTS_MAX) return finding
       const key = findingKey(finding)
-      const inquiry = known.get(key) ?? { attempts: 0, nextAtMs: nowMs }
+      const inquiry = known.get(key) ?? { sinceMs: nowMs, nextAtMs: nowMs }
       this.#inquiries.set(key, inquiry)
       const isDue = nowMs >= inquiry.nextAtMs && (hasCases(badCases) || lacksTraces(inquiry))
       if (isDue) inquiry.round ??= this.#begin(badCases, finding.since, inquiry)
@@ -157,7 +158,8 @@ export class CaseFindings implements CaseCollector {
     const now = clock.wall()
     const query = { ...request.query, until: now }
     inquiry.round = undefined
-    inquiry.nextAtMs = clock.monotonic() + Math.min(RETRY_MS_MAX, RETRY_MS * ++inquiry.attempts)
+    const pauseMs = RETRY_SHARE * (clock.monotonic() - inquiry.sinceMs)
+    inquiry.nextAtMs = clock.monotonic() + Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, pauseMs))
     if (!hasCases(query)) return
     history.answers
       .workCases(query, clusterId)
