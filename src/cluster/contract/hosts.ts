@@ -210,6 +210,8 @@ export interface FabricHubs {
 
 /** The functions and queues that are offered only by clusters that this node does not allow. */
 export interface ForeignOffers {
+  /** The reason under which a refusal of such a cluster is recorded. */
+  readonly reason?: 'cluster_isolated' | 'cluster_not_allowed'
   /** Returns the offers of a function or queue, one for each cluster, latest first. */
   of(kind: 'functions' | 'queues', name: string): readonly ForeignOffer[]
   /**

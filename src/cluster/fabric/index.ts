@@ -60,6 +60,7 @@ export type { ProbeRecord } from './membership/probing.ts'
 export {
   type Destination,
   type MessageCounts,
+  type MessageLosses,
   MessageRouter,
   type MessageRouterDeps,
   type SystemMessage,

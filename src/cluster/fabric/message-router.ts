@@ -26,11 +26,20 @@ import {
 } from '../../core/wire/index.ts'
 import type { PeerSender } from './peers/links.ts'
 
+/** Gets the messages of queues that may not arrive, to tell an operator why. */
+export interface MessageLosses {
+  /** This node has sent a message of its own, which the target node may refuse. */
+  sent(topic: string, nodeId: string): void
+  /** This node has dropped a message, because it may not send to that cluster. */
+  barred(topic: string, clusterId: string): void
+}
+
 export interface MessageRouterDeps {
   readonly env: Pick<Env, 'clock' | 'log'>
   readonly place: HeaderPlace
   readonly links: Pick<PeerSender, 'has' | 'isConnected' | 'send'> &
     Partial<Pick<PeerSender, 'sizeLimit'>>
+  readonly losses?: MessageLosses
   /** Returns the node id for a URL that the settings may spell differently. */
   resolve(url: string): string
   /** Returns a node's cluster, or undefined if the node is unknown. */
@@ -134,6 +143,7 @@ export class MessageRouter {
     const hop = this.#transmit(outbound, undefined, to, outbound.headers.routing_path, via)
     if (hop === undefined) return undefined
     this.#count(outbound, 'sent')
+    if (type === 'queue' && node !== undefined) this.#deps.losses?.sent(topic, node)
     if (this.#log.debugOn)
       this.#log.debug(`message sent topic=${topic} id=${id} target=${node ?? cluster} next=${hop}`)
     return hop
@@ -251,6 +261,8 @@ export class MessageRouter {
       if (this.#send(hop, message, scan)) return hop
       end = 'not_sent'
     }
+    if (end === 'cluster_not_allowed' && message.message_type === 'queue')
+      this.#deps.losses?.barred(message.topic, home as string)
     this.drop(message, end, node ?? cluster)
     return undefined
   }

@@ -86,8 +86,6 @@ export interface ForwardingRoutes {
   connectsTo(clusterId: string): boolean
   /** Returns whether the subscribers in a cluster may receive messages. */
   allowsCluster(clusterId: string): boolean
-  /** It is set if no other node may get a publication, and is then called for each one. */
-  readonly withholds?: ((topic: string) => void) | undefined
 }
 
 export interface PubsubForwardingDeps extends RefusedCopies {
@@ -101,6 +99,8 @@ export interface PubsubForwardingDeps extends RefusedCopies {
    * of deliveries. It must not throw.
    */
   readonly deliver: (message: Message) => number
+  /** Called for each publication that begins at this node. */
+  readonly onPublished?: (topic: string, plan: TopicPlan) => void
   readonly hubs?: {
     /**
      * Returns the hubs that relay a topic published here to subscribers that the catalog does not
@@ -195,6 +195,7 @@ export class PubsubForwarding {
   readonly #links: ForwardingLinks
   readonly #batches: CopyBatches
   readonly #routes: ForwardingRoutes
+  readonly #onPublished: PubsubForwardingDeps['onPublished']
   readonly #hubs: PubsubForwardingDeps['hubs']
   readonly #deliver: (message: Message) => number
   readonly #tracer: Tracer | undefined
@@ -239,6 +240,7 @@ export class PubsubForwarding {
     this.#batches = new CopyBatches(deps.links, deps)
     this.#routes = routes
     this.#hubs = deps.hubs
+    this.#onPublished = deps.onPublished
     this.#deliver = deps.deliver
     this.#tracer = deps.tracer
     this.#log = env.log.scope('pubsub')
@@ -267,7 +269,7 @@ export class PubsubForwarding {
   published(message: Message, span?: TraceSpan): PlanReason {
     const plan = this.#plans.for(message.topic)
     this.#published[plan.reason]++
-    this.#routes.withholds?.(message.topic)
+    this.#onPublished?.(message.topic, plan)
     if (message.messageId !== '' && message.topic !== '')
       this.#forward(message, plan, undefined, span?.context)
     else if (plan.targets.length > 0) this.#counts.unaddressable++

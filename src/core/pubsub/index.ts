@@ -32,4 +32,4 @@ export { type Losses, type OthersBacklog, SharedBacklog, withMissed } from './sh
 export { deliverTraced, publicationSpan } from './spans.ts'
 export { SubscriptionError } from './subscription-error.ts'
 export type { TopicExplanation, TopicNode, TopicNodeReason } from './topic-explanation.ts'
-export type { PlanReason, TopicCatalog } from './topic-plan.ts'
+export type { PlanReason, TopicCatalog, TopicPlan } from './topic-plan.ts'

@@ -314,6 +314,7 @@ export {
   type RefusalKind,
   type RefusalLedger,
   type RefusalLedgerOptions,
+  type RefusalParticulars,
   remoteCall,
   type WantedFunction,
   wantedSince,

@@ -35,13 +35,13 @@ export type RefusalKind =
    * detail says which node refused.
    */
   | 'remote_call'
-  /** A message that a queue's node has refused because of a setting. The subject is the queue. */
+  /** A message that a setting has refused, or whose queue has left. The subject is the queue. */
   | 'send'
   /** Announcements that a setting keeps from their readers. The subject is the other node. */
   | 'sync'
   /** Like `route`, for the questions that nodes ask each other by themselves. */
   | 'own_route'
-  /** A rejected publication. The subject is the topic. */
+  /** A publication that was rejected, or whose subscriber has left. The subject is the topic. */
   | 'publication'
   /**
    * A catalog entry that the operator's rules rejected. The subject is the function if there is

@@ -144,6 +144,13 @@ export function examine(
   }
 }
 
+const REQUEST_KINDS: ReadonlySet<RefusalKind> = new Set([
+  'call',
+  'remote_call',
+  'send',
+  'publication',
+])
+
 /**
  * Returns whether an application repeated the refused request regularly, and has now been silent
  * for much longer than its usual interval.
@@ -160,7 +167,7 @@ function hasStopped(
   const isProgram = count >= STOPPED_TIMES || last - first <= TYPED_SECONDS
   const inAll = Math.min(BURSTS_SECONDS, (last - first_at) / (count - 1))
   return (
-    (kind === 'call' || kind === 'remote_call' || kind === 'send') &&
+    REQUEST_KINDS.has(kind) &&
     isProgram &&
     now - last > Math.max(STOPPED_SECONDS, STOPPED_PAUSES * Math.max(pause, inAll))
   )

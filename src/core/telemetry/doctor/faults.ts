@@ -146,6 +146,8 @@ export const faults = {
 
   /** The subject is the name of a queue, to which a setting lets no message through. */
   sendsRefused: about('sends-refused'),
+  /** The subject is a topic, and a rule knows why its publications do not arrive. */
+  undelivered: about('undelivered'),
 
   // The subject of these faults is the name of a program.
   consumerLost: about('consumer-lost'),

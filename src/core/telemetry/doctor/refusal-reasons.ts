@@ -45,6 +45,13 @@ const CLUSTER_NOT_ALLOWED = {
   remedy: 'Add {cluster} to {setting} of {node}, or build a bridge to it.',
 } as const satisfies RefusalReason
 
+const NOT_RELAYED = {
+  code: 'publication_refused',
+  setting: 'fabric_routing_enabled',
+  cause: 'its routing is switched off, so it passes nothing on to other nodes',
+  remedy: 'Switch on {setting} of {node}.',
+} as const satisfies RefusalReason
+
 const REASONS = {
   // A node refuses these requests, and keeps such functions out of its catalog.
   function_blocked: {
@@ -129,12 +136,8 @@ const REASONS = {
     remedy:
       'If that token is meant to make these calls, add the function to its list "call" in {setting} of {node}. Otherwise stop its caller.',
   },
-  not_relayed: {
-    code: 'publication_refused',
-    setting: 'fabric_routing_enabled',
-    cause: 'its routing is switched off, so it passes nothing on to other nodes',
-    remedy: 'Switch on {setting} of {node}.',
-  },
+  not_relayed: NOT_RELAYED,
+  sends_not_relayed: { ...NOT_RELAYED, code: 'queue_away' },
   topic_refused: {
     code: 'publication_refused',
     cause: 'a rule forbids it',

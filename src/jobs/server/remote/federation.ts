@@ -19,6 +19,7 @@ import {
   namesAddressee,
   type QueueEntry,
   type QueueRefusal,
+  queueAckTopic,
   queueRefusal,
   REFUSED_BY_CLUSTER_TEXT,
   type SizeLimit,
@@ -485,7 +486,7 @@ export class QueueFederation {
     }
     const message = {
       id: token,
-      topic: `mpreg.queue.ack.${queue_name}`,
+      topic: queueAckTopic(queue_name),
       type: 'queue',
       payload: queuePayloads.encode(ack),
     } as const

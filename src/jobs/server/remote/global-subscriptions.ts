@@ -14,6 +14,7 @@ import {
   errorLine,
   type FabricHeaders,
   InvalidOptionError,
+  QUEUE_SUBSCRIPTION_TOPIC,
   type QueueEntry,
 } from '../../../core/wire/index.ts'
 import { type QueueMessageGuarantee, type QueueRequest, queuePayloads } from '../../wire/index.ts'
@@ -318,7 +319,7 @@ export class GlobalSubscriptions {
     )
     const message = {
       id,
-      topic: 'mpreg.queue.subscription',
+      topic: QUEUE_SUBSCRIPTION_TOPIC,
       type: 'queue',
       payload,
       metadata: `,${ACKNOWLEDGES}`,

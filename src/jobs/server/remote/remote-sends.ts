@@ -17,7 +17,12 @@ import {
   TransientMap,
 } from '../../../core/base/index.ts'
 import { logOncePer } from '../../../core/telemetry/index.ts'
-import { type QueueRefusal, queueRefusal, readQueueRefusal } from '../../../core/wire/index.ts'
+import {
+  type QueueRefusal,
+  queueRefusal,
+  queueTopic,
+  readQueueRefusal,
+} from '../../../core/wire/index.ts'
 import {
   type QueueAck,
   type QueueRequest,
@@ -233,7 +238,7 @@ export class RemoteSends {
     send.hop = this.#context.fabric.router.send(
       {
         id,
-        topic: `mpreg.queue.${queue}`,
+        topic: queueTopic(queue),
         type: 'queue',
         payload: queuePayloads.encode(send.request),
       },

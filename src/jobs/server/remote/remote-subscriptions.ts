@@ -5,7 +5,7 @@
  * once it has been sent.
  */
 import { isThenable, type LogScope, matchesTopicGlob } from '../../../core/base/index.ts'
-import { errorLine } from '../../../core/wire/index.ts'
+import { errorLine, queueTopic } from '../../../core/wire/index.ts'
 import {
   type QueueAck,
   type QueueRequest,
@@ -172,7 +172,7 @@ export class RemoteSubscriptions {
     }
     const outgoing = {
       id,
-      topic: `mpreg.queue.${queue}`,
+      topic: queueTopic(queue),
       type: 'queue',
       payload: queuePayloads.encode(request),
     } as const

@@ -83,7 +83,7 @@ export class JoinedQueues {
       fabric,
       storage: () => (served()?.claims === undefined ? undefined : served()?.storage()),
     })
-    this.#withdrawn = new WithdrawnQueues(catalog, host.refusals)
+    this.#withdrawn = new WithdrawnQueues(catalog, host)
     const common = { env, clusterId, fabric, catalog: this.#catalog() }
     this.federation = new QueueFederation({
       ...common,

@@ -1,6 +1,6 @@
 /**
- * Walks the routes on which calls find no path, and keeps the results for the doctor's rules. While
- * no call fails, it sends nothing.
+ * Walks the routes on which calls or messages find no path, and keeps the results for the doctor's
+ * rules. While nothing fails, it sends nothing.
  */
 import {
   type BrokenRouteFacts,
@@ -26,7 +26,7 @@ interface Failure extends Series {
   readonly cluster: string
   /** The function, unless this node has only relayed the message. */
   readonly name?: string
-  /** Set if the call was refused because this node of the cluster is no longer heard. */
+  /** Set if the work was refused because this node of the cluster is no longer heard. */
   readonly offeredBy?: string | undefined
   /** The node to which the call was sent. */
   readonly target?: string
@@ -80,11 +80,7 @@ export class BrokenRoutes {
       .filter(([to, failed]) => !this.#walking.has(to) && isDue(this.#walks.get(to), failed, now))
       .sort(([a], [b]) => walkedAt(a) - walkedAt(b))
     for (const [cluster, failed] of due.slice(0, WALKS_AT_ONCE_MAX - this.#walking.size))
-      void this.#walk(
-        cluster,
-        now,
-        failed.find(({ name }) => name !== undefined),
-      )
+      void this.#walk(cluster, now, ownWorkIn(failed))
   }
 
   facts(): BrokenRouteFacts[] {
@@ -154,7 +150,7 @@ export class BrokenRoutes {
         .list(undefined, { ofAllKinds: true })
         .flatMap((refusal) => this.#failureOf(refusal) ?? []),
     ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
-    const call = failures.find(({ name }) => name !== undefined)
+    const call = ownWorkIn(failures)
     // Other clusters without a route may lie behind the same hop, and then belong to its problem.
     if (call !== undefined)
       for (const cluster of new Set(fabric.catalog.nodes().map((node) => node.cluster_id)))
@@ -168,14 +164,24 @@ export class BrokenRoutes {
     const { count, first_at, kind, last_at, reason, subject } = refusal
     const series = { count, first_at, last_at }
     if (kind === 'route' || kind === 'own_route') return { cluster: subject, ...series }
+    const { cluster: lastCluster, node: offeredBy = '' } = particularsOf(refusal)
+    if (kind !== 'call' && reason === 'gone' && lastCluster !== undefined)
+      return { cluster: lastCluster, offeredBy, ...series }
     if (kind !== 'call' || (reason !== 'gone' && reason !== 'node')) return undefined
     const { fabric, removed } = this.#running
-    const { node: offeredBy = '' } = particularsOf(refusal)
     const last = removed.lastOf(subject)
     const cluster = (last ?? fabric.catalog.node(offeredBy))?.cluster_id
     if (cluster === undefined) return undefined
     return { cluster, name: subject, offeredBy, how: last?.how ?? 'expiry', ...series, series }
   }
+}
+
+/** Returns a call of this node, or else one of its sends or publications. */
+function ownWorkIn(failures: readonly Failure[]): Failure | undefined {
+  return (
+    failures.find(({ name }) => name !== undefined) ??
+    failures.find(({ offeredBy }) => offeredBy !== undefined)
+  )
 }
 
 function concernsOneFunction({ reason }: RouteBreak): boolean {

@@ -3,7 +3,6 @@
  * the node has joined the fabric.
  */
 import { MessageRouter, type PeerSender } from '../../../cluster/fabric/index.ts'
-import { patternsOverlap } from '../../../core/base/index.ts'
 import { loadNow } from '../../../core/platform/load-now.ts'
 import { PubsubForwarding } from '../../../core/pubsub/index.ts'
 import {
@@ -22,12 +21,10 @@ import { type Admission, createAdmission } from '../sessions/admission.ts'
 import { createCallerTrust } from '../sessions/caller-trust.ts'
 import { createTenantProofs } from '../sessions/tenant-proofs.ts'
 import type { Fabric } from './fabric.ts'
+import { LostMessages } from './lost-messages.ts'
 import { NextHops } from './next-hops.ts'
 import { nodeProblem } from './node-problem.ts'
 import { UnroutedCalls } from './unrouted-calls.ts'
-
-/** Most publications without a subscriber are ordinary, and must not each search the refusals. */
-const HIDDEN_LOOK_MS = 1_000
 
 export type RemoteCallsSnapshot = ReturnType<RemoteCalls['snapshot']>
 
@@ -54,7 +51,7 @@ export class RemoteCalls {
   readonly #host: NodeHost
   readonly #fabric: Fabric
   readonly #avoidedClusters = new Set<string>()
-  #nextHiddenLookMs = Number.NEGATIVE_INFINITY
+  readonly #losses: LostMessages
   readonly #stopObserving: readonly (() => void)[]
 
   constructor(host: NodeHost, fabric: Fabric, onCopyRefused: (nodeId: string) => void) {
@@ -63,6 +60,7 @@ export class RemoteCalls {
     this.#host = host
     this.#fabric = fabric
     this.links = peers.sender
+    this.#losses = new LostMessages(host, fabric.catalog, fabric.nodeId)
     this.admission = createAdmission(
       env.clock,
       settings,
@@ -200,12 +198,14 @@ export class RemoteCalls {
         tracer,
         origins: meters && this.#host.work.origins,
         onOutcome: meters && ((outcome) => meters.callEnded(outcome)),
-        onRefused: ({ by, fun, reason, target }) =>
+        onRefused: ({ by, fun, reason, target }) => {
+          if (reason === 'cluster_not_admitted' && by === target) this.#losses.refusedBy(by)
           refusals.record('remote_call', remoteCall(fun, target), reason, by, undefined, {
             node: by,
             work: fun,
             cluster: settings.clusterId,
-          }),
+          })
+        },
         onFull: (fun) => refusals.record('admission', fun, 'too_many_requests'),
         onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
         onUnrouted: (lost) => {
@@ -220,37 +220,6 @@ export class RemoteCalls {
   #recordTooLarge(kind: RefusalKind, subject: string, { bytesMax, node }: SizeLimit): void {
     const detail = `larger than the ${bytesMax} bytes that peer_message_bytes_max allows on ${node}`
     this.#host.refusals.record(kind, subject, 'message_too_large', detail, undefined, { node })
-  }
-
-  /** A node drops a publication if its rules have kept the only subscription out of its catalog. */
-  #recordHiddenSubscriber(topic: string): void {
-    const { env, refusals, visibility } = this.#host
-    if (!visibility.policy.enabled) return
-    const nowMs = env.clock.monotonic()
-    if (nowMs < this.#nextHiddenLookMs) return
-    const since = env.clock.wall() - this.#host.settings.fabricCatalogTtlSeconds
-    const keptOut = refusals
-      .list()
-      .filter(
-        ({ kind, last_at, particulars }) =>
-          kind === 'catalog' && particulars?.code === 'topics' && last_at > since,
-      )
-    if (keptOut.length === 0) this.#nextHiddenLookMs = nowMs + HIDDEN_LOOK_MS
-    const hidden = keptOut.find(({ subject }) =>
-      subject.split(' ').some((pattern) => patternsOverlap(pattern, topic)),
-    )
-    if (hidden !== undefined) refusals.record('publication', topic, hidden.reason, hidden.detail)
-  }
-
-  /** @param from The neighbour that has sent it, and has served its own cluster and this one. */
-  #recordUnrelayed(topic: string, from?: string): void {
-    const { catalog, nodeId } = this.#fabric
-    const served =
-      from === undefined ? [] : [this.#host.settings.clusterId, this.links.clusterOf(from)]
-    const isMissed = catalog
-      .matchTopics(topic)
-      .some(({ cluster_id, node_id }) => node_id !== nodeId && !served.includes(cluster_id))
-    if (isMissed) this.#host.refusals.record('publication', topic, 'not_relayed')
   }
 
   #createHubCalls(): HubCalls | undefined {
@@ -286,6 +255,7 @@ export class RemoteCalls {
       tracer,
       onRefused,
       onTooLarge: (topic, limit) => this.#recordTooLarge('publication', topic, limit),
+      onPublished: (topic, plan) => this.#losses.published(topic, plan),
       deliver: (message) => exchange.publish(message),
       routes: {
         nextHeaders(inbound, correlationId) {
@@ -302,15 +272,11 @@ export class RemoteCalls {
         connect: (id) => this.hops.connect(id, 'cluster_get_or_open'),
         connectsTo: (cluster) => cluster === settings.clusterId,
         allowsCluster: (cluster) => this.routesTo(cluster),
-        withholds: settings.fabricRoutingEnabled
-          ? undefined
-          : (topic) => this.#recordUnrelayed(topic),
       },
       hubs: {
         hubsFor: this.hubs?.hubsFor,
         unwanted: (from, topic) => {
-          this.#recordHiddenSubscriber(topic)
-          if (!settings.fabricRoutingEnabled) this.#recordUnrelayed(topic, from)
+          this.#losses.unwanted(topic, this.links.clusterOf(from))
           if (hubs?.role === 'hub' && hubs.isLeafLink(from))
             this.links.send(from, hubFrame({ kind: 'unwanted', topic }))
         },
@@ -325,6 +291,7 @@ export class RemoteCalls {
       env,
       place: this.#place,
       links: this.links,
+      losses: this.#losses,
       resolve: (url) => peers.resolve(url),
       clusterOf: (id) => this.links.clusterOf(id) ?? catalog.node(id)?.cluster_id,
       allowsCluster: (cluster) => this.routesTo(cluster),

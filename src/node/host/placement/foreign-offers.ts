@@ -14,8 +14,7 @@ import { unfitCandidate } from './unfit-candidate.ts'
 
 /** `ForeignOffers` plus the method that records them. */
 export interface ForeignOfferBook extends ForeignOffers {
-  /** Why this node does not allow a cluster. */
-  readonly reason: 'cluster_isolated' | 'cluster_not_allowed'
+  readonly reason: NonNullable<ForeignOffers['reason']>
   /**
    * Records an entry, or the removal of an entry, that was rejected because its cluster is not
    * allowed.

@@ -28,8 +28,12 @@ export function measuredHarmOf(degradation: Degradation, now: number): Harm | un
 /** A retry may save a message that has failed, so only the missing successes count as lost. */
 function unhandledOf(degradation: Degradation): number {
   const { overallShare = 0, series, symptom } = degradation
-  const isHandler = series.kind === 'message' && series.operation === 'handle'
-  if (!isHandler || symptom !== 'failures' || workflowOfQueue(series.name) !== undefined) return 0
+  if (series.kind !== 'message' || workflowOfQueue(series.name) !== undefined) return 0
+  const isLost =
+    series.operation === 'send'
+      ? symptom === 'failures' || symptom === 'refused'
+      : series.operation === 'handle' && symptom === 'failures'
+  if (!isLost) return 0
   return Math.min(overallShare, missingShareOf(degradation, series.operation))
 }
 

@@ -219,6 +219,7 @@ function asWork(degradation: Degradation, context: FaultContext): Links {
     ],
     effects: [
       ...when(effect === 'stopped' && series.kind === 'publication', unheard(series.name)),
+      ...when(effect === 'losing' && !isLost, faults.undelivered(series.name)),
       ...when(effect === 'stopped' && series.operation === 'send', faults.unheard(series)),
       ...when(isStorage && !hasOwnError(degradation), faults.databaseStrained(clusterId)),
       ...when(isOwnDatabase, faults.statementsDegraded(clusterId)),

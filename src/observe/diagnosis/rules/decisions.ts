@@ -167,6 +167,8 @@ function aboutWork(decided: Decided, exam: Examination): About {
       causes: [
         faults.sendsRefused(name),
         faults.failing({ kind: 'message', name, operation: 'send' }),
+        // A client's send that another node drops ends as a call that has timed out.
+        faults.callsFailing('queue_send'),
       ],
     }
   if (refusal.kind === 'publication')
@@ -175,7 +177,7 @@ function aboutWork(decided: Decided, exam: Examination): About {
       summary: refuses(`publications on '${name}'`),
       subjects: [subjects.node(node), subjects.topic(name)],
       command: commands.explainTopic(name),
-      causes: [faults.unheard({ kind: 'publication', name })],
+      causes: [faults.unheard({ kind: 'publication', name }), faults.undelivered(name)],
     }
   if (name === particularsOf(refusal).cluster)
     return {

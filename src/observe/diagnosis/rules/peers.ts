@@ -3,6 +3,7 @@
 import type { Rule } from '../../../core/telemetry/index.ts'
 import { certificateExpired, certificateExpiring } from './certificates.ts'
 import { credentialRefused, nodeRefused, pythonNodeRefused } from './credentials.ts'
+import { queueLeft, subscriberLeft } from './departed-receivers.ts'
 import { linkMissing, linkSilent, seedUnreachable } from './dials.ts'
 import { functionTaken, queueAway, serviceAway } from './lost-queues-and-services.ts'
 import { monitoringUnreachable } from './monitoring.ts'
@@ -18,6 +19,8 @@ export const peerRules: readonly Rule[] = [
   queueAway,
   functionTaken,
   serviceAway,
+  queueLeft,
+  subscriberLeft,
   monitoringUnreachable,
   certificateExpired,
   certificateExpiring,

@@ -20,6 +20,7 @@ import {
   fromReportedBreak,
   isCauseUnknown,
   isHopLost,
+  isKeptOut,
   KEY_EXPIRY_NOTICE_SECONDS,
   pair,
   particularsOf,
@@ -32,6 +33,7 @@ import {
   SETTLING_SECONDS,
   subjects,
 } from '../../../core/telemetry/index.ts'
+import { missesReceiverIn } from './departed-receivers.ts'
 import { effectsOfNoWay } from './reachability.ts'
 
 /** The route plan reasons with which a message is forwarded or delivered. */
@@ -206,6 +208,8 @@ const FAILING_SECONDS = 4
 
 interface WalkedFacts extends Omit<BrokenRouteFacts, 'end'> {
   readonly end: RouteBreak
+  /** Whether sends or publications no longer find their receiver because of this end. */
+  readonly losesMessages: boolean
 }
 
 interface BrokenRoute extends WalkedFacts {
@@ -241,8 +245,9 @@ const routeBroken = rule({
   ],
   remedy: ({ cluster_id, end }) => routeBreakWords(end, cluster_id).remedy,
   command: ({ cluster_id }) => commands.explainRoute(cluster_id),
-  causes: ({ calls, end }) => [
-    ...(calls.length > 0 ? [faultOf(end)] : []),
+  causes: ({ calls, cluster_id, end, losesMessages }) => [
+    ...(calls.length > 0 || losesMessages ? [faultOf(end)] : []),
+    ...(losesMessages ? [faults.clusterImpassable(cluster_id)] : []),
     // No other rule reports a node that has left in good order.
     ...(end.reason === 'stopped' || end.reason === 'link_refused'
       ? [faults.clusterImpassable(end.cluster_id)]
@@ -268,12 +273,14 @@ function faultOf({ detail, node_id: node, reason }: BrokenRoute['end']): Fault {
 
 /** Returns the broken routes on which this node's calls keep failing, or which it lacks itself. */
 function brokenRoutes(exam: Examination, by: NodeFacts): readonly WalkedFacts[] {
-  const broken = (by.routes.broken ?? []).map((one) => ({
-    ...one,
-    end: fromReportedBreak(one.end),
-  }))
+  const broken = (by.routes.broken ?? []).map((one) => {
+    const end = fromReportedBreak(one.end)
+    const isOnTheWay = isKeptOut(end) || (isHopLost(end) && end.cluster_id !== one.cluster_id)
+    return { ...one, end, losesMessages: isOnTheWay && missesReceiverIn(exam, by, one.cluster_id) }
+  })
   return broken.filter(
-    ({ calls, cluster_id: cluster, end }) =>
+    ({ calls, cluster_id: cluster, end, losesMessages }) =>
+      losesMessages ||
       calls.some(
         ({ count, first_at, last_at }) =>
           count >= ASKED_TIMES &&

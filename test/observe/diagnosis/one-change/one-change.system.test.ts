@@ -6,6 +6,12 @@ import { allChanges, allTrials, titleOf, verdictOf } from './trials.ts'
 const STRICT = 'path-vector, no fallback'
 const trials = allChanges().flatMap(allTrials)
 
+function trialOf(change: string, place: string) {
+  const trial = trials.find((one) => titleOf(one).includes(change) && titleOf(one).endsWith(place))
+  if (trial === undefined) throw new Error('there is no such trial')
+  return trial
+}
+
 it('has another value for every setting that is not exempt', () => {
   const lacking = allChanges().filter((one) => 'path' in one && one.value === undefined)
   expect(lacking).toEqual([])
@@ -32,7 +38,25 @@ it.each([
   ['release = ', 'n0 in clusters, link-state, no fallback', 'harmless'],
   ['fabric_route_ttl_seconds = 1 ', `n0 in clusters, ${STRICT}`, 'named'],
 ])('%s at %s is %s', { timeout: 120_000 }, async (change, place, verdict) => {
-  const trial = trials.find((one) => titleOf(one).includes(change) && titleOf(one).endsWith(place))
-  if (trial === undefined) throw new Error('there is no such trial')
+  const trial = trialOf(change, place)
   expect(verdictOf(trial, await play(trial))).toBe(verdict)
 })
+
+it.each([
+  ['node detach', 'n1 in returns', 'send', 'named there'],
+  ['node detach', `n1 in clusters, ${STRICT}`, 'publication', 'named there'],
+  ['peers = ["ws://nowhere', 'n1 in returns', 'publication', 'named there'],
+  ['allowed_foreign_cluster_ids = ["stranger', `n4 in clusters, ${STRICT}`, 'publication', 'named'],
+  ['allowed_foreign_cluster_ids = ["stranger', `n4 in clusters, ${STRICT}`, 'send', 'named'],
+  ['fabric_routing_enabled', `n0 in clusters, ${STRICT}`, 'send', 'named'],
+  ['fabric_routing_enabled', `n1 in clusters, ${STRICT}`, 'send', 'named'],
+  ['"enabled":true,"default_allow":false}', `n0 in clusters, ${STRICT}`, 'send', 'named'],
+  ['"enabled":true,"default_allow":false}', `n0 in clusters, ${STRICT}`, 'publication', 'named'],
+] as const)(
+  '%s at %s, with no other traffic than one %s a second, is %s',
+  { timeout: 120_000 },
+  async (change, place, only, verdict) => {
+    const trial = { ...trialOf(change, place), only }
+    expect(verdictOf(trial, await play(trial))).toBe(verdict)
+  },
+)

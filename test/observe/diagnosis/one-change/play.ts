@@ -14,6 +14,8 @@ import { type OtherValue, SMALL_BYTES } from './other-values.ts'
  */
 export type Situation = 'peers' | 'placement' | 'returns' | 'clusters'
 
+export type TrafficKind = 'call' | 'publication' | 'send'
+
 export interface Trial {
   readonly change: OtherValue | OtherAction
   readonly situation: Situation
@@ -21,6 +23,8 @@ export interface Trial {
   readonly odd: number
   readonly usesLinkState: boolean
   readonly usesFallback: boolean
+  /** Leaves out the other kinds of traffic, whose failures could lead the doctor to the cause. */
+  readonly only?: TrafficKind
 }
 
 export interface Played {
@@ -65,7 +69,7 @@ export async function play(trial: Trial): Promise<Played> {
       return isOdd ? withValue(usual, change.path, change.value) : usual
     },
   })
-  const traffic = new Traffic(fabric, situation)
+  const traffic = new Traffic(fabric, trial)
   await traffic.begin()
   await traffic.run(10_000)
 
@@ -163,12 +167,14 @@ interface Operation {
 class Traffic {
   readonly #fabric: TestFabric
   readonly #situation: Situation
+  readonly #only: TrafficKind | undefined
   readonly #far: number
   readonly #operations: Operation[] = []
   #client!: Awaited<ReturnType<TestFabric['client']>>
 
-  constructor(fabric: TestFabric, situation: Situation) {
+  constructor(fabric: TestFabric, { only, situation }: Trial) {
     this.#fabric = fabric
+    this.#only = only
     this.#situation = situation
     this.#far = fabric.size - 1
   }
@@ -233,7 +239,8 @@ class Traffic {
     await this.#fabric.settle(served)
   }
 
-  #begin(kind: string, work: (id: number) => unknown): void {
+  #begin(kind: TrafficKind, work: (id: number) => unknown): void {
+    if (this.#only !== undefined && kind !== this.#only) return
     const operation = { kind, atMs: this.#fabric.nowMs, isDone: false, error: '' }
     const id = this.#operations.push(operation) - 1
     const begun = async () => work(id)

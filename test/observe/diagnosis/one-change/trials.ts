@@ -8,6 +8,7 @@ import {
   play,
   type Situation,
   TRAFFIC_NAMES,
+  type TrafficKind,
   type Trial,
 } from './play.ts'
 
@@ -60,7 +61,10 @@ function firstTrials(change: Trial['change']): Trial[] {
   })
 }
 
-/** Runs the first trials of a change, and all others too if it does harm in any of them. */
+/**
+ * Runs the first trials of a change, and all others too if it does harm in any of them. Where a
+ * first trial harms several kinds of traffic, it is repeated with each kind alone.
+ */
 export async function tryChange(change: Trial['change']): Promise<Result[]> {
   const results = new Map<string, Result>()
   const run = async (trials: readonly Trial[]): Promise<void> => {
@@ -72,6 +76,10 @@ export async function tryChange(change: Trial['change']): Promise<Result[]> {
   await run(firstTrials(change))
   const isHarmless = [...results.values()].every(({ verdict }) => UNHARMED.includes(verdict))
   if (!isHarmless) await run(allTrials(change))
+  for (const trial of firstTrials(change)) {
+    const kinds = Object.keys(results.get(titleOf(trial))?.played.failed ?? {}) as TrafficKind[]
+    if (kinds.length > 1) await run(kinds.map((only) => ({ ...trial, only })))
+  }
   return [...results.values()]
 }
 
@@ -81,12 +89,18 @@ export function changeTitle(change: Trial['change']): string {
     : `${change.subject} ${change.action} ${JSON.stringify(change.input)}`
 }
 
-export function titleOf({ change, odd, situation, usesFallback, usesLinkState }: Trial): string {
+export function titleOf(trial: Trial): string {
+  const { change, odd, only, situation, usesFallback, usesLinkState } = trial
   const modes = [
     usesLinkState ? 'link-state' : 'path-vector',
     usesFallback ? 'fallback' : 'no fallback',
   ]
-  return `${changeTitle(change)} at n${odd} in ${[situation, ...(situation === 'clusters' ? modes : [])].join(', ')}`
+  const words = [
+    situation,
+    ...(situation === 'clusters' ? modes : []),
+    ...(only ? [`${only}s`] : []),
+  ]
+  return `${changeTitle(change)} at n${odd} in ${words.join(', ')}`
 }
 
 export function verdictOf({ change, odd }: Trial, played: Played): Verdict {

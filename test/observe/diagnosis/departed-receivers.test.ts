@@ -1,0 +1,103 @@
+/** A node that leaves in good order is a problem only while messages miss it. */
+import { describe, expect, it } from 'vitest'
+import { createTestFabric } from '../../../src/testing.ts'
+
+async function shop(topic = 'shop.sold') {
+  const fabric = await createTestFabric({
+    nodes: 3,
+    seed: 1,
+    monitored: true,
+    settings: () => ({ defaults: '0.8', enableDefaultQueue: true }),
+  })
+  const serve = async (index: number) => {
+    await fabric.settle(fabric.node(index).declareQueue('mails'))
+    return fabric.node(index).subscribe(topic, () => {})
+  }
+  const unsubscribe = await serve(2)
+  await fabric.advance(5_000)
+  const client = await fabric.client(0)
+  const run = async (seconds: number, work: () => Promise<unknown>) => {
+    for (let left = seconds; left > 0; left--) {
+      work().catch(() => {})
+      await fabric.advance(1_000)
+    }
+  }
+  return {
+    fabric,
+    serve,
+    unsubscribe,
+    publish: (seconds: number) => run(seconds, async () => client.publish(topic, 1)),
+    send: (seconds: number) => run(seconds, () => client.send('mails', 1)),
+    departures: () => fabric.problems(0).filter(({ summary }) => summary.includes('has left')),
+    [Symbol.dispose]: () => fabric[Symbol.dispose](),
+  }
+}
+
+describe('publications', () => {
+  it('name the node of their last subscriber, until it is back', async () => {
+    using one = await shop()
+    await one.publish(5)
+    await one.fabric.stop(2)
+    await one.publish(30)
+    expect(one.departures()).toMatchObject([
+      { code: 'topic_unheard', summary: expect.stringContaining(one.fabric.url(2)) },
+    ])
+
+    await one.fabric.start(2)
+    await one.serve(2)
+    await one.publish(60)
+    expect(one.departures()).toEqual([])
+  })
+
+  it('are no longer reported once another node has a subscriber', async () => {
+    using one = await shop()
+    await one.publish(5)
+    await one.fabric.stop(2)
+    await one.publish(30)
+    one.fabric.node(1).subscribe('shop.sold', () => {})
+    await one.publish(60)
+    expect(one.departures()).toEqual([])
+  })
+
+  it('do not blame a node whose subscriber had left before it', async () => {
+    using one = await shop()
+    await one.publish(5)
+    one.unsubscribe()
+    await one.publish(20)
+    await one.fabric.stop(2)
+    await one.publish(30)
+    expect(one.departures()).toEqual([])
+  })
+
+  it("never show a user's own topic", async () => {
+    using one = await shop('user.ada.mail')
+    await one.publish(5)
+    await one.fabric.stop(2)
+    await one.publish(30)
+    expect(JSON.stringify(one.fabric.problems(0))).not.toContain('ada')
+  })
+})
+
+describe('sends', () => {
+  it('name the node that had their queue, until another node has it', async () => {
+    using one = await shop()
+    await one.send(5)
+    await one.fabric.stop(2)
+    await one.send(30)
+    expect(one.departures()).toMatchObject([
+      { code: 'queue_away', summary: expect.stringContaining(one.fabric.url(2)) },
+    ])
+
+    await one.serve(1)
+    await one.send(60)
+    expect(one.departures()).toEqual([])
+  })
+
+  it('raise nothing about a node that restarts', async () => {
+    using one = await shop()
+    await one.send(5)
+    await one.fabric.stop(2)
+    await one.send(9)
+    expect(one.departures()).toEqual([])
+  })
+})
