@@ -28,7 +28,7 @@ const ACCEPTED = [
   // A custom system names the faults that it knows to the doctor, and receives none here.
   /\.doctor\.examine\(\)\.(causes|parts\.effect) can now be /,
   // A custom system gets refusals of these kinds only if it asks for them.
-  /\.refusals(\(kinds\)|\.of\(\)\.kind|\.(of|record)\(kind\)) can now be "(own_route|send|sync)"$/,
+  /\.refusals(\(kinds\)|\.of\(\)\.kind|\.(of|record)\(kind\)) can now be "(delivery|own_route|send|sync)"$/,
   // Only the package calls the checks of a contract, whose type is not exported.
   /\.createChecks\(\)\.\w+ is gone$/,
 ]

@@ -99,6 +99,7 @@ export { matchesTopicGlob, type PatternVerdict, validatePattern } from './topics
 export * from './topics/topic-overlap.ts'
 export * from './topics/topic-text.ts'
 export * from './topics/topic-trie.ts'
+export * from './topics/user-topics.ts'
 export * from './ulid.ts'
 export * from './unhandled-rejections.ts'
 export * from './user.ts'

@@ -35,14 +35,16 @@ export type RefusalKind =
    * detail says which node refused.
    */
   | 'remote_call'
-  /** A message that a setting has refused, or whose queue has left. The subject is the queue. */
+  /** A message that was refused, lacks its queue, or is not answered. The subject is the queue. */
   | 'send'
   /** Announcements that a setting keeps from their readers. The subject is the other node. */
   | 'sync'
   /** Like `route`, for the questions that nodes ask each other by themselves. */
   | 'own_route'
-  /** A publication that was rejected, or whose subscriber has left. The subject is the topic. */
+  /** A rejected publication. The subject is the topic. */
   | 'publication'
+  /** A publication that did not get to a subscription. The subject is the pattern of that. */
+  | 'delivery'
   /**
    * A catalog entry that the operator's rules rejected. The subject is the function if there is
    * one, and otherwise the node.
@@ -67,7 +69,7 @@ export type RefusalKind =
   | 'output'
 
 /** Custom systems that were written for release 0.7 do not expect these kinds. */
-const UNLISTED_KINDS: ReadonlySet<RefusalKind> = new Set(['send', 'sync', 'own_route'])
+const UNLISTED_KINDS: ReadonlySet<RefusalKind> = new Set(['delivery', 'send', 'sync', 'own_route'])
 
 /**
  * The requirements of a refused call besides the function name. They are used to tell when the call
@@ -93,7 +95,7 @@ export interface RefusalParticulars {
   readonly code?: string | undefined
   /** The cluster that a setting keeps out. */
   readonly cluster?: string | undefined
-  /** The function, if the subject is more than its name. */
+  /** The function or the latest topic, if the subject is not its name. */
   readonly work?: string | undefined
   /** The version that `node` offers. It is set together with `former_version`. */
   readonly version?: string | undefined
@@ -151,12 +153,15 @@ export interface RefusalLedger {
     wanted?: WantedFunction,
     particulars?: RefusalParticulars,
   ): void
+  /** Removes a record whose cause is known to be over. */
+  forget?(kind: RefusalKind, subject: string, reason: string): void
   /** Returns the records for one subject, newest first. */
   of(kind: RefusalKind, subject: string): Refusal[]
   /**
    * Returns the records, newest first.
    * @param max The maximum number to return.
-   * @param options The kinds `send`, `sync` and `own_route` are listed only with `ofAllKinds`.
+   * @param options The kinds `delivery`, `send`, `sync` and `own_route` are listed only with
+   *   `ofAllKinds`.
    */
   list(max?: number, options?: { readonly ofAllKinds?: boolean }): Refusal[]
   snapshot(): RefusalLedgerSnapshot
@@ -184,7 +189,7 @@ export function createRefusalLedger(
   return {
     record(kind, givenSubject, reason, detail = '', wanted = undefined, particulars = undefined) {
       const subject = copiedText(givenSubject, TEXT_MAX)
-      const key = `${kind}\n${reason}\n${subject}`
+      const key = keyOf(kind, subject, reason)
       const now = clock.wall()
       const known = records.get(key)
       recorded++
@@ -209,6 +214,8 @@ export function createRefusalLedger(
       records.delete(records.keys().next().value as string)
       forgotten++
     },
+    forget: (kind, subject, reason) =>
+      void records.delete(keyOf(kind, subject.slice(0, TEXT_MAX), reason)),
     of: (kind, subject) =>
       latestFirst(records).filter(
         (record) => record.kind === kind && record.subject === subject.slice(0, TEXT_MAX),
@@ -282,6 +289,10 @@ function keptWanted({
 function keptParticulars(given: RefusalParticulars): RefusalParticulars {
   const texts = Object.entries(given).filter(([, text]) => text !== undefined && text !== '')
   return Object.fromEntries(texts.map(([name, text]) => [name, copiedText(text, TEXT_MAX)]))
+}
+
+function keyOf(kind: RefusalKind, subject: string, reason: string): string {
+  return `${kind}\n${reason}\n${subject}`
 }
 
 function latestFirst(records: ReadonlyMap<string, Refusal>): Refusal[] {

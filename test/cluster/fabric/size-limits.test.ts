@@ -79,7 +79,7 @@ describe.each(CASES)('with a low limit on node $strict, and dials to the $dialed
     await fabric.advance(5_000)
     expect(received).toHaveLength(1)
     expect(lostLinks(fabric)).toEqual([])
-    expect(refusals(fabric)).toEqual([['publication', 'news', fabric.url(strict)]])
+    expect(refusals(fabric)).toEqual([['delivery', 'news', fabric.url(strict)]])
   })
 
   it('a large send to a queue fails at once, and names that node', async () => {

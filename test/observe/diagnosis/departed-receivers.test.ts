@@ -26,7 +26,8 @@ async function shop(topic = 'shop.sold') {
     fabric,
     serve,
     unsubscribe,
-    publish: (seconds: number) => run(seconds, async () => client.publish(topic, 1)),
+    publish: (seconds: number, topics = [topic]) =>
+      run(seconds, async () => Promise.all(topics.map((name) => client.publish(name, 1)))),
     send: (seconds: number) => run(seconds, () => client.send('mails', 1)),
     departures: () => fabric.problems(0).filter(({ summary }) => summary.includes('has left')),
     [Symbol.dispose]: () => fabric[Symbol.dispose](),
@@ -54,8 +55,8 @@ describe('publications', () => {
     await one.publish(5)
     await one.fabric.stop(2)
     await one.publish(30)
-    one.fabric.node(1).subscribe('shop.sold', () => {})
-    await one.publish(60)
+    one.fabric.node(1).subscribe('shop.#', () => {})
+    await one.publish(7)
     expect(one.departures()).toEqual([])
   })
 
@@ -67,6 +68,28 @@ describe('publications', () => {
     await one.fabric.stop(2)
     await one.publish(30)
     expect(one.departures()).toEqual([])
+  })
+
+  it('do not blame a node that had left while another subscriber was there', async () => {
+    using one = await shop()
+    const unsubscribe = one.fabric.node(0).subscribe('shop.sold', () => {})
+    await one.fabric.stop(2)
+    await one.publish(20)
+    unsubscribe()
+    await one.publish(30)
+    expect(one.departures()).toEqual([])
+  })
+
+  it('are one problem for all topics of a pattern, and none for a doctor of 0.7', async () => {
+    using one = await shop('order.*')
+    await one.fabric.stop(2)
+    await one.publish(
+      20,
+      Array.from({ length: 250 }, (_, id) => `order.${id}`),
+    )
+    expect(one.departures()).toMatchObject([{ subject: 'order.*' }])
+    const { refusals } = one.fabric.node(0).diagnosis()
+    expect(refusals.filter(({ kind }) => kind === 'publication')).toEqual([])
   })
 
   it("never show a user's own topic", async () => {
@@ -89,7 +112,7 @@ describe('sends', () => {
     ])
 
     await one.serve(1)
-    await one.send(60)
+    await one.fabric.advance(7_000)
     expect(one.departures()).toEqual([])
   })
 

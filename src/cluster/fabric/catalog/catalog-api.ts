@@ -35,6 +35,8 @@ export interface CatalogChange {
   readonly now: number
   /** True if the change can affect the result of a query. False if it only renews lifetimes. */
   readonly isNoticeable: boolean
+  /** The functions and subscriptions that were removed. The delta has only their keys. */
+  readonly released?: readonly AnyEntry[]
 }
 
 export interface FunctionQuery {

@@ -266,12 +266,12 @@ export class EntryStore {
   ): Applied {
     if (batch.released.length > 0) this.#revealFreed(batch)
     if (batch.isNoticeable) this.generation++
-    const { counts, isNoticeable, now, refused, source } = batch
+    const { counts, isNoticeable, now, refused, released, source } = batch
     const delta = batch.draft.finish(header)
     const changed = isChanged || isAnyCounted(counts)
     const applied = { counts, changed, delta, refused }
     this.#logChange(applied, source)
-    if (isNews || changed) this.#notify({ delta, counts, source, now, isNoticeable })
+    if (isNews || changed) this.#notify({ delta, counts, source, now, isNoticeable, released })
     return applied
   }
 

@@ -144,12 +144,7 @@ export function examine(
   }
 }
 
-const REQUEST_KINDS: ReadonlySet<RefusalKind> = new Set([
-  'call',
-  'remote_call',
-  'send',
-  'publication',
-])
+const REQUEST_KINDS: ReadonlySet<RefusalKind> = new Set(['call', 'remote_call', 'send', 'delivery'])
 
 /**
  * Returns whether an application repeated the refused request regularly, and has now been silent

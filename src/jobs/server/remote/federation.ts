@@ -10,7 +10,6 @@
 
 import type { CatalogChange } from '../../../cluster/fabric/index.ts'
 import { copiedText, type LogScope, matchesTopicGlob } from '../../../core/base/index.ts'
-import type { RefusalLedger } from '../../../core/telemetry/index.ts'
 import { nearestName } from '../../../core/telemetry/index.ts'
 import {
   errorLine,
@@ -64,7 +63,6 @@ export interface QueueFederationDeps extends QueueContext {
   claim(queue: string): void
   /** Returns the queues with this name in this cluster whose nodes are unreachable. */
   absent(queue: string): readonly UnavailableQueue[]
-  readonly refusals?: Pick<RefusalLedger, 'record'>
   /** Called when a send has found no queue of this name in any cluster. */
   missed?(queue: string): void
 }

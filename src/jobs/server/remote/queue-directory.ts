@@ -3,7 +3,7 @@
 import type { FabricHost } from '../../../cluster/contract/index.ts'
 import type { CatalogChange, Destination, PeerSender } from '../../../cluster/fabric/index.ts'
 import { type Cancel, type Env, matchesTopicGlob } from '../../../core/base/index.ts'
-import type { ExplainedReason } from '../../../core/telemetry/index.ts'
+import type { ExplainedReason, RefusalLedger } from '../../../core/telemetry/index.ts'
 import { byClusterAndNode, compareCodePoints, type QueueEntry } from '../../../core/wire/index.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { claimOf, compareOwners, isStored, targetOf } from './merging/ownership.ts'
@@ -27,6 +27,7 @@ export interface QueueContext {
     'allowsCluster' | 'flushCalls' | 'nodeId' | 'nodeProblem' | 'refusalOf' | 'router' | 'siblings'
   > & { readonly links: Pick<PeerSender, 'has' | 'isConnected'> }
   readonly catalog: AnnouncedQueues
+  readonly refusals?: Pick<RefusalLedger, 'record'>
   /** Undefined while the node's queues are off. A declaration can turn them on at any time. */
   readonly queues: QueueRegistry | undefined
 }

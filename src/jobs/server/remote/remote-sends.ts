@@ -47,6 +47,8 @@ const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** The interval for checking whether the nodes that have not replied have failed. */
 const FAILURE_CHECK_MS = 500
+/** After this many checks without a reply, the doctor looks at the route. */
+const OVERDUE_CHECKS = 20
 /** The problem codes of nodes that will not become reachable again by themselves. */
 const DEAD: readonly string[] = ['node_departed', 'node_failed', 'node_left']
 
@@ -62,6 +64,7 @@ class RemoteSend {
   /** Whether any attempt has left this node, so that the message may have reached its queue. */
   hasLeft = false
   tries = 0
+  checks = 0
   deadline: DeadlineHandle<RemoteSend> | undefined
 
   constructor(request: QueueRequest, resolve: (result: QueueSendResult) => void) {
@@ -286,8 +289,15 @@ export class RemoteSends {
     this.#waitAfterTry(send)
   }
 
+  #recordOverdue({ request: { queue_name: queue }, to: { cluster, node } }: RemoteSend): void {
+    const { clusterId, refusals } = this.#context
+    if (cluster !== clusterId)
+      refusals?.record('send', queue, 'unanswered', '', undefined, { node, cluster })
+  }
+
   #endAllLost(): void {
-    for (const send of this.#pending.values()) this.#endLost(send)
+    for (const send of this.#pending.values())
+      if (!this.#endLost(send) && ++send.checks === OVERDUE_CHECKS) this.#recordOverdue(send)
     if (this.#pending.size > 0) return
     this.#cancelFailureCheck?.()
     this.#cancelFailureCheck = undefined

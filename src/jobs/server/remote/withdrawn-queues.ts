@@ -41,6 +41,7 @@ export class WithdrawnQueues {
     this.#catalog = catalog
     this.#host = host
     this.stop = catalog.observe(({ delta, source }) => {
+      for (const { queue_name } of delta.queues) host.refusals.forget?.('send', queue_name, 'gone')
       for (const { cluster_id: cluster, node_id: node, queue_name } of delta.queue_removals) {
         const [atMs, isByPolicy] = [host.env.clock.monotonic(), source.kind === 'policy']
         this.#removals.delete(queue_name)

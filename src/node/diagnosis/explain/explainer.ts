@@ -298,7 +298,10 @@ function explainTopic({ host, nodeId, remote }: RunningFabric, topic: string): E
   const explained = remote.pubsub.explainTopic(topic)
   const { nodes } = explained
   const unserved = nodes.filter((node) => node.subscriptions_total > 0 && !node.served)
-  const refused = host.refusals.of('publication', topic)
+  const refused = [
+    ...host.refusals.of('publication', topic),
+    ...host.refusals.of('delivery', topic),
+  ]
   return {
     kind: 'topic',
     name: topic,

@@ -165,7 +165,11 @@ export class BrokenRoutes {
     const series = { count, first_at, last_at }
     if (kind === 'route' || kind === 'own_route') return { cluster: subject, ...series }
     const { cluster: lastCluster, node: offeredBy = '' } = particularsOf(refusal)
-    if (kind !== 'call' && reason === 'gone' && lastCluster !== undefined)
+    if (
+      kind !== 'call' &&
+      (reason === 'gone' || reason === 'unanswered') &&
+      lastCluster !== undefined
+    )
       return { cluster: lastCluster, offeredBy, ...series }
     if (kind !== 'call' || (reason !== 'gone' && reason !== 'node')) return undefined
     const { fabric, removed } = this.#running

@@ -3,61 +3,81 @@
  * could carry the reason, so the node that sends or drops them has to note what it knows.
  */
 import type { Catalog, MessageLosses } from '../../../cluster/fabric/index.ts'
-import { copiedText, patternsOverlap } from '../../../core/base/index.ts'
+import { type Cancel, patternsOverlap, withoutUser } from '../../../core/base/index.ts'
 import type { TopicPlan } from '../../../core/pubsub/index.ts'
-import { SETTLING_SECONDS } from '../../../core/telemetry/index.ts'
-import { queueOfTopic } from '../../../core/wire/index.ts'
+import {
+  type Refusal,
+  type RefusalParticulars,
+  SETTLING_SECONDS,
+} from '../../../core/telemetry/index.ts'
+import { queueOfTopic, type TopicEntry } from '../../../core/wire/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
+import { DepartedSubscriptions } from './departed-subscriptions.ts'
 
 type Host = Pick<NodeHost, 'env' | 'foreign' | 'refusals' | 'settings' | 'visibility'>
+type Sources = Pick<Catalog, 'matchTopics' | 'node' | 'observe'>
 
-interface Receiver {
-  readonly node: string
-  readonly cluster: string
-  /** When a publication first found no subscriber. It is undefined while there is one. */
-  unheardSinceMs: number | undefined
+interface Loss extends RefusalParticulars {
+  readonly topic: string
+  /** The pattern of a subscription that misses the publication. */
+  readonly pattern: string
+  readonly reason: string
+  readonly detail?: string
 }
 
 /** Most publications without a subscriber are ordinary, and must not each search the refusals. */
-const PAUSE_MS = 1_000
-const TOPICS_MAX = 1_000
-const RECEIVER_KEPT_MS = 3_600_000
+const HIDDEN_LOOK_MS = 1_000
+/** More patterns would tell nothing new, and would displace other refusals from the ledger. */
+const PATTERNS_PER_REASON_MAX = 5
+/** A pattern keeps its place among those for this long after its latest loss. */
+const PATTERN_KEPT_MS = 60_000
 const REFUSERS_MAX = 1_000
 /** Nodes ask each other for their problems every five seconds, which renews a refusal. */
 const REFUSER_KEPT_MS = 15_000
 
 export class LostMessages implements MessageLosses {
   readonly #host: Host
-  readonly #catalog: Pick<Catalog, 'matchTopics' | 'node'>
+  readonly #catalog: Sources
   readonly #nodeId: string
-  /** For each topic, a node that had a subscriber when it was last published here. */
-  readonly #receivers = new Map<string, Receiver>()
+  readonly #departed: DepartedSubscriptions
   /** The nodes that do not allow this cluster, each with the time of its latest refusal. */
   readonly #refusers = new Map<string, number>()
-  #nextEvictionMs = Number.NEGATIVE_INFINITY
+  /** For each reason, the patterns that are being recorded, with the time of their latest loss. */
+  readonly #recorded = new Map<string, Map<string, number>>()
+  /** The subscriptions that this node's namespace rules have lately kept out of its catalog. */
+  #hidden: readonly Refusal[] = []
   #nextHiddenLookMs = Number.NEGATIVE_INFINITY
+  readonly stop: Cancel
 
-  constructor(host: Host, catalog: Pick<Catalog, 'matchTopics' | 'node'>, nodeId: string) {
+  constructor(host: Host, catalog: Sources, nodeId: string) {
     this.#host = host
     this.#catalog = catalog
     this.#nodeId = nodeId
+    this.#departed = new DepartedSubscriptions(host.env.clock, (pattern) =>
+      host.refusals.forget?.('delivery', pattern, 'gone'),
+    )
+    this.stop = catalog.observe((change) => this.#departed.note(change))
   }
 
   /** A node that refuses the calls of this cluster drops its messages too, without an answer. */
   refusedBy(node: string): void {
     this.#refusers.delete(node)
     this.#refusers.set(node, this.#host.env.clock.monotonic())
-    if (this.#refusers.size > REFUSERS_MAX) removeOldest(this.#refusers)
+    if (this.#refusers.size > REFUSERS_MAX)
+      this.#refusers.delete(this.#refusers.keys().next().value as string)
   }
 
   /** Takes each publication that begins at this node. */
   published(topic: string, { reason, targets }: TopicPlan): void {
+    const isHeard = reason !== 'no_subscribers'
     if (!this.#host.settings.fabricRoutingEnabled) this.#recordUnrelayed(topic, [])
-    const [first] = targets
-    if (first !== undefined) this.#remember(topic, first.nodeId, first.clusterId)
-    else if (reason === 'no_subscribers') this.#recordUnheard(topic)
-    if (this.#refusers.size > 0)
-      for (const { nodeId } of targets) this.#recordRefuser('publication', topic, nodeId)
+    if (!isHeard) this.#recordHidden(topic)
+    if (this.#departed.size > 0) this.#recordDeparted(topic, isHeard)
+    if (this.#refusers.size === 0) return
+    const node = targets.find(({ nodeId }) => this.#isRefuser(nodeId))?.nodeId
+    const pattern = node && this.#patternOf(topic, ({ node_id }) => node_id === node)
+    const { clusterId: cluster } = this.#host.settings
+    if (pattern) this.#record({ topic, pattern, reason: 'cluster_not_admitted', node, cluster })
   }
 
   /**
@@ -66,13 +86,21 @@ export class LostMessages implements MessageLosses {
    */
   unwanted(topic: string, fromCluster: string | undefined): void {
     const { clusterId, fabricRoutingEnabled } = this.#host.settings
-    this.#recordHiddenSubscriber(topic)
+    this.#recordHidden(topic)
     if (!fabricRoutingEnabled) this.#recordUnrelayed(topic, [clusterId, fromCluster])
   }
 
+  tooLarge(topic: string, node: string, detail: string): void {
+    const pattern = this.#patternOf(topic, ({ node_id }) => node_id !== this.#nodeId) ?? topic
+    this.#record({ topic, pattern, reason: 'message_too_large', detail, node })
+  }
+
   sent(topic: string, node: string): void {
-    const queue = this.#refusers.size > 0 ? queueOfTopic(topic) : undefined
-    if (queue !== undefined) this.#recordRefuser('send', queue, node)
+    const queue = this.#isRefuser(node) ? queueOfTopic(topic) : undefined
+    const { refusals, settings } = this.#host
+    if (queue === undefined) return
+    const particulars = { node, cluster: settings.clusterId }
+    refusals.record('send', queue, 'cluster_not_admitted', '', undefined, particulars)
   }
 
   barred(topic: string, cluster: string): void {
@@ -82,84 +110,73 @@ export class LostMessages implements MessageLosses {
     if (queue !== undefined) refusals.record('send', queue, reason, '', undefined, { cluster })
   }
 
-  #recordRefuser(kind: 'publication' | 'send', name: string, node: string): void {
+  #isRefuser(node: string): boolean {
     const refusedMs = this.#refusers.get(node)
-    if (refusedMs === undefined) return
-    const { env, refusals, settings } = this.#host
-    const particulars = { node, cluster: settings.clusterId }
-    if (env.clock.monotonic() - refusedMs > REFUSER_KEPT_MS) this.#refusers.delete(node)
-    else refusals.record(kind, name, 'cluster_not_admitted', `for ${node}`, undefined, particulars)
+    if (refusedMs === undefined) return false
+    const isRecent = this.#host.env.clock.monotonic() - refusedMs <= REFUSER_KEPT_MS
+    if (!isRecent) this.#refusers.delete(node)
+    return isRecent
   }
 
-  #remember(topic: string, node: string, cluster: string): void {
-    const known = this.#receivers.get(topic)
-    if (known?.node === node) {
-      known.unheardSinceMs = undefined
-      return
+  #recordDeparted(topic: string, isHeard: boolean): void {
+    for (const { atMs, cluster, node, pattern } of this.#departed.matching(topic)) {
+      if (isHeard || this.#catalog.node(node) !== undefined) this.#departed.forget(pattern)
+      // A node that restarts is back by then.
+      else if (this.#host.env.clock.monotonic() - atMs >= SETTLING_SECONDS * 1000)
+        // A scale-down is routine, so its publications must not each pay for a record.
+        this.#record({ topic, pattern, reason: 'gone', node, cluster }, 1_000)
     }
-    // A user's own topics come and go with that user, and their names are personal data.
-    if (topic.startsWith('user.') || (known === undefined && !this.#makeRoom())) return
-    this.#receivers.set(copiedText(topic), { node, cluster, unheardSinceMs: undefined })
-  }
-
-  /** Topics that are used only once must not cost an eviction each, or displace all others. */
-  #makeRoom(): boolean {
-    if (this.#receivers.size < TOPICS_MAX) return true
-    const nowMs = this.#host.env.clock.monotonic()
-    if (nowMs < this.#nextEvictionMs) return false
-    this.#nextEvictionMs = nowMs + PAUSE_MS
-    removeOldest(this.#receivers)
-    return true
-  }
-
-  #recordUnheard(topic: string): void {
-    this.#recordHiddenSubscriber(topic)
-    const receiver = this.#receivers.get(topic)
-    if (receiver === undefined) return
-    const { env, refusals } = this.#host
-    const nowMs = env.clock.monotonic()
-    receiver.unheardSinceMs ??= nowMs
-    const unheardMs = nowMs - receiver.unheardSinceMs
-    // A node that restarts is back by then, and one that is still there has only unsubscribed.
-    if (unheardMs < SETTLING_SECONDS * 1000) return
-    const { cluster, node } = receiver
-    if (unheardMs > RECEIVER_KEPT_MS || this.#catalog.node(node) !== undefined) {
-      this.#receivers.delete(topic)
-      return
-    }
-    const detail = `last subscribed on ${node}`
-    refusals.record('publication', topic, 'gone', detail, undefined, { node, cluster })
   }
 
   /** A node drops a publication if its rules have kept the only subscription out of its catalog. */
-  #recordHiddenSubscriber(topic: string): void {
+  #recordHidden(topic: string): void {
     const { env, refusals, settings, visibility } = this.#host
     if (!visibility.policy.enabled) return
-    const nowMs = env.clock.monotonic()
-    if (nowMs < this.#nextHiddenLookMs) return
-    const since = env.clock.wall() - settings.fabricCatalogTtlSeconds
-    const hidden = refusals
-      .list()
-      .find(
-        ({ kind, last_at, particulars, subject }) =>
-          kind === 'catalog' &&
-          particulars?.code === 'topics' &&
-          last_at > since &&
-          subject.split(' ').some((pattern) => patternsOverlap(pattern, topic)),
-      )
-    if (hidden === undefined) this.#nextHiddenLookMs = nowMs + PAUSE_MS
-    else refusals.record('publication', topic, hidden.reason, hidden.detail)
+    if (env.clock.monotonic() >= this.#nextHiddenLookMs) {
+      this.#nextHiddenLookMs = env.clock.monotonic() + HIDDEN_LOOK_MS
+      const since = env.clock.wall() - settings.fabricCatalogTtlSeconds
+      this.#hidden = refusals
+        .list()
+        .filter(
+          ({ kind, last_at, particulars }) =>
+            kind === 'catalog' && particulars?.code === 'topics' && last_at > since,
+        )
+    }
+    for (const { detail, reason, subject } of this.#hidden) {
+      const pattern = subject.split(' ').find((one) => patternsOverlap(one, topic))
+      if (pattern === undefined) continue
+      this.#record({ topic, pattern, reason, detail })
+      return
+    }
   }
 
   /** @param served The clusters whose subscribers have got the publication from another node. */
   #recordUnrelayed(topic: string, served: readonly (string | undefined)[]): void {
-    const isMissed = this.#catalog
-      .matchTopics(topic)
-      .some(({ cluster_id, node_id }) => node_id !== this.#nodeId && !served.includes(cluster_id))
-    if (isMissed) this.#host.refusals.record('publication', topic, 'not_relayed')
+    const pattern = this.#patternOf(
+      topic,
+      ({ cluster_id, node_id }) => node_id !== this.#nodeId && !served.includes(cluster_id),
+    )
+    if (pattern !== undefined) this.#record({ topic, pattern, reason: 'not_relayed' })
   }
-}
 
-function removeOldest(map: Map<string, unknown>): void {
-  map.delete(map.keys().next().value as string)
+  #patternOf(topic: string, isMeant: (subscription: TopicEntry) => boolean): string | undefined {
+    const subscription = this.#catalog.matchTopics(topic).find(isMeant)
+    return subscription?.patterns.find((pattern) => patternsOverlap(pattern, topic))
+  }
+
+  /** @param pauseMs The least time between two records of this pattern. */
+  #record({ detail, pattern, reason, topic, ...particulars }: Loss, pauseMs = 0): void {
+    const { env, refusals } = this.#host
+    const [subject, nowMs] = [withoutUser(pattern), env.clock.monotonic()]
+    const recorded = this.#recorded.get(reason) ?? new Map<string, number>()
+    const lastMs = recorded.get(subject)
+    if (lastMs === undefined) {
+      for (const [other, atMs] of recorded)
+        if (nowMs - atMs > PATTERN_KEPT_MS) recorded.delete(other)
+      if (recorded.size >= PATTERNS_PER_REASON_MAX) return
+    } else if (nowMs - lastMs < pauseMs) return
+    this.#recorded.set(reason, recorded.set(subject, nowMs))
+    const work = withoutUser(topic)
+    refusals.record('delivery', subject, reason, detail, undefined, { ...particulars, work })
+  }
 }

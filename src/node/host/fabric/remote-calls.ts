@@ -13,7 +13,7 @@ import {
   originHeaders,
   Placements,
 } from '../../../core/rpc/index.ts'
-import { type RefusalKind, remoteCall } from '../../../core/telemetry/index.ts'
+import { remoteCall } from '../../../core/telemetry/index.ts'
 import { hubFrame, type SizeLimit } from '../../../core/wire/index.ts'
 import type { HubCalls } from '../../../federation/hub-calls/index.ts'
 import type { NodeHost } from '../core/node-host.ts'
@@ -88,6 +88,7 @@ export class RemoteCalls {
     this.pubsub = this.#createPubsub(onCopyRefused)
     this.router = this.#createRouter()
     this.#stopObserving = [
+      this.#losses.stop,
       peers.events.observe((event) => {
         if (event.type === 'connection_lost') this.forwarder.linkLost(event.node_url)
         else this.hops.onConnected(event.node_url)
@@ -207,7 +208,10 @@ export class RemoteCalls {
           })
         },
         onFull: (fun) => refusals.record('admission', fun, 'too_many_requests'),
-        onTooLarge: (fun, limit) => this.#recordTooLarge('call', fun, limit),
+        onTooLarge: (fun, limit) =>
+          refusals.record('call', fun, 'message_too_large', excessOf(limit), undefined, {
+            node: limit.node,
+          }),
         onUnrouted: (lost) => {
           if (this.#fabric.isDetached) refusals.record('call', lost.fun, 'detached')
           else if (lost.cluster !== settings.clusterId) this.unrouted.record(lost)
@@ -215,11 +219,6 @@ export class RemoteCalls {
         onRouted: (fun, cluster) => this.unrouted.succeeded(fun, cluster),
       },
     })
-  }
-
-  #recordTooLarge(kind: RefusalKind, subject: string, { bytesMax, node }: SizeLimit): void {
-    const detail = `larger than the ${bytesMax} bytes that peer_message_bytes_max allows on ${node}`
-    this.#host.refusals.record(kind, subject, 'message_too_large', detail, undefined, { node })
   }
 
   #createHubCalls(): HubCalls | undefined {
@@ -254,7 +253,7 @@ export class RemoteCalls {
       links: this.links,
       tracer,
       onRefused,
-      onTooLarge: (topic, limit) => this.#recordTooLarge('publication', topic, limit),
+      onTooLarge: (topic, limit) => this.#losses.tooLarge(topic, limit.node, excessOf(limit)),
       onPublished: (topic, plan) => this.#losses.published(topic, plan),
       deliver: (message) => exchange.publish(message),
       routes: {
@@ -306,4 +305,8 @@ export class RemoteCalls {
         ),
     })
   }
+}
+
+function excessOf({ bytesMax, node }: SizeLimit): string {
+  return `larger than the ${bytesMax} bytes that peer_message_bytes_max allows on ${node}`
 }

@@ -13,6 +13,7 @@ import {
   faults,
   pair,
   particularsOf,
+  type Refusal,
   type RefusalKind,
   type Refused,
   type Rule,
@@ -41,7 +42,7 @@ const EARLIER_REASONS: Readonly<Record<string, string>> = {
 export const refusedWork: Rule = {
   code: 'policy_blocks_function',
   examine: (exam) =>
-    currentRefusals(exam, ['call', 'remote_call', 'admission', 'send', 'publication'])
+    currentRefusals(exam, ['call', 'remote_call', 'admission', 'send', 'publication', 'delivery'])
       // If both sides report a refusal, the node that has refused to run the call is named.
       .toSorted(
         (a, b) => Number(b.refusal.kind === 'admission') - Number(a.refusal.kind === 'admission'),
@@ -164,20 +165,15 @@ function aboutWork(decided: Decided, exam: Examination): About {
       summary: refuses(`sends to queue '${name}'`),
       subjects: [subjects.node(node), subjects.queue(exam.clusterOf(node) ?? by.cluster_id, name)],
       command: commands.explainPeer(node),
-      causes: [
-        faults.sendsRefused(name),
-        faults.failing({ kind: 'message', name, operation: 'send' }),
-        // A client's send that another node drops ends as a call that has timed out.
-        faults.callsFailing('queue_send'),
-      ],
+      causes: sendFaults(name),
     }
-  if (refusal.kind === 'publication')
+  if (refusal.kind === 'publication' || refusal.kind === 'delivery')
     return {
-      subject: name,
-      summary: refuses(`publications on '${name}'`),
-      subjects: [subjects.node(node), subjects.topic(name)],
+      subject: refusal.subject,
+      summary: refuses(`publications on '${refusal.subject}'`),
+      subjects: [subjects.node(node), subjects.topic(refusal.subject)],
       command: commands.explainTopic(name),
-      causes: [faults.unheard({ kind: 'publication', name }), faults.undelivered(name)],
+      causes: topicFaults(refusal),
     }
   if (name === particularsOf(refusal).cluster)
     return {
@@ -193,6 +189,22 @@ function aboutWork(decided: Decided, exam: Examination): About {
     command: commands.explainFunction(name, refusal.wanted),
     causes: callFaults(name),
   }
+}
+
+/** A topic is measured under its name, or with a wildcard in place of its ids. */
+export function topicFaults(refusal: Refusal): Fault[] {
+  return [...new Set([refusal.subject, particularsOf(refusal).work ?? refusal.subject])].flatMap(
+    (name) => [faults.unheard({ kind: 'publication', name }), faults.undelivered(name)],
+  )
+}
+
+export function sendFaults(name: string): Fault[] {
+  return [
+    faults.sendsRefused(name),
+    faults.failing({ kind: 'message', name, operation: 'send' }),
+    // A client's send that another node drops ends as a call that has timed out.
+    faults.callsFailing('queue_send'),
+  ]
 }
 
 function callFaults(name: string): Fault[] {

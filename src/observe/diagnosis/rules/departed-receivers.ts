@@ -17,6 +17,7 @@ import {
   timesOf,
   timesRefused,
 } from '../../../core/telemetry/index.ts'
+import { sendFaults, topicFaults } from './decisions.ts'
 import { lossesIn } from './lost-nodes.ts'
 import { effectsOfNoWay } from './reachability.ts'
 
@@ -30,7 +31,7 @@ interface Missed extends Refused {
 /** Publications may well outlive their subscribers, for example after a scale-down. */
 const NEWS_SECONDS = 300
 
-function missedIn(exam: Examination, ...kinds: ('publication' | 'send')[]): Missed[] {
+function missedIn(exam: Examination, ...kinds: ('delivery' | 'send')[]): Missed[] {
   return exam.refusals(...kinds).flatMap((refused) => {
     const { cluster, node: last } = particularsOf(refused.refusal)
     if (refused.refusal.reason !== 'gone' || last === undefined || cluster === undefined) return []
@@ -43,7 +44,7 @@ function missedIn(exam: Examination, ...kinds: ('publication' | 'send')[]): Miss
 
 /** Returns whether a node's sends or publications miss a receiver that was in this cluster. */
 export function missesReceiverIn(exam: Examination, by: NodeFacts, cluster: string): boolean {
-  const missed = missedIn(exam, 'publication', 'send')
+  const missed = missedIn(exam, 'delivery', 'send')
   return missed.some((one) => one.by === by && one.cluster === cluster)
 }
 
@@ -55,8 +56,8 @@ const common = {
   node: ({ by }: Missed) => by.node_id,
   subject: ({ refusal }: Missed) => refusal.subject,
   since: ({ refusal }: Missed) => refusal.first_at,
-  evidence: ({ by, refusal: { count, detail, last_at } }: Missed) => [
-    `${by.node_id}: ${count} found no receiver, the last ${duration(by.wall_clock - last_at)} ago: ${detail}`,
+  evidence: ({ by, last, refusal }: Missed) => [
+    `${by.node_id}: last announced by ${last}, and missed ${duration(by.wall_clock - refusal.last_at)} ago`,
   ],
   effects: ({ by, cluster, exam, last }: Missed): Fault[] => [
     faults.nodeUnavailable(last),
@@ -82,15 +83,12 @@ export const queueLeft = rule({
   remedy: (missed) =>
     `Start ${missed.last} again, or declare the queue on another node. ${ifItRuns(missed)}`,
   command: ({ last }) => commands.explainPeer(last),
-  causes: ({ refusal: { subject: name } }) => [
-    faults.sendsRefused(name),
-    faults.failing({ kind: 'message', name, operation: 'send' }),
-  ],
+  causes: ({ refusal }) => sendFaults(refusal.subject),
 })
 
 export const subscriberLeft = rule({
   code: 'topic_unheard',
-  find: (exam: Examination) => missedIn(exam, 'publication'),
+  find: (exam: Examination) => missedIn(exam, 'delivery'),
   severity: 'info',
   minor: ({ by, refusal }) => by.wall_clock - refusal.first_at > NEWS_SECONDS,
   ...common,
@@ -99,6 +97,6 @@ export const subscriberLeft = rule({
   subjects: ({ last, refusal }) => [subjects.node(last), subjects.topic(refusal.subject)],
   remedy: (missed) =>
     `If they are still needed, start ${missed.last} again, or subscribe on another node. ${ifItRuns(missed)}`,
-  command: ({ refusal }) => commands.explainTopic(refusal.subject),
-  causes: ({ refusal }) => [faults.undelivered(refusal.subject)],
+  command: ({ refusal }) => commands.explainTopic(particularsOf(refusal).work ?? refusal.subject),
+  causes: ({ refusal }) => topicFaults(refusal),
 })

@@ -33,6 +33,7 @@ import {
   SETTLING_SECONDS,
   subjects,
 } from '../../../core/telemetry/index.ts'
+import { sendFaults } from './decisions.ts'
 import { missesReceiverIn } from './departed-receivers.ts'
 import { effectsOfNoWay } from './reachability.ts'
 
@@ -210,6 +211,8 @@ interface WalkedFacts extends Omit<BrokenRouteFacts, 'end'> {
   readonly end: RouteBreak
   /** Whether sends or publications no longer find their receiver because of this end. */
   readonly losesMessages: boolean
+  /** The queues whose acknowledgements do not come back because of it. */
+  readonly unanswered: readonly string[]
 }
 
 interface BrokenRoute extends WalkedFacts {
@@ -225,8 +228,10 @@ const routeBroken = rule({
   severity: (one) => (hasLostWork(one) ? 'critical' : 'warning'),
   node: ({ by }) => by.node_id,
   subject: ({ cluster_id }) => cluster_id,
-  summary: ({ by, calls, cluster_id: cluster, end }) => {
-    const lack = calls.length > 0 ? 'Calls do not reach' : `Node ${by.node_id} has no route to`
+  summary: ({ by, calls, cluster_id: cluster, end, unanswered }) => {
+    const other =
+      unanswered.length > 0 ? 'Sends get no answer from' : `Node ${by.node_id} has no route to`
+    const lack = calls.length > 0 ? 'Calls do not reach' : other
     return `${lack} cluster ${cluster}: ${routeBreakWords(end, cluster).cause}.`
   },
   subjects: ({ cluster_id, end }) => [
@@ -245,8 +250,9 @@ const routeBroken = rule({
   ],
   remedy: ({ cluster_id, end }) => routeBreakWords(end, cluster_id).remedy,
   command: ({ cluster_id }) => commands.explainRoute(cluster_id),
-  causes: ({ calls, cluster_id, end, losesMessages }) => [
-    ...(calls.length > 0 || losesMessages ? [faultOf(end)] : []),
+  causes: ({ calls, cluster_id, end, losesMessages, unanswered }) => [
+    ...(calls.length + unanswered.length > 0 || losesMessages ? [faultOf(end)] : []),
+    ...unanswered.flatMap(sendFaults),
     ...(losesMessages ? [faults.clusterImpassable(cluster_id)] : []),
     // No other rule reports a node that has left in good order.
     ...(end.reason === 'stopped' || end.reason === 'link_refused'
@@ -276,11 +282,15 @@ function brokenRoutes(exam: Examination, by: NodeFacts): readonly WalkedFacts[] 
   const broken = (by.routes.broken ?? []).map((one) => {
     const end = fromReportedBreak(one.end)
     const isOnTheWay = isKeptOut(end) || (isHopLost(end) && end.cluster_id !== one.cluster_id)
-    return { ...one, end, losesMessages: isOnTheWay && missesReceiverIn(exam, by, one.cluster_id) }
+    const losesMessages = isOnTheWay && missesReceiverIn(exam, by, one.cluster_id)
+    const unanswered =
+      end.reason === 'answer_out_of_hops' ? unansweredQueues(exam, by, one.cluster_id) : []
+    return { ...one, end, losesMessages, unanswered }
   })
   return broken.filter(
-    ({ calls, cluster_id: cluster, end, losesMessages }) =>
+    ({ calls, cluster_id: cluster, end, losesMessages, unanswered }) =>
       losesMessages ||
+      unanswered.length > 0 ||
       calls.some(
         ({ count, first_at, last_at }) =>
           count >= ASKED_TIMES &&
@@ -289,6 +299,13 @@ function brokenRoutes(exam: Examination, by: NodeFacts): readonly WalkedFacts[] 
       ) ||
       (!isCauseUnknown(end) && unroutedClusters(by).some((one) => one.cluster_id === cluster)),
   )
+}
+
+function unansweredQueues(exam: Examination, by: NodeFacts, cluster: string): string[] {
+  return exam
+    .refusals('send')
+    .filter((one) => one.by === by && one.refusal.reason === 'unanswered')
+    .flatMap(({ refusal }) => (particularsOf(refusal).cluster === cluster ? refusal.subject : []))
 }
 
 /** Returns the faults with which other rules say more about the same hop. */

@@ -48,6 +48,7 @@ it.each([
   ['peers = ["ws://nowhere', 'n1 in returns', 'publication', 'named there'],
   ['allowed_foreign_cluster_ids = ["stranger', `n4 in clusters, ${STRICT}`, 'publication', 'named'],
   ['allowed_foreign_cluster_ids = ["stranger', `n4 in clusters, ${STRICT}`, 'send', 'named'],
+  ['fabric_routing_max_hops = 1 ', `n4 in clusters, ${STRICT}`, 'send', 'named'],
   ['fabric_routing_enabled', `n0 in clusters, ${STRICT}`, 'send', 'named'],
   ['fabric_routing_enabled', `n1 in clusters, ${STRICT}`, 'send', 'named'],
   ['"enabled":true,"default_allow":false}', `n0 in clusters, ${STRICT}`, 'send', 'named'],

@@ -1,0 +1,12 @@
+/** The manual names the topics of one user `user.ID.…`, but a service may use such a name too. */
+
+const USER_TOPIC = /^user\.[^.]+\./
+
+export function isUserTopic(topic: string): boolean {
+  return USER_TOPIC.test(topic)
+}
+
+/** Returns a topic or pattern with `*` in place of a user's id, which is personal data. */
+export function withoutUser(topic: string): string {
+  return topic.replace(USER_TOPIC, 'user.*.')
+}
