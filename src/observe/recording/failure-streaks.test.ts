@@ -18,9 +18,9 @@ it('keeps a function that goes on failing among any number of mistyped names', (
   expect(streaks.ongoing(0)).toContainEqual(expect.objectContaining({ count: 1_000 }))
 })
 
-it('ignores a name that has never worked while another one does', () => {
+it('doubts a name that has never worked while another one does', () => {
   const streaks = new FailureStreaks()
   streaks.succeeded([{ fun: 'price' }])
   for (const at of [10, 11, 12]) streaks.failed('prize', at)
-  expect(streaks.ongoing(13)).toEqual([])
+  expect(streaks.ongoing(13)).toMatchObject([{ name: 'prize', isDoubtful: true }])
 })

@@ -10,6 +10,8 @@ export interface FailureStreak {
   /** When the first and the latest of these calls failed, in Unix seconds. */
   readonly since: number
   readonly lastAt: number
+  /** Set if the name has never worked while others do, so it may be mistyped or forbidden. */
+  readonly isDoubtful?: boolean
 }
 
 /** If there are more, the function that has not failed for the longest time is forgotten. */
@@ -45,17 +47,16 @@ export class FailureStreaks {
     }
   }
 
-  /**
-   * Returns the streaks of the functions that are still being called. A name that has never worked
-   * while others do may be mistyped or forbidden, which is no outage.
-   */
+  /** Returns the streaks of the functions that are still being called. */
   ongoing(now: number): FailureStreak[] {
     for (const { lastAt, name } of this.#streaks.values())
       if (now - lastAt > KEPT_SECONDS) this.#streaks.delete(name)
-    return [...this.#streaks.values()].filter(({ count, lastAt, name, since }) => {
-      if (this.#working.size > 0 && !this.#working.has(name)) return false
+    return [...this.#streaks.values()].flatMap((streak) => {
+      const { count, lastAt, name, since } = streak
       const pause = Math.max(PAUSE_SECONDS_MIN, (lastAt - since) / count)
-      return now - lastAt <= PAUSES_MAX * pause
+      if (now - lastAt > PAUSES_MAX * pause) return []
+      const isDoubtful = this.#working.size > 0 && !this.#working.has(name)
+      return isDoubtful ? { ...streak, isDoubtful } : streak
     })
   }
 }

@@ -61,3 +61,8 @@ it.each([
     expect(verdictOf(trial, await play(trial))).toBe(verdict)
   },
 )
+
+it('is critical if a node comes back without any link, and so knows no function', async () => {
+  const { problems } = await play(trialOf('cluster_id', 'n0 in peers'))
+  expect(problems[0]).toMatchObject({ code: 'policy_blocks_peer', severity: 'critical' })
+}, 120_000)
