@@ -223,6 +223,10 @@ it('does not miss the connections of the command line', () => {
   expect(afterHealthyMinute([row('connection', 'mpreg', { count: 10 })]).run(9, [])).toEqual([])
 })
 
+it('does not miss the connections that clients have made during a deploy', () => {
+  expect(afterHealthyMinute([row('connection', 'shop', { count: 10 })]).run(9, [])).toEqual([])
+})
+
 it('does not report housekeeping that has become a little slower', () => {
   const sweeps = (ms: number) => [row('storage', 'queues.sweep', timed(10, ms), { node: 'a' })]
   expect(afterHealthyMinute(sweeps(5)).run(9, sweeps(30))).toEqual([])

@@ -197,6 +197,8 @@ function harmOfTraffic(degradation: Degradation): Harm {
   if (series.kind === 'dependency' || isCompletion(degradation)) return 'minor'
   // One route may lose its only client, such as a probe, and a deploy may rename several.
   if (series.kind === 'route') return 'info'
+  // Clients connect again and again during a deploy, which a new fabric takes for the usual rate.
+  if (series.kind === 'connection' && degradation.isYoung) return 'minor'
   const programs =
     series.kind === 'connection' ? [series.name] : affectedValues(degradation, 'program')
   if (programs.length === 1 && programs[0] === COMMAND_LINE) return 'minor'
