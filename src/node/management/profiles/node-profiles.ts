@@ -135,9 +135,9 @@ export class NodeProfiles implements ProfileViews {
     const nowMs = env.clock.monotonic()
     const shared = this.#shared.get(kind)
     if (shared !== undefined && nowMs < shared.untilMs) return shared.outcome
+    if (this.#isStarving()) return STARVING
     if (kind === 'cpu' && heapUsedBytes() > AUTOMATIC_HEAP_BYTES_MAX)
       return { refusal: 'the heap is too large' }
-    if (this.#isStarving()) return STARVING
     if (!this.#automatic.tryTake()) return { refusal: 'the node has taken enough profiles for now' }
     // A leak often slows the process too, and the second kind must wait for the first.
     const earlier = Promise.all([...this.#shared.values()].map((one) => one.outcome))
