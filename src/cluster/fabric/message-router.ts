@@ -26,7 +26,7 @@ import {
 } from '../../core/wire/index.ts'
 import type { PeerSender } from './peers/links.ts'
 
-/** Gets the messages of queues that may not arrive, to tell an operator why. */
+/** Is told about queue messages that may not arrive, so that it can record why. */
 export interface MessageLosses {
   /** This node has sent a message of its own, which the target node may refuse. */
   sent(topic: string, nodeId: string): void

@@ -163,6 +163,7 @@ export {
 export { isOnLoopback } from './doctor/loopback.ts'
 export { pair } from './doctor/pair.ts'
 export {
+  askAbsentNode,
   type Decision,
   type DecisionWords,
   decisionWords,

@@ -43,7 +43,7 @@ export type RefusalKind =
   | 'own_route'
   /** A rejected publication. The subject is the topic. */
   | 'publication'
-  /** A publication that did not get to a subscription. The subject is the pattern of that. */
+  /** A publication that a subscriber has missed. The subject is the subscriber's pattern. */
   | 'delivery'
   /**
    * A catalog entry that the operator's rules rejected. The subject is the function if there is

@@ -2,12 +2,12 @@
 import { describe, expect, it } from 'vitest'
 import { createTestFabric } from '../../../src/testing.ts'
 
-async function shop(topic = 'shop.sold') {
+async function shop(topic = 'shop.sold', ofPublisher = {}) {
   const fabric = await createTestFabric({
     nodes: 3,
     seed: 1,
     monitored: true,
-    settings: () => ({ defaults: '0.8', enableDefaultQueue: true }),
+    settings: (at) => ({ defaults: '0.8', enableDefaultQueue: true, ...(at === 0 && ofPublisher) }),
   })
   const serve = async (index: number) => {
     await fabric.settle(fabric.node(index).declareQueue('mails'))
@@ -92,12 +92,20 @@ describe('publications', () => {
     expect(refusals.filter(({ kind }) => kind === 'publication')).toEqual([])
   })
 
-  it("never show a user's own topic", async () => {
+  it("do not report the end of a user's own subscription", async () => {
     using one = await shop('user.ada.mail')
     await one.publish(5)
     await one.fabric.stop(2)
     await one.publish(30)
-    expect(JSON.stringify(one.fabric.problems(0))).not.toContain('ada')
+    expect(one.departures()).toEqual([])
+  })
+
+  it("leave the user's id out of a topic that a setting blocks", async () => {
+    using one = await shop('user.ada.mail', { fabricRoutingEnabled: false })
+    await one.publish(20)
+    const problems = one.fabric.problems(0)
+    expect(problems).toMatchObject([{ code: 'publication_refused', subject: 'user.*.mail' }])
+    expect(JSON.stringify(problems)).not.toContain('ada')
   })
 })
 

@@ -1,4 +1,4 @@
-/** The manual names the topics of one user `user.ID.…`, but a service may use such a name too. */
+/** Recognises names like `user.ID.mail`, which the manual recommends for the topics of one user. */
 
 const USER_TOPIC = /^user\.[^.]+\./
 

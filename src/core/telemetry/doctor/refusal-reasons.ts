@@ -308,3 +308,8 @@ export function withUndo(
 export function settingOf(reason: string): string | undefined {
   return decisionWords({ reason, node: '' })?.setting
 }
+
+/** A node that is cut off cannot tell the others why, so only its own doctor knows. */
+export function askAbsentNode(node: string): string {
+  return `If it runs, mpreg doctor --url ${node} says why it is not heard.`
+}

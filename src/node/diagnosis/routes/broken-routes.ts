@@ -110,7 +110,7 @@ export class BrokenRoutes {
     })
   }
 
-  /** @param call The call that has failed last. */
+  /** @param call The call that has failed last, or else a send or publication. */
   async #walk(cluster: string, at: number, call: Failure | undefined): Promise<void> {
     this.#walking.add(cluster)
     try {
@@ -150,12 +150,12 @@ export class BrokenRoutes {
         .list(undefined, { ofAllKinds: true })
         .flatMap((refusal) => this.#failureOf(refusal) ?? []),
     ].filter(({ cluster, last_at }) => last_at >= since && cluster !== host.settings.clusterId)
-    const call = ownWorkIn(failures)
+    const own = ownWorkIn(failures)
     // Other clusters without a route may lie behind the same hop, and then belong to its problem.
-    if (call !== undefined)
+    if (own !== undefined)
       for (const cluster of new Set(fabric.catalog.nodes().map((node) => node.cluster_id)))
         if (cluster !== host.settings.clusterId && !this.#hasRoute(cluster))
-          failures.push({ cluster, count: 0, first_at: call.first_at, last_at: call.last_at })
+          failures.push({ cluster, count: 0, first_at: own.first_at, last_at: own.last_at })
     return new Map([...Map.groupBy(failures, ({ cluster }) => cluster)].slice(0, CLUSTERS_MAX))
   }
 

@@ -223,7 +223,7 @@ it('does not miss the connections of the command line', () => {
   expect(afterHealthyMinute([row('connection', 'mpreg', { count: 10 })]).run(9, [])).toEqual([])
 })
 
-it('does not miss the connections that clients have made during a deploy', () => {
+it('reports nothing when the reconnections of a deploy end', () => {
   expect(afterHealthyMinute([row('connection', 'shop', { count: 10 })]).run(9, [])).toEqual([])
 })
 

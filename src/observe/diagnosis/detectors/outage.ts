@@ -25,7 +25,10 @@ export function measuredHarmOf(degradation: Degradation, now: number): Harm | un
   return share > 0 ? { share, count: affected, seconds: now - since } : undefined
 }
 
-/** A retry may save a message that has failed, so only the missing successes count as lost. */
+/**
+ * A retry may save a send or a delivery that has failed, so only the missing successes count as
+ * lost.
+ */
 function unhandledOf(degradation: Degradation): number {
   const { overallShare = 0, series, symptom } = degradation
   if (series.kind !== 'message' || workflowOfQueue(series.name) !== undefined) return 0

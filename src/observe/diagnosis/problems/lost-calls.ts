@@ -27,15 +27,15 @@ export function withLostCalls(
   const all = [...findings, ...effects.values()]
   const byKey = new Map(all.map((one) => [findingKey(one), one]))
   const causeOf = causesAmong(byKey)
-  // A node that is cut off since its start knows no function of the others, however it is spelled.
-  const isUnheardOf = (key: string): boolean =>
+  // An unknown name is no typo if another finding, such as a refused link, explains it.
+  const isExplained = (key: string): boolean =>
     byKey.get(key)?.code === 'function_unknown' && causeOf.has(key)
   const harms = new Map<string, Harm>()
   for (const [{ count, isDoubtful, lastAt, name, since }, effect] of effects) {
     // If only another node knows the cause, the alert about these calls leads to it.
     const alert = findings.find((one) => isFigure(one) && isAlertAbout(one, name))
     const key = causeOf.get(findingKey(effect)) ?? (alert && findingKey(alert))
-    if (key === undefined || (isDoubtful && !isUnheardOf(key))) continue
+    if (key === undefined || (isDoubtful && !isExplained(key))) continue
     if (count > (harms.get(key)?.count ?? 0))
       harms.set(key, { share: 1, count, seconds: lastAt - since, isOfOneNode: true })
   }

@@ -11,6 +11,7 @@ import type {
 } from '../../../core/telemetry/index.ts'
 import {
   ASKED_TIMES,
+  askAbsentNode,
   commands,
   DELAYED_CASES,
   type Examination,
@@ -75,7 +76,7 @@ const CALL_FAULTS: Readonly<Record<string, CallFault>> = {
     what: (name) => `for '${name}', which no longer exists`,
     maybeSlip: false,
     remedy: (name, last) =>
-      `Start the node that offered '${name}' again, or register it elsewhere.${last === undefined ? '' : ` That was ${last}. If it runs, mpreg doctor --url ${last} says why it is not heard.`}`,
+      `Start the node that offered '${name}' again, or register it elsewhere.${last === undefined ? '' : ` That was ${last}. ${askAbsentNode(last)}`}`,
   },
   unknown: {
     severity: 'warning',

@@ -4,6 +4,7 @@
  */
 import {
   ASKED_TIMES,
+  askAbsentNode,
   commands,
   duration,
   type Examination,
@@ -48,10 +49,6 @@ export function missesReceiverIn(exam: Examination, by: NodeFacts, cluster: stri
   return missed.some((one) => one.by === by && one.cluster === cluster)
 }
 
-function ifItRuns({ last }: Missed): string {
-  return `If it runs, mpreg doctor --url ${last} says why it is not heard.`
-}
-
 const common = {
   node: ({ by }: Missed) => by.node_id,
   subject: ({ refusal }: Missed) => refusal.subject,
@@ -81,7 +78,7 @@ export const queueLeft = rule({
     subjects.queue(cluster, refusal.subject),
   ],
   remedy: (missed) =>
-    `Start ${missed.last} again, or declare the queue on another node. ${ifItRuns(missed)}`,
+    `Start ${missed.last} again, or declare the queue on another node. ${askAbsentNode(missed.last)}`,
   command: ({ last }) => commands.explainPeer(last),
   causes: ({ refusal }) => sendFaults(refusal.subject),
 })
@@ -96,7 +93,7 @@ export const subscriberLeft = rule({
     `Nobody gets the publications on '${refusal.subject}': their last subscriber was on ${last}, which has left.`,
   subjects: ({ last, refusal }) => [subjects.node(last), subjects.topic(refusal.subject)],
   remedy: (missed) =>
-    `If they are still needed, start ${missed.last} again, or subscribe on another node. ${ifItRuns(missed)}`,
+    `If they are still needed, start ${missed.last} again, or subscribe on another node. ${askAbsentNode(missed.last)}`,
   command: ({ refusal }) => commands.explainTopic(particularsOf(refusal).work ?? refusal.subject),
   causes: ({ refusal }) => topicFaults(refusal),
 })

@@ -1,5 +1,10 @@
 /** The place at which a route to another cluster ends, and the words that describe it. */
-import { decisionWords, type RefusalReasonName, withUndo } from '../refusal-reasons.ts'
+import {
+  askAbsentNode,
+  decisionWords,
+  type RefusalReasonName,
+  withUndo,
+} from '../refusal-reasons.ts'
 import { type FactsOf, factsOf } from './facts-shape.ts'
 
 const { flag, optional, record, text, word } = factsOf
@@ -116,7 +121,7 @@ function hopWords(
     case 'stopped':
       return {
         cause: `${next} was stopped`,
-        remedy: `Start ${id} again, or add a bridge that reaches ${target} without it. If it runs, mpreg doctor --url ${id} says why it is not heard.`,
+        remedy: `Start ${id} again, or add a bridge that reaches ${target} without it. ${askAbsentNode(id)}`,
       }
     case 'down':
       return {
