@@ -176,7 +176,9 @@ const observe: Feature = {
   holds: 'Recording, diagnosis, alerts and the HTTP API',
   imports: { jobs: 'The HTTP API lists jobs, and the recording measures the stores of queues' },
   modules: {
-    recording: { holds: 'Measures routes, drivers, outgoing requests, topics and storage' },
+    recording: {
+      holds: 'Measures routes, drivers, outgoing requests, foreign spans, topics and storage',
+    },
     tracing: { holds: 'The export of traces' },
     audit: { holds: 'The audit log' },
     silences: { holds: 'The silences of alerts' },

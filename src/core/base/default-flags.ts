@@ -223,6 +223,13 @@ export const DEFAULT_FLAGS = {
     on: 'It has its verb and tables, its Redis command or its HTTP method, the kind of its answer, the phases of its connection and, if it was slow or failed, its calling line. Child processes, garbage collection and each statement of a database are measured too.',
     off: 'It has only its host and port.',
   },
+  readsSpans: {
+    since: '0.8',
+    subject:
+      'The [spans of your instrumentations](open-telemetry.md), and errors in an answer with the status 200',
+    on: 'Slow and failed spans appear in kept traces. A GraphQL operation is a route of its own. An error of GraphQL, JSON-RPC or tRPC counts as a failure.',
+    off: 'Only client spans are read. A route is judged by its status alone.',
+  },
   reportsRareFailures: {
     since: '0.8',
     subject: '[Rare work](measurements.md#rare-work) that always fails',

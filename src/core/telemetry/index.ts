@@ -116,6 +116,7 @@ export {
   type SlowConsumerFacts,
   type Stall,
   shapedFacts,
+  type UncheckedRoute,
   type UnreachableNode,
 } from './doctor/facts/node-facts.ts'
 export {
@@ -223,6 +224,7 @@ export {
   UNDER_WAY_SECONDS,
   VERDICT_SECONDS,
 } from './doctor/thresholds.ts'
+export { uncheckedRouteText } from './doctor/unchecked-route.ts'
 export { watchClock } from './doctor/watches/clock-jumps.ts'
 export {
   createStallWatch,

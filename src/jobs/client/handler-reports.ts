@@ -154,7 +154,7 @@ class HandlerReports {
       queue_name: this.#queue,
       message_id: message.messageId,
       nested_ms: nested?.unionMs(ms) ?? 0,
-      steps: nested?.steps ?? [],
+      steps: nested?.listed() ?? [],
       ...(hasAttributes && { attributes: attributesOf(scope, failure?.error) }),
     }
     this.#call({ kwargs }, 'queue_note_work').catch((error: unknown) => {

@@ -79,7 +79,9 @@ interface BeginDetails {
   readonly agoMs?: number
 }
 
-interface DependencyOptions extends Pick<DefaultFlags, 'describesRequests'> {
+interface DependencyOptions
+  extends Pick<DefaultFlags, 'describesRequests'>,
+    Partial<Pick<DefaultFlags, 'readsSpans'>> {
   /** The setting of this name. */
   readonly traceStatements?: boolean | undefined
 }
@@ -105,6 +107,7 @@ export class DependencyMeters {
   readonly env: Env
   readonly describesRequests: boolean
   readonly keepsStatements: boolean
+  readonly readsSpans: boolean
   readonly #lines: CallingLines
   readonly #statements: StatementMeters
   readonly #release: string | undefined
@@ -122,6 +125,7 @@ export class DependencyMeters {
     this.env = env
     this.keepsStatements = options?.traceStatements === true
     this.describesRequests = options?.describesRequests === true || this.keepsStatements
+    this.readsSpans = options?.readsSpans === true
     this.#lines = new CallingLines(env)
     this.#statements = new StatementMeters(work)
     this.#release = release
@@ -348,7 +352,7 @@ export class Caller {
   }
 
   /** Begins a request that the node knows only from a span. */
-  beginReported(name: string): EndOperation {
-    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), 'request', undefined)
+  beginReported(name: string, details: BeginDetails): EndOperation {
+    return this.node.open(this, name.slice(0, NAME_CHARACTERS_MAX), 'request', details)
   }
 }

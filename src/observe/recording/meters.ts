@@ -138,11 +138,12 @@ export class Meters implements RequestObserver {
     this.#clusterId = clusterId
     this.admissions = new AdmissionMeters(work, release)
     this.connections = new ConnectionMeters(clock, work, this.admissions)
+    const flags = defaultFlagsOf(settings.defaults)
     this.dependencies = new DependencyMeters(env, work, release, {
-      ...defaultFlagsOf(settings.defaults),
+      ...flags,
       traceStatements: settings.traceStatements,
     })
-    this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
+    this.routes = new RouteMeters(env, work, { ...flags, callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
     const claims = new OpenClaims(clock)
     const databaseServers = postgresServers(settings.persistenceConfig?.postgresUrl)

@@ -13,7 +13,7 @@ import { Glyph } from '../parts/glyph.tsx'
 import { plainly, problemPage } from '../parts/links.tsx'
 import { NodeTable } from '../parts/node-table.tsx'
 import { ProblemList } from '../parts/problem.tsx'
-import { outageIn, recentText } from '../parts/recent-work.ts'
+import { doubtIn, outageIn, recentText } from '../parts/recent-work.ts'
 import { isNarrow } from '../parts/width.ts'
 import { allOf, capitalized, clock, counted, duration, whole } from '../words.ts'
 
@@ -84,7 +84,8 @@ function Verdict({
     )
   const { value: heard } = connection
   const when = `since ${clock(since, now.value)}`
-  const verdict = outage ?? `${isWell ? '' : 'not '}healthy ${when}`
+  const doubt = isWell ? doubtIn(work) : undefined
+  const verdict = outage ?? doubt ?? `${isWell ? '' : 'not '}healthy ${when}`
   return (
     <>
       <h1 class="title">

@@ -1,8 +1,12 @@
 /** Says how the application's requests, runs and calls have fared in the last minute. */
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
+import { UNKNOWN_OUTCOME } from '../../../src/core/wire/monitoring/work-kinds.ts'
 import { counted, joined, named, whole } from '../words.ts'
 
-type Row = Pick<WorkSummary, 'count' | 'failures' | 'kind' | 'level' | 'name' | 'operation'>
+type Row = Pick<
+  WorkSummary,
+  'answers' | 'count' | 'failures' | 'kind' | 'level' | 'name' | 'operation'
+>
 
 const NOUNS = new Map([
   ['route', 'request'],
@@ -22,6 +26,14 @@ export function outageIn(work: readonly Row[]): string | undefined {
     .filter((row) => NOUNS.has(row.kind) && row.operation === '' && mostlyFails(row))
     .sort((a, b) => b.failures - a.failures)
   return worst && `most ${NOUNS.get(worst.kind)}s of '${named(worst.name)}' have just failed`
+}
+
+/** Returns a headline about a route whose failures may go unnoticed, if there is one. */
+export function doubtIn(work: readonly Row[]): string | undefined {
+  const [row] = work
+    .filter(({ answers }) => answers?.some(({ kind }) => kind === UNKNOWN_OUTCOME))
+    .sort((a, b) => b.count - a.count)
+  return row && `no known problem, but failures of '${named(row.name)}' may go unnoticed`
 }
 
 /**

@@ -20,6 +20,8 @@ export interface NestedStep {
   statement?: string
   /** It is set if the request has waited for a new connection. */
   connection?: ConnectionPhases
+  /** It is set for a span of the application's own code, which is no wait for other work. */
+  readonly is_part?: true
   /** The last step of a full list counts the requests that came after it. */
   unlisted?: UnlistedRequests[]
 }
@@ -58,11 +60,14 @@ export const STATEMENT_CHARACTERS_MAX = 2_000
 export const STEPS_MAX = 50
 /** The last of this many groups of unlisted requests takes all further kinds. */
 export const UNLISTED_MAX = 20
+/** Of more parts, those that have failed or are slowest are kept. */
+const PARTS_MAX = 10
 
 export class NestedWork {
   readonly steps: NestedStep[] = []
   /** The records of the steps that have failed. They learn if the run succeeds all the same. */
   failures: { tolerated(): void }[] | undefined
+  #parts: NestedStep[] | undefined
   #openCount = 0
   #openSinceMs = 0
   #endedMs = 0
@@ -77,6 +82,22 @@ export class NestedWork {
   end(step: NestedStep, offsetMs: number): void {
     step.ms = offsetMs - step.offset_ms
     if (--this.#openCount === 0) this.#endedMs += offsetMs - this.#openSinceMs
+  }
+
+  /** Notes a part of the run's own code that has ended. */
+  addPart(part: NestedStep): void {
+    this.#parts ??= []
+    if (this.#parts.push(part) <= PARTS_MAX) return
+    this.#parts
+      .sort((a, b) => Number(!a.error) - Number(!b.error) || (b.ms ?? 0) - (a.ms ?? 0))
+      .pop()
+  }
+
+  /** Returns the steps for a trace, with as many parts among them as the list has room for. */
+  listed(): NestedStep[] {
+    const parts = this.#parts?.slice(0, STEPS_MAX - this.steps.length) ?? []
+    if (parts.length === 0) return this.steps
+    return [...parts, ...this.steps].sort((a, b) => a.offset_ms - b.offset_ms)
   }
 
   /** Returns the time during which at least one step was open, up to the given offset. */

@@ -117,7 +117,7 @@ export class CallExamples {
       at: this.#clock.wall() - (nowMs - startedMs) / 1000,
       ms,
       error: failure && copiedText(failure, TEXT_CHARACTERS_MAX),
-      steps: nested?.steps ?? NO_STEPS,
+      steps: nested?.listed() ?? NO_STEPS,
       forwarded: isHere ? undefined : { node_id: forwardedTo, id: forwardedAs },
       trace: keptTraceKey(call.traceKey),
       subject: { kind: 'call', name },

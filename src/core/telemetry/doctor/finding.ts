@@ -266,6 +266,7 @@ export const FINDING_CODES = [
   'alert_active',
   'alert_undelivered',
   'log_lost',
+  'route_unchecked',
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 

@@ -2,7 +2,7 @@
  * The kinds of answer that a dependency gives without failing. Besides those below, a kind is an
  * HTTP status or the code of an error, such as `HTTP 404` or `SQLSTATE 23505`.
  */
-import { type AnswerCounts, OTHER_WORK } from '../../wire/index.ts'
+import { type AnswerCounts, OTHER_WORK, UNKNOWN_OUTCOME } from '../../wire/index.ts'
 
 export const ANSWERS = {
   rows: 'rows',
@@ -20,7 +20,7 @@ const POSITIVE = /^(?:rows$|value$|done$|exit code 0$|HTTP [23])/
 
 /** Returns whether the caller did not get what it had asked for. */
 export function isNegativeAnswer(kind: string): boolean {
-  return kind !== OTHER_WORK && !POSITIVE.test(kind)
+  return kind !== OTHER_WORK && kind !== UNKNOWN_OUTCOME && !POSITIVE.test(kind)
 }
 
 /** @param weight The factor for `answers`. */

@@ -91,6 +91,9 @@ export const WAIT_FOR_NEW_CONNECTION = 'a new connection'
 /** The `reason` of the requests that a route has answered with a status from 400 to 499. */
 export const REFUSED_REQUEST = 'refused'
 
+/** The kind of answer of a route whose status does not say whether the request has failed. */
+export const UNKNOWN_OUTCOME = 'outcome unknown'
+
 /** The `reason` of a send that added nothing, because its queue knew the id or the payload. */
 export const DUPLICATE_SEND = 'duplicate'
 

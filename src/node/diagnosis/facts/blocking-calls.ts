@@ -36,7 +36,8 @@ export function withFunctions(
     .map(({ at, name, steps = [] }) => {
       const startOf = (step: NestedStep): number => at + step.offset_ms / 1000
       const step = steps.findLast(
-        (one) => one.ms !== null && isDuring(startOf(one), startOf(one) + one.ms / 1000),
+        (one) =>
+          one.ms !== null && !one.is_part && isDuring(startOf(one), startOf(one) + one.ms / 1000),
       )
       return { name, step, stepAt: step === undefined ? at : startOf(step) }
     })

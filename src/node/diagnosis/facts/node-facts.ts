@@ -85,6 +85,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
   const functions = registry.list()
   const hanging = hangingAmong(functions, host)
   const calls = stalls.length === 0 ? [] : slowCalls(functions, host)
+  const unchecked = meters?.routes.unchecked.list() ?? []
   const usage = telemetry?.performance.process
   return {
     node_id: nodeId,
@@ -147,6 +148,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
     ...(meters && { failures: meters.failures.list() }),
     ...(hanging && { hanging }),
     ...shortDeadline(host),
+    ...(unchecked.length > 0 && { unchecked_routes: unchecked }),
     alerts: telemetry === undefined ? [] : crossedThresholds(telemetry, wanted),
   }
 }

@@ -90,7 +90,7 @@ function hasTrouble({ error, is_abandoned }: KeptSpan): boolean {
  * time of the longest request counts twice, unless that was only a wait for a pool.
  */
 function weightOf(span: KeptSpan): number {
-  const requests = span.steps.filter(({ name }) => !name.endsWith(POOL_STEP))
+  const requests = span.steps.filter(({ is_part, name }) => !is_part && !name.endsWith(POOL_STEP))
   return span.ms + Math.max(0, ...requests.map((step) => stepMs(step, span)))
 }
 

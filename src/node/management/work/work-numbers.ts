@@ -3,7 +3,12 @@
  */
 import { threeDigits } from '../../../core/base/index.ts'
 import { quantileMs, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import type { Durations, WorkCell, WorkNumbers } from '../../../core/wire/index.ts'
+import {
+  type Durations,
+  UNKNOWN_OUTCOME,
+  type WorkCell,
+  type WorkNumbers,
+} from '../../../core/wire/index.ts'
 import { lostOf } from './top-rows.ts'
 
 export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
@@ -14,9 +19,10 @@ export function numbersOf(cell: WorkCell, seconds: number): WorkNumbers {
     .map(([kind, one]) => ({ kind, count: one.count }))
     .filter((one) => one.count > 0)
     .sort((a, b) => b.count - a.count)
+  const isUnknown = count === 0 || (failures === 0 && cell.answers?.[UNKNOWN_OUTCOME] !== undefined)
   return {
     per_second: threeDigits(count / seconds),
-    failed_percent: count === 0 ? null : threeDigits((100 * failures) / count),
+    failed_percent: isUnknown ? null : threeDigits((100 * failures) / count),
     p50_ms: quantile(cell.total, 0.5),
     p95_ms: quantile(cell.total, 0.95),
     wait_p95_ms: quantile(cell.wait, 0.95),

@@ -663,6 +663,12 @@ const CASES: Readonly<Record<string, Case>> = {
     facts: refusing({ kind: 'output', subject: 'log', reason: 'log' }),
     finds: ['warning log_lost a a'],
   },
+  'a route whose failures may go unnoticed': {
+    facts: hanging(0, {
+      unchecked_routes: [{ name: 'POST /graphql', protocol: 'GraphQL', reason: 'no_spans' }],
+    }),
+    finds: ['info route_unchecked a POST /graphql'],
+  },
   'a log that was lost long ago': {
     facts: refusing({ kind: 'output', subject: 'log', reason: 'log', last_at: NOW - 400 }),
     finds: [],

@@ -40,6 +40,7 @@ import { blockedLoops, memoryShort, starvedNodes } from '../rules/processes.ts'
 import { restartLoops } from '../rules/restarts.ts'
 import { routeFaults } from '../rules/routes.ts'
 import { droppedReaders, slowReaders } from '../rules/slow-readers.ts'
+import { uncheckedRoutes } from '../rules/unchecked-routes.ts'
 import { listed, rootCauses } from './root-causes.ts'
 
 /**
@@ -75,6 +76,7 @@ const CALL_RULES: readonly Rule[] = [
   shortDeadlines,
   logLost,
   alertUndelivered,
+  uncheckedRoutes,
 ]
 
 /** Runs all rules and returns their findings, before root-cause analysis. */

@@ -24,7 +24,12 @@ import { accountOfRun } from './one-run.ts'
 import { findOnset } from './onset.ts'
 import { leadOf, namedIn, subjectOf } from './problem-lead.ts'
 import { processUseOf, splitRest } from './rest.ts'
-import { innocentChildren, innocentProcess, steadyMeasures } from './ruled-out.ts'
+import {
+  hasUnknownOutcomes,
+  innocentChildren,
+  innocentProcess,
+  steadyMeasures,
+} from './ruled-out.ts'
 import { runFacts } from './run-facts.ts'
 import type { InvestigationSources, Period, QueuedJob } from './sources.ts'
 import { clearDifference, type Facts, type Gap, type RunFacts, worded } from './wording.ts'
@@ -332,11 +337,13 @@ function unchanged(facts: Facts, comparison: Comparison, subject: WorkSubject): 
   const isDoubtful =
     (time.amount.now >= 2 * time.amount.before && growthOf(time.amount) >= 10) ||
     growthOf(failures.amount) >= 0.05
-  const verdict = isDoubtful ? 'unknown' : 'unchanged'
+  const isUnchecked = hasUnknownOutcomes(comparison, subject)
+  const verdict = isDoubtful || isUnchecked ? 'unknown' : 'unchanged'
   const [answer] = shiftsIn(comparison.booksOf(subject), (sheet) => sheet.own(work.operation))
   return {
     ...facts,
     ...(answer && { answer }),
+    ...(isUnchecked && !isDoubtful && { isUnchecked }),
     verdict: facts.problem === null ? verdict : 'finding',
     chain: failures.amount.now >= 0.01 ? [failures, time] : [time],
     ruled_out: steadyMeasures(comparison, time),

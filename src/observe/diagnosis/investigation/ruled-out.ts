@@ -1,5 +1,5 @@
 /** Lists what has not changed enough to matter. */
-import type { RuledOut } from '../../../core/wire/index.ts'
+import { type RuledOut, UNKNOWN_OUTCOME, type WorkSubject } from '../../../core/wire/index.ts'
 import { shiftsOfChildren } from '../accounts/answers.ts'
 import { accountOfRunning } from '../accounts/children.ts'
 import type { Line } from '../accounts/entries.ts'
@@ -49,9 +49,15 @@ export function steadyMeasures(comparison: Comparison, effect: Link): Innocent[]
     const { before, now } = comparison.booksOf(work)
     const isKnown = before.own(work.operation).count > 0 && now.own(work.operation).count > 0
     const amount = amountOf(comparison, { work, measure })
+    if (measure === 'failures' && hasUnknownOutcomes(comparison, work)) return []
     if (!isKnown || !isSteady(amount) || measure === effect.measure) return []
     return [{ what: measure, work: shownWork(work), measure, amount }]
   })
+}
+
+/** Whether some requests of a route may have failed unnoticed. */
+export function hasUnknownOutcomes(comparison: Comparison, subject: WorkSubject): boolean {
+  return comparison.booksOf(subject).now.own(undefined).answers?.[UNKNOWN_OUTCOME] !== undefined
 }
 
 export function innocentProcess({ amount, terms, work }: Link, use: ProcessUse): Innocent[] {

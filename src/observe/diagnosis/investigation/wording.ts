@@ -37,13 +37,16 @@ export interface Facts extends Omit<Investigation, Worded> {
   readonly run: RunFacts | null
   readonly ruled_out: readonly Innocent[]
   readonly not_measured: readonly Gap[]
+  /** Whether nothing has become worse, except perhaps for failures that the nodes cannot see. */
+  readonly isUnchecked?: true
 }
 
 export function worded(facts: Facts): Investigation {
+  const { isUnchecked: _, ...shown } = facts
   const { chain, rest, run } = facts
   const isOfRun = run !== null && facts.onset === null
   return {
-    ...facts,
+    ...shown,
     summary: summaryOf(facts, isOfRun),
     chain: chain.map((link) => ({
       ...link,
@@ -67,6 +70,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     return sentences(problem.summary, refusalsText(last))
   if (subject === null) return 'The fabric has no problem.'
   const what = operationsOf(workOf({ ...subject, operation: '' }))
+  if (facts.isUnchecked) return uncheckedText(first, what)
   if (verdict === 'unchanged')
     return sentences(
       unchangedText(facts, what),
@@ -97,6 +101,14 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
     change && changeText(change),
     verdict === 'unexplained' &&
       `No ${last === first ? 'measured' : 'deeper'} cause accounts for half of the effect.`,
+  )
+}
+
+function uncheckedText(first: Link | undefined, what: string): string {
+  return sentences(
+    `${capitalized(what)} are no slower, but their status does not say whether they fail.`,
+    first?.measure === 'failures' && sentences(`At least ${clauseOf(first)}.`, errorText(first)),
+    'mpreg doctor says how to make their failures visible.',
   )
 }
 

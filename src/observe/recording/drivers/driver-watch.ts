@@ -1,6 +1,6 @@
 /** The wrappers and listeners that measure the drivers of the process, and the nodes they serve. */
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { type Cancel, currentScope, hostForUrl } from '../../../core/base/index.ts'
+import { type Cancel, currentScope, hostForUrl, type WorkScope } from '../../../core/base/index.ts'
 import { WAIT_FOR_NEW_CONNECTION } from '../../../core/wire/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
@@ -30,13 +30,17 @@ export class DriverWatch {
     this.#wrappers = wrappers
   }
 
+  caller(scope = currentScope(), origin?: CallOrigin): Caller {
+    return this.nodeOf(scope).callerIn(scope, origin)
+  }
+
   /**
    * A request belongs to the node whose function or handler makes it, or else to the first node.
    */
-  caller(scope = currentScope(), origin?: CallOrigin): Caller {
+  nodeOf(scope: WorkScope | undefined): DependencyMeters {
     const { nodes } = this
     const node = nodes.length > 1 ? nodes.find(({ env }) => env === scope?.site?.env) : undefined
-    return (node ?? (nodes[0] as DependencyMeters)).callerIn(scope, origin)
+    return node ?? (nodes[0] as DependencyMeters)
   }
 
   /** Like {@link caller}, for a request that a pool may be making on behalf of the application. */
@@ -69,6 +73,10 @@ export class DriverWatch {
 
   get describesRequests(): boolean {
     return this.nodes.some((node) => node.describesRequests)
+  }
+
+  get readsSpans(): boolean {
+    return this.nodes.some((node) => node.readsSpans)
   }
 
   /** Returns the `onStep` of a request whose client is not connected to its server. */

@@ -7,7 +7,9 @@ import { watchBlockingChildren } from '../blocking-children.ts'
 import { watchChildProcesses } from '../child-processes.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
 import { watchSockets } from '../sockets/watch-sockets.ts'
-import { watchClientSpans } from './client-spans.ts'
+import { ClientSpans } from '../spans/client-spans.ts'
+import { InnerSpans } from '../spans/inner-spans.ts'
+import { watchSdkSpans } from '../spans/sdk-spans.ts'
 import { namedListeners, namedPrototypes } from './driver-classes.ts'
 import { DriverWatch } from './driver-watch.ts'
 import { wrapIoredis, wrapIoredisPipeline } from './ioredis.ts'
@@ -50,7 +52,7 @@ function startWatch(): DriverWatch {
   watch.onClose(watchLoadedModules((exported) => watch.adopt(exported)))
   watchNodeRedis(watch)
   watchPostgresJs(watch)
-  watchClientSpans(watch)
+  watch.onClose(watchSdkSpans([new ClientSpans(watch), new InnerSpans(watch)]))
   watchSockets(watch)
   watchChildProcesses(watch)
   return watch

@@ -10,6 +10,7 @@ import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_c
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { type Cancel, closeScope, enterScope, isOwnTraffic } from '../../../core/base/index.ts'
+import { lookForSdk } from '../spans/sdk-spans.ts'
 import { ownerOf, wrapMethod } from '../wrap-method.ts'
 import { LOGGED_ERRORS, NestErrors } from './caught-errors.ts'
 import { ExpressRouters } from './express.ts'
@@ -78,6 +79,7 @@ function began({ request, response, server }: RequestStart): void {
   const [recorder] = recorders
   if (recorder === undefined || isOwnTraffic(server) || requests.size >= REQUESTS_MAX) return
   wrappers ??= wrap(recorder)
+  if (recorder.readsSpans) lookForSdk()
   let names = namesOfServers.get(server)
   if (names === undefined) {
     names = new RouteNames()
@@ -124,7 +126,11 @@ function answered(served: ServedRequest, status: number | undefined): void {
     served.error ??= honoError(served)
     served.recorder.answered(served, status)
   }
-  const isWell = served.isOfApplication && status !== undefined && status < 500
+  const isWell =
+    served.isOfApplication &&
+    status !== undefined &&
+    status < 500 &&
+    served.outcome?.is !== 'failed'
   served.state = isWell ? 'sending' : 'over'
   // An error that the application has handled does not explain a later break.
   served.error = undefined
@@ -165,7 +171,10 @@ function wrapSending(
     if (served?.state !== 'waiting') return result
     if (served.isOfApplication) nest.answering(response.statusCode)
     express.findIn(Reflect.get(response, 'app'))
-    answered(served, response.statusCode)
+    const { req: request, statusCode: status } = response
+    if (served.recorder.readsSpans && served.isOfApplication)
+      served.sending({ request, status, chunk: args[0], isWhole: method === 'end' })
+    answered(served, status)
     return result
   })
 }

@@ -32,13 +32,19 @@ export function refusedErrorText(thrown: unknown): string | undefined {
     if (error === undefined) return undefined
     const { code, name, severity } = Object(error)
     const kind = ERROR_NAME.test(name) ? name : Object.getPrototypeOf(error).constructor.name
-    const form = severity === 'ERROR' ? SQLSTATE : CODE
-    const hasCode = (typeof code === 'string' || typeof code === 'number') && form.test(`${code}`)
+    const hasCode =
+      (typeof code === 'string' || typeof code === 'number') &&
+      isErrorCode(`${code}`, severity === 'ERROR')
     return `${CLASS.test(kind) ? kind : 'Error'}${hasCode ? ` ${code}` : ''}`
   } catch {
     // A getter has thrown, and that must not reach the application.
     return 'Error'
   }
+}
+
+/** Whether a text has the form of an error's code, and so is no value of the application. */
+export function isErrorCode(text: string, isOfPostgres = false): boolean {
+  return (isOfPostgres ? SQLSTATE : CODE).test(text)
 }
 
 /** Returns the top frames of the application's own code, from the innermost cause that has any. */

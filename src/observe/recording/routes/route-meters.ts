@@ -15,6 +15,7 @@ import {
   OPEN_MS_MIN,
   openLevels,
   type WaitReport,
+  type WorkMeter,
   type WorkSeries,
   type WorkTable,
 } from '../../../core/telemetry/index.ts'
@@ -25,18 +26,35 @@ import {
   REFUSED_REQUEST,
   stackOf,
   storedError,
+  UNKNOWN_OUTCOME,
   type WorkLabels,
 } from '../../../core/wire/index.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import { refusedErrorFrames, refusedErrorStack, refusedErrorText } from './refused-error.ts'
+import { OTHER_PATHS } from './route-names.ts'
 import type { RouteRecorder, ServedRequest } from './served-request.ts'
 import { thrownText } from './thrown-text.ts'
+import { UncheckedRoutes } from './unchecked-routes.ts'
+
+interface RouteOptions {
+  readonly callGraph: boolean
+  readonly readsSpans?: boolean
+  readonly release: string | undefined
+}
+
+interface Ending {
+  readonly ms: number
+  readonly failure: string
+  readonly isAbandoned: boolean
+}
 
 const SITES_MAX = 5_000
 
 export class RouteMeters implements RouteRecorder {
   readonly env: Env
   readonly callGraph: boolean
+  readonly readsSpans: boolean
+  readonly unchecked: UncheckedRoutes
   readonly #work: WorkTable
   readonly #series: WorkSeries
   /**
@@ -47,13 +65,11 @@ export class RouteMeters implements RouteRecorder {
   readonly #sites = new Map<string, WorkSite>()
   #stops: readonly Cancel[] = []
 
-  constructor(
-    env: Env,
-    work: WorkTable,
-    { callGraph, release }: { readonly callGraph: boolean; readonly release: string | undefined },
-  ) {
+  constructor(env: Env, work: WorkTable, { callGraph, readsSpans = false, release }: RouteOptions) {
     this.env = env
     this.callGraph = callGraph
+    this.readsSpans = readsSpans
+    this.unchecked = new UncheckedRoutes(env)
     this.#work = work
     this.#series = work.series('route')
     this.#refusals = work.series('route', { reason: REFUSED_REQUEST })
@@ -89,29 +105,43 @@ export class RouteMeters implements RouteRecorder {
     if (name === undefined) return
     // A refusal is quick, and would make the route look faster than it is.
     if (status !== undefined && status >= 400 && status < 500)
-      return this.#refused(served, name, status)
-    const { error = served.logged, nested, startedMs } = served
+      return this.#refused(served, name, `HTTP ${status}`)
+    const { nested, outcome, startedMs } = served
+    if (outcome?.is === 'refused') return this.#refused(served, name, outcome.text)
     const nowMs = served.now()
     const ms = nowMs - startedMs
     const nestedMs = nested?.unionMs(ms)
     const meter = this.#series.meter(name, this.#labels)
-    const failure = status !== undefined && status >= 500 ? failureText(status, served) : ''
+    const failure = failureText(status, served)
     if (status === undefined) meter.lost('abandoned')
     if (failure === '') meter.done(ms, nestedMs)
     else meter.failed(failure, ms, nestedMs)
+    if (outcome?.is === 'unknown') {
+      meter.answered(UNKNOWN_OUTCOME)
+      // A path without a pattern soon gets a name, under which the advice is of more use.
+      if (name !== OTHER_PATHS) this.unchecked.note(name, outcome.protocol, served.hasOperation)
+    }
+    this.#keep(served, meter, { ms, failure, isAbandoned: status === undefined })
+  }
 
+  /** Keeps the case and the trace of a request, if they are wanted. */
+  #keep(served: ServedRequest, meter: WorkMeter, { failure, isAbandoned, ms }: Ending): void {
+    const { error = served.logged, nested, outcome } = served
+    const { name } = meter
+    const nowMs = served.startedMs + ms
     const { cases, examples } = this.#work
-    const thrown = failure === '' ? undefined : error
+    const ofProtocol = outcome?.is === 'failed' ? outcome.error : undefined
+    const thrown = failure === '' ? undefined : (ofProtocol ?? error)
     const isCase = cases.draws('route', meter.name, ms, failure !== '', nowMs)
     if (isCase) {
       const attributes = attributesOfScope(served, thrown)
       cases.keep({ id: served.requestId, ms, error: failure, labels: meter.labels, attributes })
     }
-    const isNotable = isCase || status === undefined || failure !== '' || ms >= EXAMPLE_MS_MIN
+    const isNotable = isCase || isAbandoned || failure !== '' || ms >= EXAMPLE_MS_MIN
     if (!isNotable && !examples.needsOrdinary('route', name, nested !== undefined, nowMs)) return
     const stack = thrown === undefined ? undefined : stackOf(storedError(thrown))
     const ended = this.#spanOf(served, { name, ms, error: failure, stack, is_refused: false })
-    const span = status === undefined ? { ...ended, is_abandoned: true } : ended
+    const span = isAbandoned ? { ...ended, is_abandoned: true } : ended
     if (examples.add(span, isCase)) meter.example(span)
   }
 
@@ -120,9 +150,9 @@ export class RouteMeters implements RouteRecorder {
     this.#series.meter(name, this.#labels).failedLater(thrownText(served.error))
   }
 
-  #refused(served: ServedRequest, name: string, status: number): void {
+  #refused(served: ServedRequest, name: string, refusal: string): void {
     const meter = this.#refusals.meter(name, this.#labels)
-    meter.lost('refused', 1, `HTTP ${status}`)
+    meter.lost('refused', 1, refusal)
     const thrown = served.error ?? served.logged
     const text = refusedErrorText(thrown)
     const { cases, examples } = this.#work
@@ -130,18 +160,16 @@ export class RouteMeters implements RouteRecorder {
     const ms = nowMs - served.startedMs
     if (text === undefined) {
       if (examples.needsOrdinary('route', name, true, nowMs))
-        examples.addRequest(
-          this.#spanOf(served, { name, ms, error: `HTTP ${status}`, is_refused: true }),
-        )
+        examples.addRequest(this.#spanOf(served, { name, ms, error: refusal, is_refused: true }))
       return
     }
-    const error = `HTTP ${status}${thrown === served.error ? ':' : ', after it logged'} ${text}`
+    const error = `${refusal}${thrown === served.error ? ':' : ', after it logged'} ${text}`
     meter.threw(error)
     const stack = refusedErrorStack(thrown)
     const span = this.#spanOf(served, { name, ms, error, stack, is_refused: true })
     examples.addRequest(span)
     if (!cases.drawsRefused(meter.name, nowMs)) return
-    const counts = countAttributes(span.steps.map((step) => step.name))
+    const counts = countAttributes(served.nested?.steps.map((step) => step.name) ?? [])
     const attributes = [...counts, ...refusedErrorFrames(thrown)]
     cases.keep({ id: span.id, ms, error, labels: meter.labels, attributes })
   }
@@ -163,7 +191,7 @@ export class RouteMeters implements RouteRecorder {
       ms,
       error,
       // A stream goes on adding steps.
-      steps: [...(served.nested?.steps ?? [])],
+      steps: [...(served.nested?.listed() ?? [])],
       trace: keptTraceKey(served.traceKey),
       subject: { kind: 'route', name },
       release: this.#labels.release,
@@ -188,7 +216,13 @@ export class RouteMeters implements RouteRecorder {
   }
 }
 
-function failureText(status: number, { error, logged }: ServedRequest): string {
+/** Returns an empty string if the request has not failed. */
+function failureText(
+  status: number | undefined,
+  { error, logged, outcome }: ServedRequest,
+): string {
+  if (outcome?.is === 'failed') return copiedText(outcome.text, NAME_CHARACTERS_MAX)
+  if (status === undefined || status < 500) return ''
   // The application may have handled a logged error, and then failed for another reason.
   const ofLog = logged === undefined ? '' : `, after it logged ${thrownText(logged)}`
   const cause = error === undefined ? ofLog : `: ${thrownText(error)}`

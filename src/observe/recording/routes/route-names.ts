@@ -5,6 +5,7 @@
  */
 import { copiedText, withoutRandomTokens } from '../../../core/base/index.ts'
 import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
+import { OperationNames } from './operation-names.ts'
 import { ANY, WordTree } from './word-tree.ts'
 
 /** The name of requests that count, but whose route is unknown or has found no room. */
@@ -36,6 +37,7 @@ export interface MountedRoute {
 }
 
 export class RouteNames {
+  readonly operations = new OperationNames()
   /** The first level of each tree is the method. */
   readonly #patterns: Branch = { next: new Map() }
   readonly #paths: Branch = { next: new Map() }

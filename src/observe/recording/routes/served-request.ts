@@ -14,8 +14,11 @@ import {
   type WorkScope,
   type WorkSite,
 } from '../../../core/base/index.ts'
+import { GraphqlRequest } from './graphql-request.ts'
 import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
+import { type FirstChunk, type RpcOutcome, rpcOutcome } from './rpc-outcome.ts'
+import { mayCarryOperation } from './rpc-protocols.ts'
 
 /** Finds a request by its `IncomingMessage`. */
 export type ServedRequests = Pick<ReadonlyMap<unknown, ServedRequest>, 'get'>
@@ -25,6 +28,8 @@ export interface RouteRecorder {
   readonly env: Env
   /** Whether the work that requests start is linked to them. */
   readonly callGraph: boolean
+  /** The flag of this name. */
+  readonly readsSpans: boolean
   siteOf(name: string): WorkSite
   /** @param status It is undefined if the client has left before any answer. */
   answered(served: ServedRequest, status: number | undefined): void
@@ -46,6 +51,8 @@ export class ServedRequest implements WorkScope {
   logged: unknown = undefined
   /** What the observer of a framework remembers about this request. */
   memo: unknown = undefined
+  /** It is set if the answer has a good status, but its protocol says otherwise. */
+  outcome: RpcOutcome | undefined = undefined
   readonly #names: RouteNames
   readonly #method: string
   /** Routers rewrite `request.url`. */
@@ -59,6 +66,7 @@ export class ServedRequest implements WorkScope {
   /** Each query reads the site several times. It is kept once the route is certain. */
   #site: WorkSite | undefined
   #onRequest: { readonly route: object; readonly name: string } | undefined
+  #graphql: GraphqlRequest | undefined
   #id: string | undefined
   #traceKey: string | undefined
 
@@ -88,17 +96,19 @@ export class ServedRequest implements WorkScope {
     if (this.#site !== undefined) return this.#site
     const name = this.#knownName()
     if (name !== undefined && !(this.state === 'waiting' && isWildcard(name))) {
-      const site = this.recorder.siteOf(name)
-      if (this.#name !== undefined) this.#site = site
+      const site = this.recorder.siteOf(this.#withOperation(name))
+      if (this.#name !== undefined && this.#graphql === undefined) this.#site = site
       return site
     }
     this.#guess ??= this.#names.find(this.#method, this.#target)
-    return this.recorder.siteOf(this.#guess ?? name ?? OTHER_PATHS)
+    return this.recorder.siteOf(this.#withOperation(this.#guess ?? name ?? OTHER_PATHS))
   }
 
   /** The scope finds its own site, so it can only be closed. */
   set site(_closed: WorkSite | undefined) {
     this.#request = undefined
+    this.#graphql = undefined
+    this.outcome = undefined
   }
 
   /** It is false once the request has ended, or the node has taken it for one of its own paths. */
@@ -119,7 +129,7 @@ export class ServedRequest implements WorkScope {
 
   /** Returns the name of a request that has waited for long, which one without a route does not. */
   nameWhileOpen(): string {
-    return this.#knownName() ?? this.#nameOfServedPath(true)
+    return this.#withOperation(this.#knownName() ?? this.#nameOfServedPath(true))
   }
 
   /**
@@ -130,7 +140,30 @@ export class ServedRequest implements WorkScope {
     const known = this.#knownName()
     if (status === 404 && known !== undefined && isWildcard(known)) return undefined
     this.#name = known ?? this.#nameWithoutPattern(status)
-    return this.#name
+    return this.#name && this.#withOperation(this.#name)
+  }
+
+  /** Returns the record of the request's GraphQL, unless it only uses that to make its answer. */
+  graphql(): GraphqlRequest | undefined {
+    if (this.#graphql !== undefined || this.state !== 'waiting') return this.#graphql
+    if (this.#request === undefined || !mayCarryOperation(this.#request)) return undefined
+    this.#site = undefined
+    this.#graphql = new GraphqlRequest(this.#names.operations, this.startedMs)
+    return this.#graphql
+  }
+
+  get hasOperation(): boolean {
+    return this.#graphql?.name !== undefined
+  }
+
+  /** Call this with the first bytes of the answer. */
+  sending(chunk: FirstChunk): void {
+    this.outcome = rpcOutcome(chunk, this.#graphql)
+  }
+
+  #withOperation(route: string): string {
+    const operation = this.#graphql?.name
+    return operation === undefined || route === OTHER_PATHS ? route : `${route} ${operation}`
   }
 
   #knownName(): string | undefined {

@@ -59,10 +59,10 @@ export function printReport({
     command: completed(one.command),
     ...(one.investigate_command && { investigate_command: completed(one.investigate_command) }),
   }))
-  const unsaid = caveatOf(walk, pending)
+  const unsaid = caveatOf(walk, pending) ?? uncheckedText(findings)
   if (format === 'json') {
     return printJson({
-      // The verdict is null if no fault was found but some nodes were not examined.
+      // The verdict is null if no fault was found but some nodes or routes were not examined.
       healthy: isHealthy(findings) && unsaid !== undefined ? null : isHealthy(findings),
       nodes: nodes.map(({ client, facts }) => ({
         node_id: facts.node_id,
@@ -163,6 +163,13 @@ function caveatOf(walk: FabricWalk, pending: number | undefined): string | undef
   if (pending === undefined || pending === 0) return undefined
   const have = pending === 1 ? 'node has' : 'nodes have'
   return `no faults found so far, but ${pending} ${have} not reported yet. Ask again in a few seconds`
+}
+
+function uncheckedText(findings: readonly ListedFinding[]): string | undefined {
+  const unchecked = findings.filter(({ code, silenced }) => code === 'route_unchecked' && !silenced)
+  if (unchecked.length === 0) return undefined
+  const routes = [...new Set(unchecked.map(({ subject }) => `'${subject}'`))]
+  return `no faults found, but failures of ${printable(someOf(routes))} may go unnoticed`
 }
 
 function someOf(nodeIds: readonly string[]): string {

@@ -366,6 +366,15 @@ const failure = record({
 })
 export type FailureFacts = FactsOf<typeof failure>
 
+/** A route whose status does not say whether its requests fail. */
+const uncheckedRoute = record({
+  name: text,
+  protocol: text,
+  /** It is `not_instrumented`, `no_spans` or `unreadable`. */
+  reason: text,
+})
+export type UncheckedRoute = FactsOf<typeof uncheckedRoute>
+
 /** A function whose calls used to be fast and now do not complete. */
 const hanging = record({
   name: text,
@@ -467,6 +476,8 @@ const nodeFacts = record({
   failures: optional(listOf(failure)),
   /** Set if `rpc_request_timeout_seconds` is below its default, with the calls that reached it. */
   short_deadline: optional(record({ seconds: number, functions: listOf(text) })),
+  /** The routes that have lately given answers with an unknown outcome. */
+  unchecked_routes: optional(listOf(uncheckedRoute)),
   /** The node's functions whose calls no longer complete. Absent if not reported. */
   hanging: optional(listOf(hanging)),
   /**
