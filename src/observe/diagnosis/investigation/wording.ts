@@ -72,11 +72,7 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
   const what = operationsOf(workOf({ ...subject, operation: '' }))
   if (facts.isUnchecked) return uncheckedText(first, what)
   if (verdict === 'unchanged')
-    return sentences(
-      unchangedText(facts, what),
-      first?.measure === 'failures' && sentences(statementOf(first), errorText(first)),
-      refusalsText(last),
-    )
+    return sentences(unchangedText(facts, what), failuresText(first), refusalsText(last))
   if (verdict === 'unknown' || first === undefined || last === undefined)
     return sentences(
       `There are too few measurements of ${what} to tell whether anything has changed.`,
@@ -107,9 +103,13 @@ function summaryOf(facts: Facts, isOfRun: boolean): string {
 function uncheckedText(first: Link | undefined, what: string): string {
   return sentences(
     `${capitalized(what)} are no slower, but their status does not say whether they fail.`,
-    first?.measure === 'failures' && sentences(`At least ${clauseOf(first)}.`, errorText(first)),
+    failuresText(first),
     'mpreg doctor says how to make their failures visible.',
   )
+}
+
+function failuresText(link: Link | undefined): string | undefined {
+  return link?.measure === 'failures' ? sentences(statementOf(link), errorText(link)) : undefined
 }
 
 function refusalsText(link: Link | undefined): string | undefined {

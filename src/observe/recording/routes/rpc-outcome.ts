@@ -80,7 +80,8 @@ function failure(protocol: RpcProtocol, graphql?: GraphqlRequest, code?: string)
   if (graphql?.failure === undefined) return { is: 'failed', text: errorText(protocol, code) }
   const { error, field } = graphql.failure
   const place = field === undefined ? '' : ` in ${field}`
-  return { is: 'failed', text: `${errorText(protocol)}${place}: ${thrownText(error)}`, error }
+  const thrown = error.message === '' ? error.name : thrownText(error)
+  return { is: 'failed', text: `${errorText(protocol)}${place}: ${thrown}`, error }
 }
 
 function errorText({ name }: RpcProtocol, code?: string): string {
