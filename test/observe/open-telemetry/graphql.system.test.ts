@@ -160,7 +160,7 @@ describe.concurrent('requests whose status hides their errors', { timeout: 240_0
       shop.log(),
       await shop.cli('investigate', route),
     ]
-    expect(JSON.stringify(outputs)).not.toContain(MARKER)
+    expect(JSON.stringify(outputs).match(new RegExp(`.{0,200}${MARKER}`))?.[0]).toBeUndefined()
   })
 
   it.for([

@@ -665,6 +665,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   'a route whose failures may go unnoticed': {
     facts: hanging(0, {
+      functions: [],
       unchecked_routes: [{ name: 'POST /graphql', protocol: 'GraphQL', reason: 'no_spans' }],
     }),
     finds: ['info route_unchecked a POST /graphql'],

@@ -15,6 +15,9 @@ export const uncheckedRoutes = rule({
   severity: 'info',
   subject: ({ name }) => name,
   summary: ({ summary }) => summary,
+  evidence: ({ node }) => [
+    `${node}: the outcome of a request was unknown in the last five minutes`,
+  ],
   remedy: ({ remedy }) => remedy,
   command: ({ name }) => commands.workShow({ kind: 'route', name }),
 })

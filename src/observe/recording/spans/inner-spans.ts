@@ -57,7 +57,7 @@ export class InnerSpans implements SpanReader {
       // The route itself stands for the operation.
       if ('graphql.operation.type' in span.attributes) return
     }
-    const line = error && callingLine(error.stack?.split('\n').slice(1).filter(isFrame) ?? [])
+    const line = error && callingLine(error.stack?.split('\n').slice(1) ?? [])
     // A trace hides an error that contains that of a nested row, so a bare class must not be used.
     const failure = error === undefined ? '' : `ended with ${refusedErrorText(error)}`
     scope.nested ??= new NestedWork()
@@ -68,8 +68,4 @@ export class InnerSpans implements SpanReader {
       ...(line !== undefined && { line }),
     })
   }
-}
-
-function isFrame(line: string): boolean {
-  return line.startsWith('    at ')
 }

@@ -25,7 +25,8 @@ export function spanError({ events, status }: SdkSpan): Error | undefined {
   const named = CLASS.exec(stack)?.[0]
   // The SDK records the code of an error as its type, if it has one.
   const code = isErrorCode(type, IN_PG.test(frames)) ? type : undefined
-  const shown = BUILT_IN.test(named ?? '') && frames !== '' ? message : (code ?? '')
+  const keepsMessage = BUILT_IN.test(named ?? '') && frames !== ''
+  const shown = keepsMessage ? (message.split('\n', 1)[0] as string) : (code ?? '')
   const name = named ?? 'Error'
   const head = shown === '' ? name : `${name}: ${shown}`
   const members = { name, message: shown, code, stack: head + frames }
