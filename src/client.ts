@@ -113,6 +113,13 @@ export {
 export type { Backoff } from './jobs/client/backoff.ts'
 export type { Batch, BatchHandler, ConsumeBatchOptions } from './jobs/client/batch-consumer.ts'
 export type { ConsumeOptions, Consumer } from './jobs/client/consumer-api.ts'
+export { aroundWork } from './jobs/client/hooks/around-work.ts'
+export {
+  type WorkHook,
+  WorkHookError,
+  type WorkInfo,
+  type WorkOutcome,
+} from './jobs/client/hooks/hook-api.ts'
 export type {
   FailedJob,
   Job,

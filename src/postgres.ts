@@ -26,6 +26,13 @@ export {
 export { InvalidOptionError, MpregError, RpcError, SchemaError } from './core/wire/browser.ts'
 export type { ServerMethods } from './jobs/api/server-methods.ts'
 export type { EraseOptions, EraseTarget, Erasing } from './jobs/client/erase.ts'
+export { aroundWork } from './jobs/client/hooks/around-work.ts'
+export {
+  type WorkHook,
+  WorkHookError,
+  type WorkInfo,
+  type WorkOutcome,
+} from './jobs/client/hooks/hook-api.ts'
 export { isEncryptionError } from './jobs/client/is-encryption-error.ts'
 export {
   JobCancelledError,

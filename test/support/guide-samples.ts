@@ -17,6 +17,7 @@ export const GUIDES = [
   'docs/build/cache.md',
   'docs/build/agents.md',
   'docs/build/events.md',
+  'docs/build/hooks.md',
   'docs/build/from-inngest.md',
   'docs/deploy/personal-data.md',
   'docs/reference/queues.md',

@@ -19,6 +19,7 @@ import {
 import type { Call } from '../../core/rpc/index.ts'
 import type { SocketNetwork } from '../../core/transport/index.ts'
 import { InvalidOptionError, RPC_CODES, RpcError } from '../../core/wire/index.ts'
+import { HOOK_SLOT } from '../../jobs/client/hooks/hook-slot.ts'
 import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS } from '../../jobs/wire/index.ts'
 import {
@@ -52,6 +53,7 @@ const OF_WORKER: readonly PropertyKey[] = [
   'submit',
   'workflow',
   'workflows',
+  HOOK_SLOT,
 ]
 
 /** It opens no port. `upgrades` tells the node that it is not simulated, and may serve requests. */

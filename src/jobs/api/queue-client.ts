@@ -5,6 +5,7 @@
 
 import { type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
+import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
 import type { ProgramName } from '../../core/wire/browser.ts'
@@ -17,6 +18,12 @@ import { checkJobOptions } from '../client/check-job-options.ts'
 import { QueueConsumer } from '../client/consumer.ts'
 import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
 import { HandlerScopes, type HandlerScopesDeps } from '../client/handler-reports.ts'
+import { HOOK_SLOT, type HookSlot } from '../client/hooks/hook-slot.ts'
+import {
+  hookedBatchHandler,
+  hookedHandler,
+  hookedOnFailed,
+} from '../client/hooks/hooked-handlers.ts'
 import { JobMessage } from '../client/job-message.ts'
 import { declareQueue } from '../client/management.ts'
 import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
@@ -40,6 +47,7 @@ const HAND_OVER_MS = 2_000
 export abstract class QueueClient extends SendingClient {
   readonly release: string | undefined
   readonly #env: Env
+  readonly #hookSlot: HookSlot
   readonly #program: ProgramName | undefined
   readonly #uniqueId: ProgramOptions['uniqueId']
   /** The consumers that have not ended. */
@@ -52,6 +60,7 @@ export abstract class QueueClient extends SendingClient {
     const { callGraph = true, program, tracer } = options
     this.#poisonRuns = new PoisonRunDetector(env)
     this.#env = env
+    this.#hookSlot = options[HOOK_SLOT] ?? {}
     this.#program = program
     this.release = options.release
     this.#uniqueId = options.uniqueId
@@ -64,6 +73,10 @@ export abstract class QueueClient extends SendingClient {
     }
   }
 
+  get [HOOK_SLOT](): HookSlot {
+    return this.#hookSlot
+  }
+
   declareQueue(queue: string, options?: QueueOptions): Promise<DeclaredQueue> {
     return declareQueue((given, fun) => this.callWith(given, fun), queue, options)
   }
@@ -72,7 +85,8 @@ export abstract class QueueClient extends SendingClient {
     checkCallback('the handler of messages', handle)
     checkJobOptions('consume', options)
     const own = new OwnHandler()
-    const tracked = own.track(handle)
+    // The worker of a workflow calls the hooks itself, once it has loaded the run.
+    const tracked = own.track(checksOwnPayload(options) ? handle : hookedHandler(handle))
     const consumer = this.#startConsumer(
       queue,
       new HandlerScopes(this.#scopeDeps, queue).single(
@@ -98,7 +112,9 @@ export abstract class QueueClient extends SendingClient {
       resolve(single.stopped)
       return single
     }
-    const scoped = new HandlerScopes(this.#scopeDeps, queue).batch(own.track(handle))
+    const scoped = new HandlerScopes(this.#scopeDeps, queue).batch(
+      own.track(hookedBatchHandler(handle)),
+    )
     return this.adopt(new BatchConsumer<T>(this.#env, consume, scoped, options), stopped)
   }
 
@@ -178,7 +194,9 @@ export abstract class QueueClient extends SendingClient {
     const spare = (asked as { [SPARE_RECEIVES]?: SpareReceives })[SPARE_RECEIVES]
     const options: ConsumeOptions = {
       ...asked,
-      onFailed: asked.onFailed && own.track(asked.onFailed),
+      onFailed:
+        asked.onFailed &&
+        own.track(checksOwnPayload(asked) ? asked.onFailed : hookedOnFailed(asked.onFailed)),
     }
     const deps = {
       env: this.#env,
@@ -188,6 +206,7 @@ export abstract class QueueClient extends SendingClient {
       isInOwnHandler: () => own.isRunning,
       checks: this.checks,
       flags: this.flags,
+      hookSlot: this.#hookSlot,
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))

@@ -24,6 +24,7 @@ import {
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
 import { copyValue, KEEP_INSTANCES } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
+import type { HOOK_SLOT, HookSlot } from '../client/hooks/hook-slot.ts'
 import type { Job, JobListing, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { JobSubmitter } from '../client/job-submitter.ts'
 import { createJobListing, Jobs, MUST_EXIST, withOwner } from '../client/jobs.ts'
@@ -39,6 +40,8 @@ export type ProgramOptions = Pick<
   'callGraph' | 'contract' | 'defaults' | 'program' | 'release' | 'tracer'
 > & {
   readonly [SHARED_WARNINGS]?: ValueWarnings | undefined
+  /** The clients of a worker's sessions share its hooks. */
+  readonly [HOOK_SLOT]?: HookSlot | undefined
   /** Returns the 26 characters that make a consumer's id unique. By default they are a ULID. */
   readonly uniqueId?: (() => string) | undefined
 }

@@ -1,4 +1,5 @@
 /** The calls that one consumer makes to its queue, and how it reports their errors. */
+
 import {
   type DefaultFlags,
   describeThrown,
@@ -13,6 +14,7 @@ import { isPassing, ResultUnknownError } from '../../core/client/errors.ts'
 import { consumerId, type ProgramName } from '../../core/wire/browser.ts'
 import type { QueueOperationName } from '../wire/browser.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
+import type { HookSlot } from './hooks/hook-slot.ts'
 import type { QueuedMessage } from './queued-message.ts'
 import { withheldHint } from './withheld-hint.ts'
 
@@ -25,6 +27,7 @@ export interface ConsumerDeps {
   isInOwnHandler?(): boolean
   readonly checks?: ContractChecks | undefined
   readonly flags?: DefaultFlags
+  readonly hookSlot?: HookSlot
   call(
     options: { readonly kwargs: Readonly<Record<string, unknown>>; readonly timeoutMs: number },
     fun: string,

@@ -16,6 +16,7 @@ import { type DependencyOutcome, JOB_HEADER } from '../wire/browser.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { ConsumerCalls, type ConsumerDeps, isConnectionError } from './consumer-calls.ts'
 import { FailureHandler } from './failure-handler.ts'
+import type { AroundEnded, HookedConsumer } from './hooks/work-hooks.ts'
 import type { FailedJob } from './job-api.ts'
 import { JobFollowers } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
@@ -39,11 +40,13 @@ interface TakenMessage {
   readonly options?: {
     readonly headers?: Readonly<Record<string, string>>
     readonly visibility_timeout_seconds?: number
+    readonly max_retries?: number
     readonly priority?: number
     readonly order_key?: string
     readonly fair_key?: string
   }
   readonly attempt: number
+  readonly deliveries_max?: number
   readonly token?: string
   readonly created_at: number
 }
@@ -77,6 +80,7 @@ export class QueueConsumer<T> implements Consumer {
   readonly #reports: WorkReports
   readonly #publisher: OutputPublisher
   readonly #extender: WorkExtender
+  readonly #forHooks: HookedConsumer
   readonly #stopped = Promise.withResolvers<void>()
   /** Watches running jobs to detect their cancellation. It is created for the first job. */
   #followers: JobFollowers | undefined
@@ -110,6 +114,7 @@ export class QueueConsumer<T> implements Consumer {
     this.#options = options
     this.#concurrency = concurrency
     this.#calls = new ConsumerCalls(deps, queue, options)
+    this.#forHooks = { calls: this.#calls, hold: (finishing) => void this.#holdOpen(finishing) }
     this.#settler = new Settler(this.#calls, options, (work) => this.#end(work))
     this.#reports = new WorkReports(this.#calls, deps.checks)
     this.#publisher = new OutputPublisher(deps.env.timers, (...call) =>
@@ -259,6 +264,8 @@ export class QueueConsumer<T> implements Consumer {
     const message = job ?? new HandledMessage(given)
     work.handled = message
     try {
+      const preparing = this.#deps.hookSlot?.hooks?.prepare(this.#forHooks, message, taken)
+      if (preparing !== undefined) await preparing
       if (job?.lacksResults === true) await job.prefetchResults()
       const returned = this.#callHandler(message)
       // The handler of the next message runs before the await ends, and may change this result.
@@ -271,6 +278,7 @@ export class QueueConsumer<T> implements Consumer {
         if (reports !== undefined) await reports
         this.#settler.complete(job, { work, result: encoded }, hasKey)
       } else this.#settler.acknowledge(work)
+      HandledMessage.hooksOf(message)?.returned()
       this.#running--
     } catch (error) {
       work.handled = undefined
@@ -293,7 +301,9 @@ export class QueueConsumer<T> implements Consumer {
     const isOver = job?.isOver === true
     if (!isOver) void this.#calls.report(error, message)
     const { timeLimit }: HandlerEnv = this.#deps.env
-    if (!isOver && timeLimit && (await timeLimit.excuse(error, this.#calls, work)))
+    const isExcused = !isOver && timeLimit && (await timeLimit.excuse(error, this.#calls, work))
+    if (isOver || isExcused) HandledMessage.hooksOf(message)?.lost(error)
+    if (isExcused)
       return this.#settler.giveBack(work, (error as Error).message).then(() => this.#end(work))
     const isFinal = job?.fate === 'hopeless' || isNonRetryable(error)
     const settle = () =>
@@ -323,11 +333,15 @@ export class QueueConsumer<T> implements Consumer {
   }
 
   /** Returns a message that came after the stop. */
-  async #giveBack(claim: DeliveryClaim): Promise<void> {
+  #giveBack(claim: DeliveryClaim): Promise<void> {
+    return this.#holdOpen(this.#settler.giveBack(claim))
+  }
+
+  /** Counts something as open until it has resolved, so that the consumer stops only after it. */
+  async #holdOpen(finishing: Promise<unknown>): Promise<void> {
     this.#open++
-    await this.#settler.giveBack(claim)
-    this.#open--
-    this.#endIfDone()
+    await finishing
+    this.#closeOne()
   }
 
   /**
@@ -368,7 +382,7 @@ export class QueueConsumer<T> implements Consumer {
     return (answer as { readonly dependencies: DependencyOutcome<unknown>[] }).dependencies
   }
 
-  #handleFailures(onFailed: (job: FailedJob) => unknown): FailureHandler {
+  #handleFailures(onFailed: (job: FailedJob, around?: AroundEnded) => unknown): FailureHandler {
     const { env } = this.#deps
     const checks = checksOwnPayload(this.#options) ? undefined : this.#deps.checks
     return new FailureHandler({
@@ -376,14 +390,23 @@ export class QueueConsumer<T> implements Consumer {
       queue: this.queue,
       flags: this.#deps.flags,
       ask: (fun, kwargs) => this.#calls.askQueue(fun, kwargs),
-      onFailed: (job) =>
-        onFailed(checks ? { ...job, payload: checks.decodeFor(this.queue, job.payload) } : job),
+      onFailed: (job, failure) => {
+        const around = this.#deps.hookSlot?.hooks?.aroundEnded(this.#forHooks, failure)
+        return onFailed(
+          checks ? { ...job, payload: checks.decodeFor(this.queue, job.payload) } : job,
+          around,
+        )
+      },
       onError: (error) => void (isConnectionError(error) || this.#calls.report(error)),
     })
   }
 
   #end(work: Work): void {
     this.#extender.end(work)
+    this.#closeOne()
+  }
+
+  #closeOne(): void {
     this.#open--
     if (this.#isStopping) this.#endIfDone()
     else this.#wake()

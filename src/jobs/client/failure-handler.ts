@@ -22,7 +22,7 @@ export interface FailureHandlerDeps {
   readonly queue: string
   readonly flags: CodeFlags | undefined
   ask(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
-  onFailed(job: FailedJob): unknown
+  onFailed(job: FailedJob, failure: JobFailure<unknown>): unknown
   onError(error: unknown): void
 }
 
@@ -76,7 +76,7 @@ export class FailureHandler {
     const stopRenewing = env.timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
     this.isBusy = true
     try {
-      const handle = () => onFailed({ queue, id, payload, attempts, error })
+      const handle = () => onFailed({ queue, id, payload, attempts, error }, failure)
       await (env.timeLimit
         ? runHandler(env, { timeoutMs: undefined, handle, onGiveUp() {} })
         : handle())

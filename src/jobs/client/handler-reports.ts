@@ -14,6 +14,7 @@ import {
   runInScope,
   TokenBucket,
   type Tracer,
+  traceKeyOfBatch,
   traceKeyOfMessage,
   type WorkScope,
   WorkSite,
@@ -58,12 +59,13 @@ export class HandlerScope implements WorkScope {
     return { queue: this.#queue, id: this.requestId as string }
   }
 
-  /** A batch whose messages belong to several traces begins one of its own. */
   #findTraceKey(): string | undefined {
     const [first, ...others] = this.#messages.map(({ headers, messageId }) =>
       traceKeyOfMessage(this.#queue, messageId, headers?.traceparent),
     )
-    return others.every((key) => key === first) ? first : `batch\n${this.#queue}\n${this.requestId}`
+    return others.every((key) => key === first)
+      ? first
+      : traceKeyOfBatch(this.#queue, `${this.requestId}`)
   }
 }
 

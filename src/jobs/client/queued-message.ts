@@ -1,6 +1,7 @@
 import { shadowAccessor, type User } from '../../core/base/index.ts'
 import { applicationTags } from '../../core/wire/browser.ts'
 import { EVENT_KEY_TAG, type Tags, tagsIn } from '../wire/browser.ts'
+import type { HookedDelivery } from './hooks/hooked-delivery.ts'
 import type { JobDependency } from './job-api.ts'
 import { JobOutputError, type OutputWriter } from './output/output-api.ts'
 import { problemText } from './problem-texts.ts'
@@ -67,6 +68,7 @@ export class HandledMessage<T> implements QueuedMessage<T> {
   readonly attempt: number
   readonly createdAt: number
   readonly reportProgress: (progress: unknown) => void
+  #hooked: HookedDelivery | undefined
   #controller: AbortController | undefined
   #onGivenUp: (() => void) | undefined
   /** Set when the handler was given up while it still ran. Resolves when it has ended. */
@@ -122,6 +124,22 @@ export class HandledMessage<T> implements QueuedMessage<T> {
     this.#controller ??= new AbortController()
     this.#controller.abort(reason)
     if (stillRunning !== undefined) this.#onGivenUp?.()
+  }
+
+  /**
+   * Returns undefined unless the consumer had hooks when the message came. This and the next two
+   * methods are static, because a handler may assign members of any name to its message.
+   */
+  static hooksOf(message: unknown): HookedDelivery | undefined {
+    return message instanceof HandledMessage ? message.#hooked : undefined
+  }
+
+  static setHooks(message: HandledMessage<unknown>, hooked: HookedDelivery): void {
+    message.#hooked = hooked
+  }
+
+  static abortReasonOf(message: HandledMessage<unknown>): unknown {
+    return message.#controller?.signal.reason
   }
 
   /** Unlike a listener of the signal, this costs a message next to nothing. */

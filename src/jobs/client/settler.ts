@@ -25,7 +25,7 @@ import { type ConsumerCalls, isConnectionError } from './consumer-calls.ts'
 import { lacksJobs } from './job-followers.ts'
 import { JobMessage } from './job-message.ts'
 import { problemText } from './problem-texts.ts'
-import type { HandledMessage } from './queued-message.ts'
+import { HandledMessage } from './queued-message.ts'
 import type { DeliveryClaim, Work } from './work-extender.ts'
 
 /** A job whose handler has returned, and whose result has not been sent. */
@@ -124,7 +124,10 @@ export class Settler<T> {
       detail: describeThrown(error).message,
       ...retry,
     }
+    const hooked = HandledMessage.hooksOf(message)
+    const isRefused = retry?.requeue === false
     if (!(message instanceof JobMessage)) {
+      hooked?.failed(error, { isFinal: isRefused || hooked.isLastAttempt })
       this.#hints ??= new RejectionHints(this.#calls)
       const hints = this.#hints
       return this.#settle('queue_nack', rejection, false, () => hints.reject(rejection, error))
@@ -138,6 +141,9 @@ export class Settler<T> {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),
     }
+    // The queue postpones no job that allows only one attempt.
+    const isPostponed = report.is_postponed === true && message.attempt > 1
+    hooked?.failed(error, { isFinal: isRefused || (hooked.isLastAttempt && !isPostponed) })
     if (askedMs > 0) {
       const seconds = spreadOut(askedMs, random.next()) / 1000
       rejection.delay_seconds = Math.max(seconds, rejection.delay_seconds ?? 0)

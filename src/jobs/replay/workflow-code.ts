@@ -12,6 +12,7 @@ import {
 } from '../../core/base/index.ts'
 import type { Contract } from '../../core/client/contract/contract.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
+import { HOOK_SLOT } from '../client/hooks/hook-slot.ts'
 import type { EncryptionOptions } from '../encryption/index.ts'
 import { checkStepOptions, checkWorkflowOptions } from '../workflows/check-workflow-options.ts'
 import type { RunDeps } from '../workflows/open-step.ts'
@@ -55,7 +56,8 @@ export class WorkflowCode {
       this.#workflows.set(name, { define, options, checks, defaults })
       return node
     }
-    const node = createPlaceholder(() => {}, { workflow })
+    // No hook runs in a replay, because it may have effects.
+    const node = createPlaceholder(() => {}, { workflow, [HOOK_SLOT]: {} })
     return node
   }
 

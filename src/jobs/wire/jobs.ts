@@ -298,6 +298,8 @@ export interface JobFailure<Payload = RawJson | null> {
   readonly error_details?: StoredError
   readonly attempts: number
   readonly payload: Payload
+  /** The headers of the job, with its tags. Older nodes leave them out. */
+  readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
 /** How long a consumer has a {@link JobFailure} to itself, unless it renews the lease. */

@@ -181,8 +181,9 @@ export const MESSAGE_OPERATIONS = {
       seconds: nullable<number>('float', 'how long; null: the timeout of the message'),
       local_only,
       token,
+      tell_last: optional<boolean>('bool', 'also answer whether this is the last attempt', false),
     },
-    output: output<{ readonly extended: boolean }>(),
+    output: output<{ readonly extended: boolean; readonly is_last?: boolean | undefined }>(),
   },
   queue_progress: {
     summary:

@@ -41,6 +41,8 @@ export interface ReceivedQueueMessage extends QueueMessage {
    * a redrive or a suspension. Subscribers get none, and older nodes send none.
    */
   readonly token?: string | undefined
+  /** It is set only if the queue's `dead_letter_max_receives` takes the place of `max_retries`. */
+  readonly deliveries_max?: number
 }
 
 /** A message that waits for its delivery. */

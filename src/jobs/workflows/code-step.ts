@@ -26,8 +26,10 @@ import {
   storedErrorText,
   workflowQueue,
 } from '../../core/wire/browser.ts'
-import { WorkTimeLimitError } from '../client/job-errors.ts'
+import type { AttemptEnding, HookedAttempt } from '../client/hooks/hooked-attempt.ts'
+import { JobCancelledError, WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
+import { HandledMessage } from '../client/queued-message.ts'
 import { runHandler } from '../client/run-handler.ts'
 import { firstIdOf, RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
 import type { Cancellation } from './branches.ts'
@@ -44,15 +46,29 @@ import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
 import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
-import { type FailedAttempt, retryAfterFailure, retryAfterTimeLimit } from './step-retries.ts'
+import {
+  type FailedAttempt,
+  isLastAttempt,
+  retryAfterFailure,
+  retryAfterTimeLimit,
+} from './step-retries.ts'
 import { storedResult } from './stored-result.ts'
 import type { Step, StepLimits, StepOptions } from './workflow-api.ts'
-import { WorkflowDefinitionError } from './workflow-errors.ts'
+import { CancelledError, WorkflowDefinitionError } from './workflow-errors.ts'
 
 /** Later attempts, apart from the last one, are stored without a stack trace and not logged. */
 const TRACED_ATTEMPTS = 3
 
 type Encoded = { readonly result: RawJson | undefined } | { readonly error: unknown }
+
+interface AttemptParts {
+  readonly scope: StepScope | undefined
+  readonly output: AttemptOutput
+  readonly permits: readonly Permit[] | undefined
+  readonly hooked: HookedAttempt | undefined
+}
+
+type StepFailure = Pick<StepChange, 'error' | 'postponed' | 'state' | 'wake_at'>
 
 export class CodeStep extends OpenStep {
   readonly #work: (step: Step) => unknown
@@ -177,29 +193,35 @@ export class CodeStep extends OpenStep {
     const output = new AttemptOutput(store.message, store.storedLists)
     // A step that was cancelled has kept its chunks, and runs again after a retry of the run.
     output.replace(store.history.outputs.get(this.name))
+    const hooked = HandledMessage.hooksOf(store.message)?.step({
+      step: this.name,
+      attempt,
+      isLastAttempt: isLastAttempt(this.#options, { attempt, postponed }),
+    })
     let encoded: Encoded
     try {
-      encoded = await this.#run(attempt, scope, output, permits)
+      encoded = await this.#run(attempt, { scope, output, permits, hooked })
       if (output.complete()) await output.keep()
     } catch (error) {
       const isCancelled = this.cancellation !== undefined
       if (output.end()) await (isCancelled ? output.keep().catch(() => {}) : output.discard())
       const nested_ms = scope?.close()
+      if (hooked !== undefined) this.#tellOfAbort(hooked)
       // The error of an aborted attempt says nothing about the step.
       if (this.host.hasHalted) return undefined
       if (this.cancellation !== undefined)
         return { ...this.cancelled({ started_at }), output: output.id }
-      const failure = await this.#failed(
-        { step: this.name, attempt, error, postponed },
-        permits,
-        output,
-      )
+      const failed = { step: this.name, attempt, error, postponed }
+      const deciding = this.#failed(failed, permits, output)
+      if (hooked !== undefined) void endingOf(failed, deciding).then((ending) => hooked.end(ending))
+      const failure = await deciding
       // A compensation must not run beside an attempt that has timed out.
       if (failure.state === 'failed') await this.#attempt?.over
       const change = { ...failure, started_at, attempt, nested_ms }
       return described(change, this.host, scope)
     }
     const nested_ms = scope?.close(true)
+    hooked?.end('error' in encoded ? { ...encoded, isFinal: true } : { status: 'completed' })
     if ('error' in encoded) throw encoded.error
     const { result } = encoded
     const change: StepChange = {
@@ -214,14 +236,19 @@ export class CodeStep extends OpenStep {
   }
 
   /**
+   * Ends the attempt for the hooks if the run or the worker has aborted it, which is no failure.
+   */
+  #tellOfAbort(hooked: HookedAttempt): void {
+    const reason = this.cancellation?.error ?? this.#attempt?.signal.reason
+    if (reason instanceof CancelledError || reason instanceof JobCancelledError)
+      hooked.end({ status: 'cancelled' })
+    else if (this.host.hasHalted) hooked.end({ status: 'interrupted' })
+  }
+
+  /**
    * Rejects if the work does, if it times out, or if it outlasts its grace after a cancellation.
    */
-  #run(
-    number: number,
-    scope: StepScope | undefined,
-    output: AttemptOutput,
-    permits: readonly Permit[] | undefined,
-  ): Promise<Encoded> {
+  #run(number: number, { hooked, output, permits, scope }: AttemptParts): Promise<Encoded> {
     const { host } = this
     const { deps, store } = host
     const idempotencyKey = this.#key
@@ -245,7 +272,11 @@ export class CodeStep extends OpenStep {
       onceResolved(runOwningRejections(owner, callStepWork.bind(null, this.#work, step)), (value) =>
         this.#encodeAtOnce(value),
       )
-    const work = () => scope?.run(deps.workflow, this.name, owned) ?? owned()
+    // A hook may call `next` in another async context, so `owned` sets the owner once more.
+    const inScope = hooked
+      ? () => runOwningRejections(owner, () => hooked.run(() => this.#ifWanted(attempt, owned)))
+      : owned
+    const work = () => scope?.run(deps.workflow, this.name, inScope) ?? inScope()
     const { promise, reject, resolve } = Promise.withResolvers()
     const handle = () => {
       const working = work()
@@ -266,11 +297,18 @@ export class CodeStep extends OpenStep {
     return outcome as Promise<Encoded>
   }
 
+  /** Does not begin work that has been aborted while a hook was awaiting. */
+  #ifWanted<T>({ signal }: RunningAttempt, work: () => T): T {
+    const isUnwanted = signal.aborted && this.cancellation?.isEnd !== true
+    if (isUnwanted || this.host.hasHalted) throw signal.reason
+    return work()
+  }
+
   async #failed(
     failed: FailedAttempt,
     permits: readonly Permit[] | undefined,
     output: AttemptOutput,
-  ): Promise<Pick<StepChange, 'error' | 'postponed' | 'state' | 'wake_at'>> {
+  ): Promise<StepFailure> {
     const { deps, store } = this.host
     const { attempt, error: thrown } = failed
     // A limit does the waiting for all its steps, so that an operator can end the pause.
@@ -351,6 +389,21 @@ function limitsHeldIn(
         `step '${step}' begins inside another step with limit '${name}', and could wait forever for that step's permit: begin it outside that step`,
       )
   return [...heldLimits, ...own.map(({ name }) => name)]
+}
+
+/** Returns what the hooks learn of an attempt that has thrown. Never rejects. */
+async function endingOf(
+  { error, postponed }: FailedAttempt,
+  deciding: Promise<StepFailure>,
+): Promise<AttemptEnding> {
+  try {
+    const failure = await deciding
+    const usesNoRetry = (failure.postponed?.count ?? 0) > (postponed?.count ?? 0)
+    if (error instanceof WorkTimeLimitError && usesNoRetry) return { status: 'interrupted' }
+    return { error, isFinal: failure.state === 'failed' }
+  } catch (other) {
+    return { error, isFinal: other instanceof WorkflowDefinitionError }
+  }
 }
 
 function described(change: StepChange, { deps, store }: StepHost, scope?: StepScope): StepChange {

@@ -1,6 +1,7 @@
 /** Stores what the history must say about the end of a run. */
 
 import { backOff } from '../../core/base/index.ts'
+import { HandledMessage } from '../client/queued-message.ts'
 import { JOB_PLACE_MAX } from '../wire/browser.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { RunEnd } from './execution-state.ts'
@@ -70,6 +71,7 @@ async function restart(execution: Execution, next: NextInput): Promise<Verdict> 
   if (start.status === 'rejected') return conclude(execution, { error: start.reason })
   declineAbandoned(store)
   await store.restart(start.value)
+  HandledMessage.hooksOf(store.message)?.end({ status: 'continued' })
   return 'suspended'
 }
 

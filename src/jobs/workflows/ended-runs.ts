@@ -5,6 +5,7 @@
 
 import { ownerOfJob, storedError, storedErrorText } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
+import type { AroundEnded } from '../client/hooks/work-hooks.ts'
 import type { FailedJob } from '../client/job-api.ts'
 import { JobCancelledError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
@@ -24,6 +25,7 @@ export async function handleEndedRun(
   { onCancelled, onFailed }: WorkflowOptions,
   ask: Ask,
   job: FailedJob,
+  around: AroundEnded | undefined,
 ): Promise<void> {
   const { error, id } = job
   const hook = error instanceof JobCancelledError ? onCancelled : onFailed
@@ -39,10 +41,12 @@ export async function handleEndedRun(
     }
   if (hook === undefined) return
   const input = await storedInputOf(deps, history, job.payload)
-  try {
-    await runAsHook(job.queue, id, () =>
+  const call = () =>
+    runAsHook(job.queue, id, () =>
       hook({ id, input, user: ownerOfJob(id), error: error as EndedRun['error'] }),
     )
+  try {
+    await (around?.(call) ?? call())
   } catch (cause) {
     const why = storedErrorText(storedError(cause))
     throw new Error(problemText('hook has failed', id, why), { cause })

@@ -1,13 +1,15 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
+
 import { currentScope, onceResolved } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { copyValue, InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
 import type { HandlerScope } from '../client/handler-reports.ts'
+import type { AroundEnded } from '../client/hooks/work-hooks.ts'
 import type { FailedJob } from '../client/job-api.ts'
 import { JobCancelledError } from '../client/job-errors.ts'
 import { JobMessage } from '../client/job-message.ts'
 import { problemText } from '../client/problem-texts.ts'
-import type { QueuedMessage } from '../client/queued-message.ts'
+import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
 import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
@@ -74,10 +76,10 @@ export class RunDriver {
     this.#kept.clear()
   }
 
-  handleEnded(job: FailedJob): Promise<void> {
+  handleEnded(job: FailedJob, around: AroundEnded | undefined): Promise<void> {
     const ask = (fun: string, kwargs: Readonly<Record<string, unknown>>) =>
       this.#deps.client.callWith({ kwargs }, fun)
-    return handleEndedRun(this.#deps, this.#options, ask, job)
+    return handleEndedRun(this.#deps, this.#options, ask, job, around)
   }
 
   async handle(message: QueuedMessage): Promise<unknown> {
@@ -102,12 +104,16 @@ export class RunDriver {
       message.seal('hopeless')
       throw verdict.error
     }
+    const status = verdict === 'suspended' ? verdict : 'cancelled'
+    HandledMessage.hooksOf(message)?.end({ status })
     return undefined
   }
 
   async #execute(message: JobMessage<unknown>): Promise<Verdict> {
     const { messageId: id } = message
-    const candidate = this.#kept.get(id)
+    const hooked = HandledMessage.hooksOf(message)
+    // A kept function would go on in the async context of an earlier call of the hooks.
+    const candidate = hooked ? undefined : this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
     const store = kept?.store ?? (await this.#load(message))
@@ -118,14 +124,17 @@ export class RunDriver {
       await store.endAsCancelled(cancelRequest.reason)
       return { cancelled: cancelRequest.reason }
     }
-    return this.#deps.poisonRuns.run(store, async () => {
+    const execute = async (): Promise<Verdict> => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
-      if (end === 'suspended') this.#keep(id, execution)
+      if (end === 'suspended' && !hooked) this.#keep(id, execution)
       const misfit = misfitIn(end)
       if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
       return this.#reread(execution, misfit)
-    })
+    }
+    return this.#deps.poisonRuns.run(store, () =>
+      hooked ? hooked.execute({ isReplay: store.history.size > 0 }, execute) : execute(),
+    )
   }
 
   /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */
@@ -142,9 +151,11 @@ export class RunDriver {
 
   async #finish(execution: Execution, end: Verdict | HandBack): Promise<Verdict> {
     if (end === 'suspended') return end
-    describeRun(this.#deps, execution.store, end)
+    const { store } = execution
+    describeRun(this.#deps, store, end)
     if (!('handBack' in end)) return conclude(execution, end)
-    await handBack(this.#deps, execution.store, end)
+    await handBack(this.#deps, store, end)
+    HandledMessage.hooksOf(store.message)?.end({ status: 'interrupted' })
     return 'suspended'
   }
 

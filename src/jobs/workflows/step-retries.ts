@@ -32,6 +32,14 @@ export interface StepRetry {
   readonly postponed: StepRecord['postponed']
 }
 
+/** Whether an ordinary failure of this attempt would leave no retry. */
+export function isLastAttempt(
+  { retries = RETRIES }: StepOptions<StepLimits>,
+  { attempt, postponed }: Pick<FailedAttempt, 'attempt' | 'postponed'>,
+): boolean {
+  return retries === 0 || attempt - (postponed?.count ?? 0) > retries
+}
+
 /**
  * Returns undefined if the step has failed for good. Being told to wait uses no retry. But a step
  * with `retries: 0`, or whose `retryDelayMs` returns false, is never repeated: the refusal may have

@@ -5,6 +5,8 @@ import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
 import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
+import type { AroundEnded } from '../client/hooks/work-hooks.ts'
+import type { FailedJob } from '../client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
@@ -181,11 +183,12 @@ export class Worker implements WorkflowWorker {
     const { client, workflow } = this.#deps
     const { concurrency = CONCURRENCY, onCancelled, onFailed } = this.#options
     const unwinds = this.#unwinds
+    const handleEnded = (job: FailedJob, around?: AroundEnded) => driver.handleEnded(job, around)
     const options: ConsumeOptions = {
       concurrency,
       backoff: (attempt) => Math.min(REDELIVERY_SECONDS_MAX, 2 ** (attempt - 1)),
       onError: (error, message) => this.#report(error, message?.messageId),
-      onFailed: unwinds || (onCancelled ?? onFailed) ? (job) => driver.handleEnded(job) : undefined,
+      onFailed: unwinds || (onCancelled ?? onFailed) ? handleEnded : undefined,
       ...CHECKS_OWN_PAYLOAD,
     }
     const isFull = () => (this.#consumer?.running ?? 0) >= concurrency

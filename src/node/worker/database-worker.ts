@@ -16,6 +16,7 @@ import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/in
 import type { QueueClient } from '../../jobs/api/queue-client.ts'
 import { checkJobOptions } from '../../jobs/client/check-job-options.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
+import { HOOK_SLOT, type HookSlot } from '../../jobs/client/hooks/hook-slot.ts'
 import type { Job, SubmitOptions } from '../../jobs/client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-api.ts'
 import {
@@ -54,6 +55,7 @@ export async function connectWorker(
 }
 
 export class PostgresWorker extends PostgresClient {
+  readonly [HOOK_SLOT]: HookSlot = {}
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #definitions = new Set<Definition>()
@@ -79,7 +81,7 @@ export class PostgresWorker extends PostgresClient {
       ...options,
       declared: new Map(),
       keyring: program.keyring,
-      program: { ...program, [SHARED_WARNINGS]: this.valueWarnings },
+      program: { ...program, [SHARED_WARNINGS]: this.valueWarnings, [HOOK_SLOT]: this[HOOK_SLOT] },
     }
   }
 

@@ -56,6 +56,11 @@ export function traceKeyOfMessage(queue: string, id: string, traceparent?: unkno
   return traceIdIn(traceparent) ?? ownTraceKey(queue, id)
 }
 
+/** A batch whose messages belong to several traces begins one of its own. */
+export function traceKeyOfBatch(queue: string, firstId: string): string {
+  return `batch\n${ownTraceKey(queue, firstId)}`
+}
+
 export function ownTraceKey(queue: string, id: string): string {
   return `${queue}\n${id}`
 }

@@ -82,9 +82,9 @@ export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): O
         seconds: seconds ?? undefined,
         token: token ?? undefined,
       }
-      return andThen(queue.extend(input.message_id, input.subscriber_id, more), (extended) => ({
-        extended,
-      }))
+      const extending = queue.extend(input.message_id, input.subscriber_id, more)
+      if (input.tell_last) return withIsLast(queue, input, extending)
+      return andThen(extending, (extended) => ({ extended }))
     }),
     operationAtQueue(access, 'queue_progress', (queue, input) => {
       const { attempt, message_id, progress, subscriber_id, token } = input
@@ -98,6 +98,16 @@ export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): O
       return andThen(noting, (noted) => ({ noted }))
     }),
   ]
+}
+
+async function withIsLast(
+  queue: Queue,
+  { message_id, subscriber_id }: QueueInput<'queue_extend'>,
+  extending: boolean | Promise<boolean>,
+) {
+  const extended = await extending
+  const held = await queue.operations.heldBy(subscriber_id)
+  return { extended, is_last: held.find(({ id }) => id === message_id)?.isLast }
 }
 
 function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps): Operation {
@@ -133,7 +143,11 @@ function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps
         call: call instanceof RunningCall ? call : undefined,
         signal: call instanceof RunningCall ? undefined : call.signal,
       }
-      return queue.receive(request)
+      const { dead_letter_max_receives: deliveries_max } = queue.config
+      if (deliveries_max === null) return queue.receive(request)
+      return andThen(queue.receive(request), (all) =>
+        all.map((one) => ({ ...one, deliveries_max })),
+      )
     })
   }
   const encode = createReceivedText() as (messages: readonly object[]) => RawJson
@@ -213,7 +227,8 @@ function createReceivedText(): (messages: readonly ReceivedQueueMessage[]) => Ra
   function messageText(message: ReceivedQueueMessage): string {
     const { options, payload } = message
     if (latest?.options !== options) latest = { options, text: encodeJson(options) }
-    return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt},"token":"${message.token}"}`
+    const max = message.deliveries_max ? `,"deliveries_max":${message.deliveries_max}` : ''
+    return `{"message_id":${quoted(message.message_id)},"topic":${quoted(message.topic)},"payload":${payload.text},"delivery_guarantee":"${message.delivery_guarantee}","options":${latest.text},"created_at":${message.created_at},"attempt":${message.attempt},"token":"${message.token}"${max}}`
   }
 
   return (messages) => {

@@ -91,6 +91,7 @@ interface CommonInput {
   token?: string | null
   keep_for_retry?: boolean
   tags?: object | null
+  tell_last?: boolean
 }
 
 /**
@@ -125,6 +126,7 @@ export function operationAtQueue<Name extends QueueOperationName>(
         local_only: _isLocal,
         queue_name: _name,
         tags,
+        tell_last,
         token,
         ...others
       } = input
@@ -132,6 +134,7 @@ export function operationAtQueue<Name extends QueueOperationName>(
       return {
         ...others,
         ...(tags && { tags }),
+        ...(tell_last && { tell_last }),
         ...(token && { token }),
         ...(keep_for_retry && { keep_for_retry }),
       }

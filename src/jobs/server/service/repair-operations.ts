@@ -139,6 +139,7 @@ async function takeFailure(
     ...(await errorDetailsOf(jobs, job)),
     attempts: job.attempts,
     payload: new RawJson(job.message?.payload ?? 'null'),
+    headers: job.message?.options.headers ?? undefined,
   }
 }
 

@@ -60,6 +60,7 @@ import {
 } from '../../../core/wire/index.ts'
 import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import { erase } from '../../../jobs/client/erase.ts'
+import { HOOK_SLOT, type HookSlot } from '../../../jobs/client/hooks/hook-slot.ts'
 import { queueSystem } from '../../../jobs/server/system.ts'
 import { createNodeTracing, type NodeTracing } from '../../../observe/tracing/index.ts'
 import type { Anywhere } from '../../client/anywhere.ts'
@@ -366,6 +367,10 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     for (const fn of removed)
       running?.fabric.announcer.withdraw('functions', running.offers.ofFunction(fn))
     return removed.length
+  }
+
+  get [HOOK_SLOT](): HookSlot {
+    return this.#client[HOOK_SLOT]
   }
 
   use(middleware: CallMiddleware): void {

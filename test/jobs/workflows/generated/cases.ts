@@ -66,6 +66,8 @@ export interface Case {
   readonly faults: readonly Fault[]
   /** The `maxOpenPerKey` of the workflows. */
   readonly limit?: number | undefined
+  /** Whether the workers have a hook of `aroundWork`. */
+  readonly hasHooks?: boolean | undefined
 }
 
 export function generateCase(seed: number, size: number, grammar: Grammar): Case {

@@ -1,5 +1,7 @@
 /** The workers of a case, and the faults and deploys that they go through. */
+
 import type { Case, Fault } from './cases.ts'
+import { HookWatch } from './hook-watch.ts'
 import { TRUSTED_MS } from './judge.ts'
 import type { Attempt, Observations, RunObservations } from './observations.ts'
 import { Violation } from './violation.ts'
@@ -17,6 +19,7 @@ const DELAYS: readonly Fault['kind'][] = ['late', 'refusals', 'stragglers']
 
 export class Fleet {
   readonly violations: Violation[] = []
+  readonly hooks: HookWatch | undefined
   /** Whether a worker of release 3 has started. */
   isRemoved = false
   readonly #world: World
@@ -31,6 +34,7 @@ export class Fleet {
   constructor(world: World, given: Case, observations: Observations) {
     this.#world = world
     this.#case = given
+    this.hooks = given.hasHooks ? new HookWatch(given.seed) : undefined
     this.#observations = observations
   }
 
@@ -134,7 +138,13 @@ export class Fleet {
     const release = this.isRemoved ? wanted : Math.min(wanted, 2)
     const modes = [...new Set(programs.map(({ unwinds }) => unwinds))]
     const { startWorker: start } = { startWorker, ...this.#world.browserBundle }
-    const worker = start(this.#world, this.#observations, { index, limit, modes, release })
+    const worker = start(this.#world, this.#observations, {
+      index,
+      limit,
+      modes,
+      release,
+      hooks: this.hooks,
+    })
     this.#workers[index] = worker
     this.#all.push(worker)
     return worker
@@ -152,7 +162,7 @@ export class Fleet {
     const cancel = this.#world.env.timers.after(STOP_MS, () => resolve('late'))
     const outcome = await Promise.race([stop(), late])
     cancel()
-    if (outcome !== 'late') return
+    if (outcome !== 'late') return this.hooks?.stopped(client)
     this.violations.push(new Violation('worker does not stop', `it has had ${STOP_MS} ms`))
     client.crash()
   }

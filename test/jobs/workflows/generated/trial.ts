@@ -98,7 +98,7 @@ class Trial {
       }),
     )
     await Promise.all([this.#fleet.play(), ...runs])
-    this.violations.push(...this.#fleet.violations)
+    this.violations.push(...this.#fleet.violations, ...(this.#fleet.hooks?.violations ?? []))
     if (limit !== undefined) this.violations.push(...slotViolations(this.#observations, limit))
   }
 

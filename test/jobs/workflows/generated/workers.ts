@@ -1,7 +1,9 @@
 /** Starts the workers of generated programs, and notes what the programs do. */
+
 import type { RunContext, Step, WorkflowWorker } from '../../../../src/index.ts'
 import type { StepRecord } from '../../../../src/jobs/wire/index.ts'
 import { FaultyClient } from './faulty-client.ts'
+import type { HookWatch } from './hook-watch.ts'
 import { type Attempt, chunkOf, noteFirst, type Observations } from './observations.ts'
 import type { Work } from './programs.ts'
 import { compile, type Input, type Inside } from './source.ts'
@@ -23,17 +25,19 @@ export interface WorkerOptions {
   readonly release: number
   readonly modes: readonly boolean[]
   readonly limit: number | undefined
+  readonly hooks?: HookWatch | undefined
 }
 
 export function startWorker(
   world: World,
   observations: Observations,
-  { index, limit, modes, release }: WorkerOptions,
+  { hooks, index, limit, modes, release }: WorkerOptions,
 ): GeneratedWorker {
   const client = new FaultyClient(world, index)
   // The other flags of that release would change what the programs mean.
   Object.assign(client.flags, { cancelsReturnedRuns: true })
   client.beforeCompletion = (id) => observations.of(id).onCompletion?.()
+  hooks?.watch(client)
   const now = world.env.clock.monotonic
   client.onAnswer = (fun, kwargs, answer) => {
     const seen = observations.of(`${kwargs.job_id ?? kwargs.message_id}`)
@@ -55,6 +59,7 @@ export function startWorker(
       const input = JSON.parse(text) as Input
       const { generation = 0, part } = input
       const seen = observations.of(run.id)
+      hooks?.begins(run.id)
       seen.beginning ??= { workflow: self, input, atMs: now() }
       const work =
         (given: Work, branch?: unknown, inside?: Inside) => async (step: Step, name: string) => {
@@ -83,7 +88,7 @@ export function startWorker(
       const next = JSON.stringify({ ...input, generation: generation + 1 })
       const started = (promise: unknown) => promise
       const library = { self, release, generation, next, work, started }
-      return compile(part)(observed(run, { observations, generation, now }), library)
+      return compile(part)(observed(run, { observations, generation, now, hooks }), library)
     }
     return client.workflow(self, define, {
       concurrency: 100,
@@ -136,6 +141,7 @@ export async function perform(
 interface Observer {
   readonly observations: Observations
   readonly generation: number
+  readonly hooks?: HookWatch | undefined
   now(): number
 }
 
@@ -160,7 +166,18 @@ export function observed(run: RunContext, observer: Observer): unknown {
   return {
     ...run,
     step: (name: string, work: (step: Step, name: string) => unknown, options: object) =>
-      run.step(name, (step) => work(step, name.toWellFormed()), options),
+      run.step(
+        name,
+        (step) => {
+          observer.hooks?.begins(run.id, { name: name.toWellFormed(), attempt: step.attempt })
+          return work(step, name.toWellFormed())
+        },
+        options,
+      ),
+    callWith(...[options, name, ...call]: Parameters<RunContext['callWith']>) {
+      observer.hooks?.remoteSteps.add(`${run.id} ${name.toWellFormed()}`)
+      return run.callWith(options, name, ...call)
+    },
     sleep: (name: string, ms: number) => timed(name, run.sleep(name, ms)),
     waitFor(signal: string, options: { step: string }) {
       const wait = timed(options.step, run.waitFor(signal, options))

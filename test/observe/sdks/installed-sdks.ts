@@ -1,0 +1,15 @@
+/** The real SDKs of Sentry and OpenTelemetry, which are too large for package.json. */
+import { installCached } from '../../tooling/tools/installed-tools.ts'
+
+/** Installs them unless they are cached, and returns the folder of their project. */
+export function installSdks(): string {
+  return installCached('mpreg-test-sdks', {
+    '@opentelemetry/api': '1.10.0',
+    '@opentelemetry/exporter-trace-otlp-http': '0.303.0',
+    '@opentelemetry/instrumentation-http': '0.303.0',
+    '@opentelemetry/instrumentation-pg': '0.80.0',
+    '@opentelemetry/sdk-node': '0.303.0',
+    '@sentry/node': '11.27.0',
+    pg: '8.23.1',
+  })
+}
