@@ -1,9 +1,10 @@
 /**
  * Writes the generated parts of the documentation: the API reference, all of
  * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
- * docs/reference/log-scopes.md, the flags in docs/reference/defaults.md, the actions in
- * docs/reference/cli.md, the tables of the layout in docs/architecture.md and src/, the tools in
- * docs/advanced/debug-tools.md, the files of examples/nextjs in the tutorial, and llms.txt.
+ * docs/reference/log-scopes.md, the flags in docs/reference/defaults.md, the tables of
+ * docs/reference/patches.md, the actions in docs/reference/cli.md, the tables of the layout in
+ * docs/architecture.md and src/, the tools in docs/advanced/debug-tools.md, the files of
+ * examples/nextjs in the tutorial, and llms.txt.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -12,6 +13,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DEFAULT_FLAGS } from '../src/core/base/default-flags.ts'
+import { PATCHES } from '../src/core/base/patches/patch-table.ts'
 import { renderSettingsGuide } from '../src/core/settings/guide.ts'
 import { createLogScopes, diagnosticChannels } from '../src/core/telemetry/index.ts'
 import { definitions } from '../src/node/host/systems/definitions.ts'
@@ -47,6 +49,7 @@ const pages = [
     file: join(docs, 'reference/defaults.md'),
     render: (old: string) => fill(old, 'flags', flagTable()),
   },
+  { file: join(docs, 'reference/patches.md'), render: withPatchTables },
   {
     file: join(docs, 'reference/cli.md'),
     render: (old: string) => fill(old, 'actions', actionTable()),
@@ -121,6 +124,25 @@ function flagTable(): string {
     '| --- | --- | --- | --- |',
     ...rows,
   ].join('\n')
+}
+
+function withPatchTables(old: string): string {
+  let page = old
+  for (const [group, patches] of Map.groupBy(Object.entries(PATCHES), ([, one]) => one.group)) {
+    const rows = patches.map(([name, patch]) => {
+      const listed = (verb: string, names: readonly string[]) =>
+        names.length > 0 && `It ${verb} ${names.map((one) => `\`${one}\``).join(', ')}.`
+      const does = [
+        listed('replaces', patch.replaces),
+        'listens' in patch && listed('listens to', patch.listens),
+        'also' in patch && patch.also,
+      ]
+      return `| \`${name}\` | ${does.filter(Boolean).join(' ')} | ${patch.without} |`
+    })
+    const head = ['| Name | What it does | Without it |', '| --- | --- | --- |']
+    page = fill(page, group, [...head, ...rows].join('\n'))
+  }
+  return page
 }
 
 function channelList(): string {

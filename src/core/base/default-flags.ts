@@ -255,6 +255,19 @@ export const DEFAULT_FLAGS = {
     off: 'They end with the process.',
     option: '`storeEvidence`',
   },
+  leavesLateRejections: {
+    since: '0.8',
+    subject:
+      'An unhandled rejection in a callback that has [outlived its step or run](patches.md#contexts)',
+    on: 'It takes its usual way: to your listener, or else it ends the process.',
+    off: 'After the run, it goes to your listener and to `onError`, or else to the log. It never ends the process.',
+  },
+  isolatesWork: {
+    since: '0.8',
+    subject: 'The [async context](patches.md#contexts) of handlers, runs and subscribers',
+    on: 'It is empty, even if a request has started the node or the consumer.',
+    off: "It is that of the code that has started the consumer, the client or the node. A node's subscriber has that of a publisher in its process.",
+  },
   describesRunsToUsers: {
     since: '0.8',
     subject: 'The tags and the event key of a run that a [user follows](users.md#lists-of-runs)',

@@ -7,19 +7,10 @@
  * the owner of a timer must cancel it when closing.
  */
 
-import { followTimers, type ResourceHooks } from './deno-timers.ts'
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
-import type {
-  Cancel,
-  Clock,
-  Env,
-  LiteEnv,
-  LogScope,
-  Random,
-  Timers,
-  UncaughtErrors,
-} from './env.ts'
+import type { Cancel, Clock, Env, LiteEnv, LogScope, Random, Timers } from './env.ts'
 import { createLiteRandom, createRandom } from './random.ts'
+import { createUncaughtErrors } from './uncaught-errors.ts'
 
 export interface RealEnvOptions {
   /** Where log lines go; errors thrown by periodic callbacks are reported here. */
@@ -39,7 +30,11 @@ export interface RealEnvOptions {
  */
 export function createRealEnv(options: RealEnvOptions): Env {
   const env = { ...createLiteEnv(options), random: createSystemRandom() }
-  return { ...env, timers: withSharedTicks(env, options), uncaught: UNCAUGHT }
+  return {
+    ...env,
+    timers: withSharedTicks(env, options),
+    uncaught: createUncaughtErrors(options.log),
+  }
 }
 
 /**
@@ -61,50 +56,6 @@ function onOnline(listener: () => void): Cancel {
   const scope = globalThis as unknown as EventTarget
   scope.addEventListener('online', listener)
   return () => scope.removeEventListener('online', listener)
-}
-
-type ErrorListener = (error: unknown) => void
-
-interface AsyncContext {
-  run<T>(store: ErrorListener, work: () => T): T
-  getStore(): ErrorListener | undefined
-}
-
-/** The parts of the Node.js `process` that are needed. Browsers have none of them. */
-interface NodeProcess {
-  readonly versions?: { readonly deno?: string }
-  getBuiltinModule?(
-    name: 'async_hooks',
-  ): ResourceHooks & { AsyncLocalStorage: new () => AsyncContext }
-  listenerCount(event: 'uncaughtException'): number
-  on(event: 'uncaughtExceptionMonitor', listener: ErrorListener): void
-}
-
-const UNCAUGHT = /* @__PURE__ */ uncaughtErrorsOf(
-  (globalThis as { process?: unknown }).process as NodeProcess,
-)
-
-/**
- * The async context is created on first use, because it slows every promise on Node.js 22. The
- * monitor event only observes errors, and does not keep the process from ending.
- */
-function uncaughtErrorsOf(process: NodeProcess | undefined): UncaughtErrors | undefined {
-  const load = process?.getBuiltinModule
-  if (process === undefined || load === undefined) return undefined
-  let context: AsyncContext | undefined
-  return {
-    areSurvived: () => process.listenerCount('uncaughtException') > 0,
-    trace(work, onError) {
-      if (context === undefined) {
-        const hooks = load('async_hooks')
-        const current = () => context?.getStore()
-        const ofTimer = process.versions?.deno ? followTimers(hooks, current) : undefined
-        context = new hooks.AsyncLocalStorage()
-        process.on('uncaughtExceptionMonitor', (error) => (current() ?? ofTimer?.())?.(error))
-      }
-      return context.run(onError, work)
-    },
-  }
 }
 
 /**

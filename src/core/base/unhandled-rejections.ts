@@ -2,29 +2,34 @@
  * Gives the rejections that no code handles to the work that caused them, so that they do not end
  * the process. Where there is no async context, as in browsers, they end nothing anyway.
  */
-import { replacePromiseMethods } from './bun-promises.ts'
-import { type EmittingProcess, filterRejections } from './rejection-events.ts'
+import type { Cancel, LogScope } from './env.ts'
+import { replacePromiseMethods } from './patches/bun-promises.ts'
+import { applyPatch, type Patch, sharedPatch } from './patches/patch.ts'
+import {
+  type EmittingProcess,
+  filterRejections,
+  routeThroughEmit,
+} from './patches/rejection-events.ts'
 
-export interface RejectionOwner {
-  /** Without it, the owner only marks its async context, and rejections take their usual way. */
-  unhandled?(promise: Promise<unknown>, reason: unknown): void
-  /** A promise that was reported as unhandled has now got a handler. */
+/**
+ * What an async context knows of its work. A timer may keep it for ever, so it must let go of its
+ * owner when the work ends.
+ */
+export interface WorkLink {
+  readonly owner: object | undefined
+  /** Returns true to hide the rejection from the application and the runtime. */
+  unhandled?(promise: Promise<unknown>, reason: unknown): boolean
+  /** A promise that was hidden has now got a handler. */
   handled?(promise: Promise<unknown>): void
 }
 
-/** Runs a function in the async context that was current when this one was made. */
-export type InContext = <T>(work: () => T) => T
-
-interface OwnerStorage {
-  run<T>(owner: RejectionOwner, work: () => T): T
-  getStore(): RejectionOwner | undefined
+interface LinkStorage {
+  run<T>(link: WorkLink, work: () => T): T
+  getStore(): WorkLink | undefined
 }
 
 interface NodeProcess extends EmittingProcess {
-  getBuiltinModule?(name: 'async_hooks'): {
-    AsyncLocalStorage: new () => OwnerStorage
-    AsyncResource: new (type: string) => { runInAsyncScope: InContext }
-  }
+  getBuiltinModule?(name: 'async_hooks'): { AsyncLocalStorage: new () => LinkStorage }
   listenerCount?(event: string): number
 }
 
@@ -33,46 +38,49 @@ const hooks = process?.getBuiltinModule?.('async_hooks')
 /** Whether code can tell after an `await` which work it belongs to. Browsers cannot. */
 export const HAS_ASYNC_CONTEXT: boolean = hooks !== undefined
 /** It is created on first use, because it slows every promise of the process on Node.js 22. */
-let owners: OwnerStorage | undefined
+let links: LinkStorage | undefined
 
-/** Runs `work`. The unhandled rejections of all that it starts go to `owner`. */
-export function runOwningRejections<T>(owner: RejectionOwner | undefined, work: () => T): T {
-  if (owner === undefined || process === undefined || hooks === undefined) return work()
-  owners ??= intercept(process, new hooks.AsyncLocalStorage())
-  return owners.run(owner, work)
+/** Runs `work`, and gives the link to all that it starts. */
+export function runLinked<T>(link: WorkLink, work: () => T): T {
+  if (hooks === undefined) return work()
+  links ??= new hooks.AsyncLocalStorage()
+  return links.run(link, work)
 }
+
+/** Until the returned function is called, links hear of the unhandled rejections of their work. */
+export const interceptRejections: (log: LogScope) => Cancel = /* @__PURE__ */ sharedPatch(
+  'rejections',
+  intercept,
+)
 
 /** Whether the application has decided for itself what an unhandled rejection means. */
 export function hasRejectionListener(): boolean {
   return (process?.listenerCount?.('unhandledRejection') ?? 0) > 0
 }
 
-export function currentOwner(): RejectionOwner | undefined {
-  return owners?.getStore()
+export function currentOwner(): object | undefined {
+  return links?.getStore()?.owner
 }
 
-export function currentContext(): InContext {
-  // `AsyncLocalStorage.snapshot` does the same, but takes several times as long.
-  const resource = hooks && new hooks.AsyncResource('mpreg')
-  return (work) => (resource ? resource.runInAsyncScope(work) : work())
-}
-
-function intercept(target: NodeProcess, storage: OwnerStorage): OwnerStorage {
-  const reported = new WeakMap<object, RejectionOwner>()
-  if (target.versions?.bun !== undefined)
-    replacePromiseMethods(() => storage.getStore()?.unhandled !== undefined)
-  filterRejections(target, {
+function intercept(patch: Patch, log: LogScope): void {
+  if (process === undefined || hooks === undefined) return
+  const hidden = new WeakMap<object, WorkLink>()
+  const adaptBun = (inner: Patch): void => {
+    replacePromiseMethods(inner, () => links?.getStore()?.unhandled !== undefined)
+    routeThroughEmit(inner, process)
+  }
+  if (process.versions?.bun !== undefined) patch.onUndo(applyPatch('bun-rejections', log, adaptBun))
+  filterRejections(patch, process, {
     unhandled(reason, promise) {
-      const owner = storage.getStore()
-      if (!owner?.unhandled || typeof promise !== 'object' || promise === null) return false
-      reported.set(promise, owner)
-      owner.unhandled(promise as Promise<unknown>, reason)
+      const link = links?.getStore()
+      if (typeof promise !== 'object' || promise === null) return false
+      if (link?.unhandled?.(promise as Promise<unknown>, reason) !== true) return false
+      hidden.set(promise, link)
       return true
     },
     handled(promise: Promise<unknown>) {
-      reported.get(promise)?.handled?.(promise)
-      return reported.delete(promise)
+      hidden.get(promise)?.handled?.(promise)
+      return hidden.delete(promise)
     },
   })
-  return storage
 }

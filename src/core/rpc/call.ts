@@ -185,6 +185,7 @@ export class RunningCall implements Call, WorkScope {
   nested: NestedWork | undefined
   attributes: WorkScope['attributes']
   isFollowed = false
+  cell: WorkScope['cell'] = undefined
   readonly #fn: CalledFunction
   readonly #cancellation: Cancellation
   readonly #now: () => number

@@ -3,7 +3,7 @@
  * every URL scheme.
  */
 
-import type { Env } from '../base/index.ts'
+import type { Env, InContext } from '../base/index.ts'
 import { createTransportContext, type TransportCounters } from './context.ts'
 import { dialTcp, listenTcp } from './tcp/tcp.ts'
 import type {
@@ -50,11 +50,14 @@ export interface SocketNetworkOptions {
   readonly env: Env
   /** The default limits for every listener and outgoing connection. */
   readonly limits?: Partial<Limits>
+  /** The async context of all that arrives on a dialled connection. By default, the dialler's. */
+  readonly inContext?: InContext
 }
 
 export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwork {
   const context = createTransportContext(options.env, options.limits)
   const log = options.env.log.scope('core.transport.factory')
+  const { inContext = (dial) => dial() } = options
   const listeners = new Set<Listener>()
   const dialed = new Set<Connection>()
 
@@ -91,11 +94,11 @@ export function createSocketNetwork(options: SocketNetworkOptions): SocketNetwor
       if (log.debugOn)
         log.debug(`dialling transport=${target.scheme} host=${target.host} port=${target.port}`)
       const isWebSocket = target.scheme === 'ws' || target.scheme === 'wss'
-      if (isWebSocket && IS_IMITATION) return dialOnBun(url, dialOptions)
+      if (isWebSocket && IS_IMITATION) return inContext(() => dialOnBun(url, dialOptions))
       try {
         const connection = isWebSocket
-          ? await dialWebSocket(context, target.url, dialOptions, onClosed)
-          : await dialTcp(context, target, dialOptions, onClosed)
+          ? await inContext(() => dialWebSocket(context, target.url, dialOptions, onClosed))
+          : await inContext(() => dialTcp(context, target, dialOptions, onClosed))
         context.counters.dialed++
         if (connection.isOpen) dialed.add(connection)
         return connection

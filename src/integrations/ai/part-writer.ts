@@ -12,12 +12,14 @@ const UNSTORED_MAX = 10_000
 
 type PartSink = (part: WrittenPart) => void
 
-const authors = new AsyncLocalStorage<{ readonly writer: PartWriter; readonly sink: PartSink }>()
+/** A timer may keep a store for ever, so that is only a key, which leads to none of the answer. */
+const authors = new AsyncLocalStorage<object>()
 
 export class PartWriter implements ChatWriter {
   /** The parts from outside the SDK's loop that no step has stored. No retry writes them again. */
   #unstored: WrittenPart[] = []
   #output: PartSink | undefined
+  readonly #sinks = new WeakMap<object, PartSink>()
 
   write(given: WrittenPart): void {
     if (!isWrittenPart(given))
@@ -25,9 +27,9 @@ export class PartWriter implements ChatWriter {
         `the writer of a chat cannot add a part of the type ${given?.type}: use data-NAME, source-url, source-document, file or message-metadata`,
       )
     const part: WrittenPart = JSON.parse(JSON.stringify(given))
-    const author = authors.getStore()
+    const sink = this.#sinks.get(authors.getStore() ?? this)
     // A pool of connections may call back in the context of another user's answer.
-    if (author?.writer === this) author.sink(part)
+    if (sink !== undefined) sink(part)
     else {
       if (this.#unstored.push(part) > UNSTORED_MAX) this.#unstored.shift()
       this.#output?.(part)
@@ -36,7 +38,9 @@ export class PartWriter implements ChatWriter {
 
   /** Gives the sink all that this work writes, also after it has awaited something. */
   capture<T>(sink: PartSink, work: () => T): T {
-    return authors.run({ writer: this, sink }, work)
+    const author = {}
+    this.#sinks.set(author, sink)
+    return authors.run(author, work)
   }
 
   /** Gives an attempt of a step all other parts, beginning with those that have waited. */

@@ -1,6 +1,8 @@
 /** Owns the node of a process: starts it until that succeeds, reloads its code, and stops it. */
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { isDeepStrictEqual } from 'node:util'
+import { detachedContext, keptInWork } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import {
   createNode,
@@ -38,6 +40,9 @@ const SETUP_RETRY_MS_MAX = 60_000
 /** A request waits this long for the first attempt. It does not wait for later ones. */
 const WAIT_MS_MAX = 15_000
 
+/** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
+const nodeInSetup = keptInWork(new AsyncLocalStorage<Node>())
+
 export class NodeKeeper {
   #options: KeptOptions
   #isWorker = false
@@ -49,8 +54,6 @@ export class NodeKeeper {
   #failedSetups = 0
   /** Ends the wait for a `setup` that has not returned, because an edit or the stop has come. */
   #abandonSetup: () => void = () => {}
-  /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
-  readonly #nodeInSetup = new AsyncLocalStorage<Node>()
   /** The node that has started, even if `setup` has failed since. */
   #running: { readonly node: Node; readonly createdWith: unknown } | undefined
   /** False if Next.js handles the signals, and ends the process. */
@@ -61,7 +64,7 @@ export class NodeKeeper {
   /** Resolves with the first outcome that no retry follows. */
   readonly #settled = Promise.withResolvers<Outcome>()
   /** Jobs must not inherit the context of the request that has caused a reload. */
-  readonly #outsideRequests = AsyncLocalStorage.snapshot()
+  readonly #outsideRequests = detachedContext()
 
   constructor(options: KeptOptions) {
     this.#options = options
@@ -98,7 +101,7 @@ export class NodeKeeper {
   }
 
   async node(): Promise<Node> {
-    return this.#nodeInSetup.getStore() ?? nodeOf(await this.#current())
+    return nodeInSetup.getStore() ?? nodeOf(await this.#current())
   }
 
   async handle(request: Request): Promise<Response> {
@@ -209,7 +212,7 @@ export class NodeKeeper {
   ): Promise<boolean> {
     const abandoned = Promise.withResolvers<boolean>()
     this.#abandonSetup = () => abandoned.resolve(false)
-    const returned = this.#nodeInSetup.run(offered, async () => {
+    const returned = nodeInSetup.run(offered, async () => {
       await setup?.(offered, { isWorker: this.#isWorker })
       return true
     })

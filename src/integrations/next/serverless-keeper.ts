@@ -37,8 +37,6 @@ const RULES: OptionRules<ServerlessOptions> = {
   forMs: is.anything,
   stepMs: is.anything,
 }
-/** The steps of all users share a worker, so they must not see the context of one request. */
-const outsideRequests = AsyncLocalStorage.snapshot()
 const KEEPER = Symbol.for('mpreg.next-node.serverless')
 const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
 
@@ -65,8 +63,6 @@ class ServerlessKeeper {
   #opened: Promise<Opened> | undefined
   /** The node that `setup` was given. Code that `setup` calls must not wait for `setup`. */
   readonly #nodeInSetup = new AsyncLocalStorage<Node>()
-  /** It is set inside `work`, whose steps must not add further time to their request. */
-  readonly #isWorking = new AsyncLocalStorage<true>()
   /** All the work that one request to `handle` causes shares that request's time. */
   readonly #requestBudget = new AsyncLocalStorage<TimeBudget>()
   #hasWarned = false
@@ -126,7 +122,7 @@ class ServerlessKeeper {
 
   async #work(worker: PostgresWorker, budget: TimeBudget): Promise<WorkResult> {
     if (this.#options.separateWorkers === true || !worker.hasDefinitions) return { nextDueAt: null }
-    return outsideRequests(() => this.#isWorking.run(true, () => worker.workWithin(budget)))
+    return worker.workWithin(budget)
   }
 
   /**
@@ -134,7 +130,8 @@ class ServerlessKeeper {
    * the host from freezing it. A transaction is known to have ended only after the response.
    */
   #workForRequest(worker: PostgresWorker, stored: Promise<unknown> | undefined): void {
-    if (this.#isWorking.getStore()) return
+    // A step must not add further time to the request that runs it.
+    if (worker.isCalledByWork) return
     const budget = this.#requestBudget.getStore() ?? this.#newBudget()
     const failed = (error: unknown) =>
       console.error(`mpreg: work is left to the scheduler's next request: ${errorLine(error)}`)

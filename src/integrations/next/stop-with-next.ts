@@ -5,6 +5,7 @@
  * `process.exit`. Those requests need the node, and Next.js has no hook between them and the exit.
  * So from the signal on, `process.exit` first waits for the node to stop.
  */
+import { applyPatch, consoleLogWith } from '../../core/base/index.ts'
 
 export interface StoppedWithNext {
   /** Takes no more jobs, and ends the responses that would otherwise stay open. */
@@ -24,10 +25,12 @@ export function stopWithNext(node: StoppedWithNext): void {
     if (hasBegun) return
     hasBegun = true
     const { exit } = process
-    process.exit = ((code) => {
-      void node.stop().then(() => exit.call(process, code))
-    }) as typeof process.exit
-    setTimeout(() => void node.stop().then(() => passOn(signal)), REQUESTS_MS_MAX).unref()
+    const undo = applyPatch('next-exit', consoleLogWith(), (patch) => {
+      const value = (code?: number) => void stop().then(() => exit.call(process, code))
+      patch.replace(process, 'exit', { value })
+    })
+    const stop = () => node.stop().then(undo)
+    setTimeout(() => void stop().then(() => passOn(signal)), REQUESTS_MS_MAX).unref()
     node.beginStop()
   }
   /** In a custom server, the other listener may end the process only if it is the only one. */

@@ -3,7 +3,7 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
-import { type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
+import { contextForWork, type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import type { CallOptions } from '../../core/client/options.ts'
@@ -27,6 +27,7 @@ import {
 import { JobMessage } from '../client/job-message.ts'
 import { declareQueue } from '../client/management.ts'
 import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
+import { ON_STOPPED } from '../client/on-stopped.ts'
 import { OwnHandler } from '../client/own-handler.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, type SpareReceives } from '../client/spare-receives.ts'
@@ -209,9 +210,16 @@ export abstract class QueueClient extends SendingClient {
       hookSlot: this.#hookSlot,
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
-    const consumer = new QueueConsumer<T>(deps, queue, ...(checked ?? ([handle, options] as const)))
+    const [handler, given] = checked ?? ([handle, options] as const)
+    // Each delivery enters the context anew, because a handler may change it with `enterWith`.
+    const inContext = contextForWork(this.flags)
+    const deliver: Handler<T> = (message) => inContext(() => handler(message))
+    const consumer = inContext(() => new QueueConsumer<T>(deps, queue, deliver, given))
     this.#running.add(consumer)
-    void consumer.stopped.then(() => this.#running.delete(consumer))
+    void consumer.stopped.then(() => {
+      this.#running.delete(consumer)
+      ;(asked as { [ON_STOPPED]?: () => void })[ON_STOPPED]?.()
+    })
     return consumer
   }
 }

@@ -34,6 +34,7 @@ export class HandlerScope implements WorkScope {
   nested: NestedWork | undefined
   attributes: WorkScope['attributes']
   isFollowed = false
+  cell: WorkScope['cell'] = undefined
   /** A worker sets it for the delivery that ends a run. */
   describeRun: (() => CaseAttribute[]) | undefined
   endClaim: Cancel | undefined

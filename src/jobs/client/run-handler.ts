@@ -56,6 +56,7 @@ export function runHandler({ timeLimit, timers, uncaught }: HandlerEnv, run: Han
     cancelGrace?.()
     cancelLimit?.()
     cancelEnd?.()
+    if (isTraced) uncaught.end?.(onUncaught)
   }
 
   function giveUp(error: Error, running?: Promise<void>): void {
@@ -70,7 +71,12 @@ export function runHandler({ timeLimit, timers, uncaught }: HandlerEnv, run: Han
   }
 
   const isTraced = uncaught?.areSurvived() === true
-  const result = isTraced ? uncaught.trace(handle, onUncaught) : handle()
+  let result: unknown
+  try {
+    result = isTraced ? uncaught.trace(handle, onUncaught) : handle()
+  } finally {
+    if (!isThenable(result)) end()
+  }
   if (!isThenable(result)) return result
   const outcome = Promise.withResolvers()
   reject = outcome.reject

@@ -1,6 +1,8 @@
 /** Finds the line of the application's code in a stack trace. */
+
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { withStackDepth } from '../../core/base/index.ts'
 
 const FRAME = /^\s+at (.+):(\d+):\d+\)?$/
 /** The calls inside the engine alone are more than the default of ten. */
@@ -39,10 +41,7 @@ function placesIn(stack: unknown): { readonly file: string; readonly line: strin
 
 /** Returns an object whose `stack` is that of the caller. V8 formats it only when it is read. */
 export function captureStack(): { readonly stack?: string } {
-  const limit = Error.stackTraceLimit
-  Error.stackTraceLimit = FRAMES_MAX
   const captured = {}
-  Error.captureStackTrace(captured)
-  Error.stackTraceLimit = limit
+  withStackDepth(FRAMES_MAX, () => Error.captureStackTrace(captured, withStackDepth))
   return captured
 }

@@ -170,7 +170,7 @@ export class Rehearsal {
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
     const { reads } = this
     const watching: typeof define = (run, input) => define(run, reads?.watch(input, undefined))
-    return new RunDriver(
+    const driver = new RunDriver(
       {
         env: ENV,
         workflow: this.#run.workflow,
@@ -189,6 +189,9 @@ export class Rehearsal {
       reads === undefined ? define : watching,
       options,
     )
+    // No consumer holds it, and it must outlast the attempts of steps.
+    driver.lateRejections.hold()
+    return driver
   }
 
   /** Makes something happen for a function that waits. Resolves with false to end the rehearsal. */

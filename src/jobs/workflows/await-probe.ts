@@ -7,7 +7,7 @@
  * (https://v8.dev/docs/stack-trace-api#async-stack-traces). It also stops at a promise with several
  * handlers, and other engines may record no such chain, so an answer of "no" is only a hint.
  */
-import { OPEN_RACE_FRAME } from '../../core/base/index.ts'
+import { OPEN_RACE_FRAME, withStackDepth } from '../../core/base/index.ts'
 
 const FRAMES_MAX = 200
 
@@ -51,9 +51,5 @@ export class AwaitProbe {
 }
 
 function asyncStack(): string {
-  const limit = Reflect.get(Error, 'stackTraceLimit')
-  Reflect.set(Error, 'stackTraceLimit', FRAMES_MAX)
-  const { stack } = new Error('probe')
-  Reflect.set(Error, 'stackTraceLimit', limit)
-  return String(stack)
+  return withStackDepth(FRAMES_MAX, () => String(new Error('probe').stack))
 }

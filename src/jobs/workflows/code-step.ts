@@ -12,7 +12,7 @@ import {
   type NestedWork,
   onceResolved,
   runInScope,
-  runOwningRejections,
+  runLinked,
   type WorkScope,
   WorkSite,
 } from '../../core/base/index.ts'
@@ -268,8 +268,9 @@ export class CodeStep extends OpenStep {
       running: attempt,
       heldLimits: this.#heldLimits,
     })
+    const link = host.rejections.beginAttempt(owner)
     const owned = async () =>
-      onceResolved(runOwningRejections(owner, callStepWork.bind(null, this.#work, step)), (value) =>
+      onceResolved(runLinked(link, callStepWork.bind(null, this.#work, step)), (value) =>
         this.#encodeAtOnce(value),
       )
     // A hook may call `next` in another async context, so `owned` sets the owner once more.
@@ -278,10 +279,18 @@ export class CodeStep extends OpenStep {
       : owned
     const work = () => scope?.run(deps.workflow, this.name, inScope) ?? inScope()
     const { promise, reject, resolve } = Promise.withResolvers()
+    const ended = () => {
+      const place = store.history.length
+      link.isCutOff = attempt.isAborted
+      attempt.end()
+      host.rejections.endAttempt(() => {
+        if (!link.isCutOff) owner.endPlace = place
+      })
+    }
     const handle = () => {
       const working = work()
       if (permits !== undefined) for (const permit of permits) permit.hold(working, attempt.over)
-      void working.then(resolve, reject).then(attempt.end)
+      void working.then(resolve, reject).then(ended)
       return promise
     }
     void attempt.over.then(() => reject(this.cancellation?.error))
@@ -429,6 +438,7 @@ class StepScope implements WorkScope {
   site: WorkSite | undefined
   nested: NestedWork | undefined
   isFollowed = false
+  cell: WorkScope['cell'] = undefined
   readonly outer: WorkScope
   readonly startedMs: number
   #endClaim: Cancel | undefined

@@ -8,7 +8,7 @@
  * never learns of that: its promises just stay pending.
  */
 
-import { HAS_ASYNC_CONTEXT, runOwningRejections } from '../../core/base/index.ts'
+import { HAS_ASYNC_CONTEXT } from '../../core/base/index.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
 import { type AdviceFacts, type AdviceTopic, adviceText } from './advice.ts'
@@ -77,7 +77,7 @@ export class Execution implements StepHost {
   readonly #untraced: UntracedSteps | undefined = HAS_ASYNC_CONTEXT
     ? undefined
     : new UntracedSteps(this)
-  readonly #rejections: RunRejections
+  readonly rejections: RunRejections
   protected readonly fit: HistoryFit
   /** The races and shields that have not settled, oldest first, and whether each is closing. */
   readonly #groups = new Map<Group, boolean>()
@@ -97,7 +97,7 @@ export class Execution implements StepHost {
     this.lastWaits = new LastWaits(store)
     this.#idling = new Idling(deps, store)
     this.#names = new StepNames(store.history, this.#untraced)
-    this.#rejections = new RunRejections(deps, store.message.messageId)
+    this.rejections = new RunRejections(deps, store.message.messageId)
     this.fit = new HistoryFit(deps, store, reading)
     this.fit.catchUp(this.#names)
     store.onChange = this.#storeChanged
@@ -124,7 +124,7 @@ export class Execution implements StepHost {
   }
 
   start(work: () => unknown): void {
-    runOwningRejections(this.#rejections, () => runBranch(work, (ending) => this.#end(ending)))
+    this.rejections.runFunction(() => runBranch(work, (ending) => this.#end(ending)))
   }
 
   /** Returns the step's promise. It stays pending if the step cannot begin. */
@@ -548,7 +548,7 @@ export class Execution implements StepHost {
     this.#untraced?.abandon(this.#agenda.steps, ENDED.error)
     this.#state = { is: 'over' }
     this.#idling.finish()
-    this.#rejections.end()
+    this.rejections.cutOff()
     await this.store.flush()
     // What is a mistake in this code may be none in the code for which the run is meant.
     const misfit = 'error' in halt && this.fit.needsCheck ? this.fit.misfit([]) : undefined
@@ -593,7 +593,7 @@ export class Execution implements StepHost {
     this.root.isClosed = true
     this.#state = { is: 'over' }
     this.fit.warnOfReplacedStep(cancelled === undefined && 'result' in ending)
-    const unhandled = this.#rejections.conclude()
+    const unhandled = this.rejections.conclude()
     if ('error' in ending && !(cancelled !== undefined && isCancellation(ending.error)))
       return ending
     for (const error of unhandled) return { error }

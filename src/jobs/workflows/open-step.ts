@@ -10,6 +10,8 @@ import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { NamedEvent, SentEvent } from './event-api.ts'
 import type { PlacedRecord } from './history.ts'
+import type { LateRejections } from './late-rejections.ts'
+import type { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import type { RunningAttempt, RunningStepAttempts } from './running-attempts.ts'
 import type { StepLimits, StepOptions } from './workflow-api.ts'
@@ -53,6 +55,7 @@ export interface RunDeps {
   /** The worker applies this option of its queue too, because an older node does not. */
   readonly hasStrictTurns?: boolean | undefined
   readonly attempts: RunningStepAttempts
+  readonly lateRejections: LateRejections
   /** The scope of each delivery, by its message. It is empty if the call graph is off. */
   readonly scopes: WeakMap<object, WorkScope | undefined>
   /** The changes for which the code of this worker has asked in any run. */
@@ -70,6 +73,7 @@ export interface RunDeps {
 export interface StepHost {
   readonly deps: RunDeps
   readonly store: RunStore
+  readonly rejections: RunRejections
   /** Whether the execution has halted, so that the error of an attempt says nothing. */
   readonly hasHalted: boolean
   /** Returns the value that the function gets for a step, or a promise of it. */

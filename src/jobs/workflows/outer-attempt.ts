@@ -2,8 +2,10 @@
  * An attempt of a step, as the steps see it that its work begins. Such *inner* steps are stored
  * like any other, so a later attempt of the outer step gets their outcomes as a replay would.
  */
-import { currentOwner, type RejectionOwner } from '../../core/base/index.ts'
+
+import { currentOwner } from '../../core/base/index.ts'
 import type { OpenStep, StepHost } from './open-step.ts'
+import type { RejectionOwner } from './run-rejections.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 
 /** Returns the attempt of this execution whose work is calling, if any. */
@@ -18,6 +20,8 @@ export class OuterAttempt implements RejectionOwner {
   readonly running: RunningAttempt
   /** The names of the limits of this step, and of the steps inside which it has begun. */
   readonly heldLimits: readonly string[]
+  /** The length of the history when the work ended by itself. */
+  endPlace = Number.POSITIVE_INFINITY
   /** The names of the steps that this attempt has asked for. Most attempts ask for none. */
   #names: Set<string> | undefined
   #aborted: Promise<never> | undefined
@@ -32,11 +36,16 @@ export class OuterAttempt implements RejectionOwner {
     this.heldLimits = heldLimits
   }
 
-  /** The work may leave promises behind, and its result must count although one of them fails. */
-  unhandled(_: Promise<unknown>, error: unknown): void {
+  /**
+   * The work may leave promises behind, and its result must count although one of them fails. So
+   * they are the application's only once the outcome of the attempt has been stored.
+   */
+  unhandled(_: Promise<unknown>, error: unknown): boolean {
     const { deps, store } = this.host
+    if (deps.flags.leavesLateRejections && store.storedLength > this.endPlace) return false
     if (this.#aborted === undefined || error !== this.running.signal.reason)
       deps.report(error, store.message.messageId)
+    return true
   }
 
   /** Returns false if this attempt has asked for a step of that name before. */

@@ -15,6 +15,7 @@ import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
+import { LateRejections } from './late-rejections.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
@@ -49,6 +50,7 @@ const KEPT_RUNS_MAX = 100
 const FINAL_ERRORS = [SchemaError, WorkflowCrashError, WorkflowDefinitionError]
 
 export class RunDriver {
+  readonly lateRejections: LateRejections
   readonly #deps: RunDeps & DriverDeps
   readonly #define: Definition
   readonly #options: WorkflowOptions
@@ -56,8 +58,10 @@ export class RunDriver {
   readonly #kept = new Map<string, Execution>()
 
   constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {
+    this.lateRejections = new LateRejections({ ...deps, hasOnError: options.onError !== undefined })
     this.#deps = {
       ...deps,
+      lateRejections: this.lateRejections,
       defaults: options.steps,
       unwinds: options.cancellation === 'unwind',
       hasExactTypes: Boolean(options.exactTypes),
@@ -73,7 +77,7 @@ export class RunDriver {
 
   /** Call it when no delivery is being handled any more. */
   close(): void {
-    this.#kept.clear()
+    for (const id of this.#kept.keys()) this.#drop(id)
   }
 
   handleEnded(job: FailedJob, around: AroundEnded | undefined): Promise<void> {
@@ -116,6 +120,7 @@ export class RunDriver {
     const candidate = hooked ? undefined : this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
+    if (kept === undefined) candidate?.rejections.cutOff()
     const store = kept?.store ?? (await this.#load(message))
     const { cancelRequest, length } = store.history
     // The node may cancel a run without records at any moment, which would cut a cleanup short.
@@ -182,15 +187,20 @@ export class RunDriver {
   }
 
   #keep(id: string, execution: Execution): void {
-    if (execution.store.history.size < KEPT_STEPS_MIN) return
+    if (execution.store.history.size < KEPT_STEPS_MIN) return execution.rejections.cutOff()
     this.#kept.set(id, execution)
     let characters = 0
     for (const [other, { store }] of [...this.#kept].reverse()) {
       characters += store.history.characters
-      if (characters > HISTORY_CHARACTERS_MAX) this.#kept.delete(other)
+      if (characters > HISTORY_CHARACTERS_MAX) this.#drop(other)
     }
     const [oldest] = this.#kept.keys()
-    if (this.#kept.size > KEPT_RUNS_MAX) this.#kept.delete(oldest as string)
+    if (this.#kept.size > KEPT_RUNS_MAX) this.#drop(oldest as string)
+  }
+
+  #drop(id: string): void {
+    this.#kept.get(id)?.rejections.cutOff()
+    this.#kept.delete(id)
   }
 }
 

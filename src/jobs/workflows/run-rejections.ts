@@ -1,39 +1,124 @@
-/** Keeps the rejections that a workflow's function has not handled, so that no process ends. */
-import { hasRejectionListener, loggedError, type RejectionOwner } from '../../core/base/index.ts'
+/**
+ * Keeps the rejections that a workflow's function has not handled, so that no process ends. It also
+ * links the async contexts of the function and its steps to their execution, until that is over.
+ */
+import {
+  type Env,
+  hasRejectionListener,
+  loggedError,
+  runLinked,
+  type WorkLink,
+} from '../../core/base/index.ts'
 import { storedError, storedErrorText } from '../../core/wire/browser.ts'
-import type { RunDeps } from './open-step.ts'
+import type { LateRejections } from './late-rejections.ts'
 import { isCancellation, StepFailedError } from './workflow-errors.ts'
 
-export class RunRejections implements RejectionOwner {
-  readonly #deps: RunDeps
-  readonly #runId: string
-  readonly #unhandled = new Map<Promise<unknown>, unknown>()
-  #isOver = false
+/** The function of a run, or an attempt of one of its steps. */
+export interface RejectionOwner {
+  /** Returns false if the work is over, so that the rejection is the application's. */
+  unhandled(promise: Promise<unknown>, reason: unknown): boolean
+  handled?(promise: Promise<unknown>): void
+}
 
-  constructor(deps: RunDeps, runId: string) {
-    this.#deps = deps
-    this.#runId = runId
+interface RejectionDeps {
+  readonly env: Env
+  readonly lateRejections: LateRejections
+}
+
+/** All that the links of one execution keep once it is over. */
+interface Owners {
+  byLink: WeakMap<RunLink, RejectionOwner> | undefined
+  readonly runId: string
+  readonly late: LateRejections
+  /** The rejections of the process are intercepted for as long as anything refers to it. */
+  readonly lease: object
+}
+
+export class RunLink implements WorkLink {
+  /** Whether the work was stopped before its end. It might still have handled its rejections. */
+  isCutOff = false
+  readonly #owners: Owners
+
+  constructor(owners: Owners) {
+    this.#owners = owners
   }
 
-  unhandled(promise: Promise<unknown>, reason: unknown): void {
-    if (isCancellation(reason)) return
-    const { env, report } = this.#deps
-    if (this.#isOver) return report(reason, this.#runId)
+  get owner(): RejectionOwner | undefined {
+    return this.#owners.byLink?.get(this)
+  }
+
+  unhandled(promise: Promise<unknown>, reason: unknown): boolean {
+    if (this.owner?.unhandled(promise, reason) === true || isCancellation(reason)) return true
+    const { late, runId } = this.#owners
+    if (!this.isCutOff && !(reason instanceof StepFailedError)) return late.take(reason, runId)
+    late.report(reason, runId)
+    return true
+  }
+
+  handled(promise: Promise<unknown>): void {
+    this.owner?.handled?.(promise)
+  }
+}
+
+export class RunRejections implements RejectionOwner {
+  readonly #deps: RejectionDeps
+  readonly #owners: Owners
+  readonly #ofFunction: RunLink
+  readonly #unhandled = new Map<Promise<unknown>, unknown>()
+  #isOver = false
+  /** The execution itself, and the attempts whose work has not ended. */
+  #holders = 1
+
+  constructor(deps: RejectionDeps, runId: string) {
+    const late = deps.lateRejections
+    this.#deps = deps
+    this.#owners = { byLink: new WeakMap(), runId, late, lease: late.lease() }
+    this.#ofFunction = this.#link(this)
+  }
+
+  runFunction(work: () => void): void {
+    runLinked(this.#ofFunction, work)
+  }
+
+  /** Returns the link for an attempt. Call {@link endAttempt} when its work has ended. */
+  beginAttempt(owner: RejectionOwner): RunLink {
+    this.#holders++
+    this.#owners.late.hold()
+    return this.#link(owner)
+  }
+
+  /** @param onEnded It is called once the runtime has reported the rejections of the work. */
+  endAttempt(onEnded: () => void): void {
+    this.#owners.late.releaseAfterTurn(() => {
+      onEnded()
+      this.#letGo()
+    })
+  }
+
+  unhandled(promise: Promise<unknown>, reason: unknown): boolean {
+    if (this.#isOver) return false
+    if (isCancellation(reason)) return true
     this.#unhandled.set(promise, reason)
     // The failure of a step has been logged already. The run may wait for weeks before it ends.
-    if (reason instanceof StepFailedError) return
-    const text = storedErrorText(storedError(loggedError(env.log, reason)))
+    if (reason instanceof StepFailedError) return true
+    const { log } = this.#deps.env
+    const text = storedErrorText(storedError(loggedError(log, reason)))
     const outlook = hasRejectionListener() ? 'has not awaited' : 'will fail unless it awaits'
-    env.log.scope('client.api').warn(`run ${this.#runId} ${outlook} this rejection: ${text}`)
+    log.scope('client.api').warn(`run ${this.#owners.runId} ${outlook} this rejection: ${text}`)
+    return true
   }
 
   handled(promise: Promise<unknown>): void {
     this.#unhandled.delete(promise)
   }
 
-  /** Later rejections are only reported. */
-  end(): void {
-    this.#isOver = true
+  /** Says that the function will not go on. Its later rejections are only reported. */
+  cutOff(): void {
+    if (this.#isOver) return
+    this.#ofFunction.isCutOff = true
+    this.#owners.late.hold()
+    this.#owners.late.releaseAfterTurn()
+    this.#end()
   }
 
   /**
@@ -42,9 +127,25 @@ export class RunRejections implements RejectionOwner {
    * listener is not called, because it may end the process.
    */
   conclude(): Iterable<unknown> {
-    this.end()
+    this.#end()
     if (!hasRejectionListener()) return this.#unhandled.values()
-    for (const error of this.#unhandled.values()) this.#deps.report(error, this.#runId)
+    for (const error of this.#unhandled.values())
+      this.#owners.late.report(error, this.#owners.runId)
     return []
+  }
+
+  #link(owner: RejectionOwner): RunLink {
+    const link = new RunLink(this.#owners)
+    this.#owners.byLink?.set(link, owner)
+    return link
+  }
+
+  #end(): void {
+    if (!this.#isOver) this.#letGo()
+    this.#isOver = true
+  }
+
+  #letGo(): void {
+    if (--this.#holders === 0) this.#owners.byLink = undefined
   }
 }

@@ -51,6 +51,10 @@ export class RunningAttempt {
     return this.#isOver
   }
 
+  get isAborted(): boolean {
+    return this.#controller?.signal.aborted === true
+  }
+
   /** Resolves when the code has ended, or has been given up. */
   get over(): Promise<void> {
     return this.#over.promise

@@ -8,6 +8,7 @@ import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
 import type { AroundEnded } from '../client/hooks/work-hooks.ts'
 import type { FailedJob } from '../client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../client/management-api.ts'
+import { ON_STOPPED } from '../client/on-stopped.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, SpareReceives } from '../client/spare-receives.ts'
@@ -198,8 +199,13 @@ export class Worker implements WorkflowWorker {
       this.#triggerWatch.delivered(message)
       return driver.handle(message)
     }
-    const consume = (more: object) =>
-      client.consume(workflowQueue(workflow), handle, { ...options, ...more })
+    const consume = (more: object) => {
+      const late = driver.lateRejections
+      const all = { ...options, ...more, [ON_STOPPED]: () => late.release() }
+      const consumer = client.consume(workflowQueue(workflow), handle, all)
+      late.hold()
+      return consumer
+    }
     this.#consumer = consume({})
     if (spare && unwinds && !this.#advised.has('old node'))
       this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })

@@ -6,15 +6,16 @@
 import { type AskCache, createClientCache } from '../../cache/client/cache.ts'
 import type { ClientCache } from '../../cache/client/cache-api.ts'
 import { createClientCoordination } from '../../coordination/client/coordination.ts'
-import type {
-  Coordination,
-  Env,
-  Member,
-  PresenceEvent,
-  PresenceWatch,
-  ResultStream,
-  Tracer,
-  WatchPresenceOptions,
+import {
+  type Coordination,
+  contextForWork,
+  type Env,
+  type Member,
+  type PresenceEvent,
+  type PresenceWatch,
+  type ResultStream,
+  type Tracer,
+  type WatchPresenceOptions,
 } from '../../core/base/index.ts'
 import { streamCall } from '../../core/client/call-stream.ts'
 import {
@@ -61,6 +62,8 @@ export abstract class ClientBase extends QueueClient {
   readonly #env: Env
   readonly #tracer: Tracer | undefined
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
+  /** Messages arrive in the context of their socket, which any request may have opened. */
+  readonly #inContext = contextForWork(this.flags)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 
@@ -127,7 +130,8 @@ export abstract class ClientBase extends QueueClient {
     checkCallback('the receiver of messages', receive)
     checkOptions('subscribe', options)
     const traced = this.#tracer === undefined ? receive : tracedReceiver(this.#tracer, receive)
-    const checked = this.checks?.receiving(traced) ?? traced
+    const accept = this.checks?.receiving(traced) ?? traced
+    const checked = (message: Message) => this.#inContext(() => accept(message))
     if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
     return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)
   }

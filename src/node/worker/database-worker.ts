@@ -4,9 +4,11 @@
  */
 
 import {
+  detachedContext,
   type Env,
   optionRules as is,
   type OptionRules,
+  patchSwitchWarnings,
   withTimeLimit,
 } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
@@ -28,6 +30,7 @@ import { checkWorkflow } from '../../jobs/workflows/check-workflow-options.ts'
 import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
 import type { DatabaseWorkerOptions, WorkOptions, WorkResult } from './api.ts'
 import { Definition } from './definition.ts'
+import { HostContext } from './host-context.ts'
 import type { Invocation } from './invocation.ts'
 import { TimeBudget } from './time-budget.ts'
 import type { SessionOptions, WorkerSession } from './worker-session.ts'
@@ -58,6 +61,7 @@ export class PostgresWorker extends PostgresClient {
   readonly [HOOK_SLOT]: HookSlot = {}
   readonly #env: Env
   readonly #options: SessionOptions
+  readonly #host = new HostContext()
   readonly #definitions = new Set<Definition>()
   /** The definitions of the workflows, by their queues. */
   readonly #workflows = new Map<string, Definition>()
@@ -76,6 +80,7 @@ export class PostgresWorker extends PostgresClient {
   ) {
     super(...parts)
     const [env, program] = parts
+    for (const warning of patchSwitchWarnings()) env.log.scope('server').warn(warning)
     this.#env = env
     this.#options = {
       ...options,
@@ -87,6 +92,11 @@ export class PostgresWorker extends PostgresClient {
 
   get hasDefinitions(): boolean {
     return this.#definitions.size > 0
+  }
+
+  /** Whether the present code is one of its handlers or steps. */
+  get isCalledByWork(): boolean {
+    return this.#caller !== undefined
   }
 
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
@@ -146,6 +156,12 @@ export class PostgresWorker extends PostgresClient {
   }
 
   async workWithin(budget: TimeBudget): Promise<WorkResult> {
+    const takeBack = this.#host.lend(this.#env.log.scope('server'))
+    // The runs of all users share an invocation, so they must not see the context of one request.
+    return detachedContext()(() => this.#host.run(() => this.#work(budget))).finally(takeBack)
+  }
+
+  async #work(budget: TimeBudget): Promise<WorkResult> {
     const env = this.#env
     this.#checkUsable()
     if (!this.hasDefinitions)
@@ -184,7 +200,7 @@ export class PostgresWorker extends PostgresClient {
   /** Running handlers may still use the client. One that calls this must not wait for itself. */
   override async close(): Promise<void> {
     const closing = this.#close()
-    if (this.#caller !== undefined) closing.catch(() => {})
+    if (this.isCalledByWork) closing.catch(() => {})
     else await closing
   }
 

@@ -5,7 +5,7 @@
  * back.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Cancel, Env } from '../../core/base/index.ts'
+import { type Cancel, currentContext, type Env, keptInWork } from '../../core/base/index.ts'
 import { RequestTimeoutError } from '../../core/client/errors.ts'
 import { WorkTimeLimitError } from '../../jobs/client/job-errors.ts'
 import type { TimeLimit } from '../../jobs/client/run-handler.ts'
@@ -28,7 +28,7 @@ const STOP_MS = 30_000
 const FULL_SHARE = 0.9
 
 /** Handlers and steps inherit it from the start of their consumer. */
-const current = new AsyncLocalStorage<Invocation>()
+const current = keptInWork(new AsyncLocalStorage<Invocation>())
 
 interface Watched {
   readonly beganMs: number
@@ -45,6 +45,8 @@ export class Invocation implements TimeLimit {
   readonly #stopRequest = Promise.withResolvers<true>()
   readonly #declared = Promise.withResolvers<void>()
   readonly #result: Promise<WorkResult>
+  /** A request may add a definition later, and must not lend it its context. */
+  readonly #inContext = current.run(this, currentContext)
   /** It is that of the call with the most time, which keeps the process from being frozen. */
   #budget: TimeBudget
   #state: 'opening' | 'working' | 'finishing' | 'over' = 'opening'
@@ -135,7 +137,7 @@ export class Invocation implements TimeLimit {
   async #start(definition: Definition): Promise<void> {
     this.#started.add(definition)
     this.#declaring++
-    await current.run(this, () => definition.startOn(this.#session))
+    await this.#inContext(() => definition.startOn(this.#session))
     this.#declaring--
   }
 

@@ -3,13 +3,15 @@
  * publishes nothing. A wrapper of those exports would miss every module that has already imported
  * or destructured them. All three end in one function of a binding, so this wraps that instead.
  */
+
 import { existsSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
-import { currentScope } from '../../core/base/index.ts'
+import { currentScope, type Patch } from '../../core/base/index.ts'
 import { IS_NODE } from '../../core/platform/runtime.ts'
 import { beginChild, endChild } from './child-processes.ts'
 import { UNRECORDED } from './dependency-meters.ts'
 import type { DriverWatch } from './drivers/driver-watch.ts'
+import { wrapMethod } from './wrap-method.ts'
 
 interface Outcome {
   /** The negative number of a system error, such as that of a timeout. */
@@ -18,14 +20,10 @@ interface Outcome {
   readonly signal: string | null
 }
 
-const watching = new WeakSet<DriverWatch>()
-
-/** Only the first call for a watch has an effect. */
-export function watchBlockingChildren(watch: DriverWatch): void {
-  const binding = watching.has(watch) ? undefined : spawnBinding()
+export function watchBlockingChildren(watch: DriverWatch, patch: Patch): void {
+  const binding = spawnBinding()
   if (binding === undefined) return
-  watching.add(watch)
-  watch.wrap(binding, 'spawn', (self, args, spawn) => {
+  wrapMethod(patch, binding, 'spawn', (self, args, spawn) => {
     const scope = watch.describesRequests ? currentScope() : undefined
     const caller = scope && watch.caller(scope)
     if (!caller?.node.describesRequests) return spawn.apply(self, args)

@@ -11,7 +11,7 @@
  * Many healthy requests take 10 ms or more, so only those that are slow for their kind count as
  * having gone wrong.
  */
-import { type Cancel, type Env, TokenBucket } from '../../core/base/index.ts'
+import { type Cancel, type Env, TokenBucket, withStackDepth } from '../../core/base/index.ts'
 import { EXAMPLE_MS_MIN, isSlow, SLOW_CALL_MS } from '../../core/telemetry/index.ts'
 import { callingLine } from '../../core/wire/index.ts'
 import type { RequestStep } from './request-step.ts'
@@ -208,15 +208,11 @@ export class CallOrigin {
 /** V8 formats the frames only when they are read. */
 function captureStack(): CapturedStack {
   const captured = {}
-  const limit = Error.stackTraceLimit
-  // An assignment would throw if the application has frozen the built-in objects.
-  Reflect.set(Error, 'stackTraceLimit', FRAMES_MAX)
   try {
-    Error.captureStackTrace(captured)
+    withStackDepth(FRAMES_MAX, () => Error.captureStackTrace(captured, captureStack))
   } catch {
     // Some runtimes call the application's `prepareStackTrace` at once.
   }
-  Reflect.set(Error, 'stackTraceLimit', limit)
   return captured
 }
 

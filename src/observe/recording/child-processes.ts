@@ -2,11 +2,13 @@
  * Records a child process that some work starts as a request to a dependency. Only the base name of
  * its program and the way in which it ended leave this file.
  */
+
 import type { ChildProcess } from 'node:child_process'
-import { type Cancel, currentScope } from '../../core/base/index.ts'
+import { type Cancel, currentScope, type Patch } from '../../core/base/index.ts'
 import { WAIT_FOR_EXIT } from '../../core/wire/index.ts'
 import { type Caller, type EndOperation, UNRECORDED } from './dependency-meters.ts'
 import type { DriverWatch } from './drivers/driver-watch.ts'
+import { listenTo } from './listen-to.ts'
 import { failureCode } from './outgoing-requests.ts'
 import { stopListening } from './sockets/socket-wait.ts'
 import { shadowMethod } from './wrap-method.ts'
@@ -17,13 +19,13 @@ const CHILDREN_MAX = 10_000
 const NAME_DIGITS_MAX = 3
 const PROGRAM = /(?:^|[\\/])([\w.+-]{1,64})$/
 
-export function watchChildProcesses(watch: DriverWatch): void {
+export function watchChildProcesses(watch: DriverWatch, patch: Patch): void {
   const running = new Set<Cancel>()
-  watch.onClose(() => {
+  patch.onUndo(() => {
     for (const stop of running) stop()
   })
   // The channel is published by the constructor, before the child knows its program.
-  watch.listen<{ process: ChildProcess }>('child_process', ({ process: child }) => {
+  listenTo<{ process: ChildProcess }>(patch, 'child_process', ({ process: child }) => {
     // Asking for the scope may switch on the tracking of all promises.
     if (!watch.describesRequests) return
     const scope = currentScope()

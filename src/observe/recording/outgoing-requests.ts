@@ -5,7 +5,7 @@
  * A request lasts to the end of its body, as far as response-body.ts finds that the host sets the
  * pace. WebSocket handshakes and the tunnels of proxies are not requests in this sense.
  */
-import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import {
@@ -14,10 +14,12 @@ import {
   type Env,
   hostForUrl,
   isOwnRequest,
+  sharedPatch,
   type WorkScope,
 } from '../../core/base/index.ts'
 import { WAIT_FOR_SOCKET } from '../../core/wire/index.ts'
 import { takePhases, waitOfHost, waitOfSocket } from './http-connections.ts'
+import { listenTo } from './listen-to.ts'
 import type { RequestStep } from './request-step.ts'
 import { type BodyOptions, ResponseBody } from './response-body.ts'
 
@@ -113,17 +115,20 @@ const LISTENERS = Object.entries({
   'http.client.request.created': httpBegan,
   'http.client.response.finish': httpAnswered,
   'http.client.request.error': httpFailed,
-}) as [string, ChannelListener][]
+})
+
+const usePatch = sharedPatch('http-client', (patch) => {
+  for (const [name, listener] of LISTENERS) listenTo<never>(patch, name, listener)
+})
 
 export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
-  if (recorders.length === 0) for (const [name, listener] of LISTENERS) subscribe(name, listener)
+  const release = usePatch(recorder.env.log.scope('server'))
   recorders = [...recorders, recorder]
   return () => {
     recorders = recorders.filter((other) => other !== recorder)
     for (const known of followed)
       if (known.recorder === recorder && followed.delete(known)) known.body?.end()
-    if (recorders.length === 0)
-      for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
+    release()
   }
 }
 

@@ -1,43 +1,60 @@
 /** Wraps a method of another library, beside the wrappers of other tools. */
-import type { Cancel } from '../../core/base/index.ts'
+import type { Cancel, Patch } from '../../core/base/index.ts'
 
 export type Method<This> = (this: This, ...args: unknown[]) => unknown
 export type Wrapper<This> = (self: This, args: unknown[], original: Method<This>) => unknown
 
+const UNCALLED = Symbol('uncalled')
+
 /**
- * Replaces a method until the returned function is called. If another library has wrapped it again
- * by then, the wrapper stays in place, and only passes calls on.
+ * Replaces a method until the patch is undone. If another library has wrapped it again by then, the
+ * wrapper stays in place, and only passes calls on. If the wrapper itself throws, the application
+ * still gets the outcome of exactly one call of the original.
  */
-export function wrapMethod<This>(prototype: object, name: string, wrapper: Wrapper<This>): Cancel {
+export function wrapMethod<This>(
+  patch: Patch,
+  prototype: object,
+  name: string,
+  wrapper: Wrapper<This>,
+): void {
   const original: Method<This> & { __unwrap?: unknown } = Reflect.get(prototype, name)
-  let isStopped = false
-  let stopSuccessor: Cancel | undefined
   function measured(this: This, ...args: unknown[]): unknown {
-    return isStopped ? original.apply(this, args) : wrapper(this, args, original)
+    if (patch.isUndone) return original.apply(this, args)
+    let outcome: unknown = UNCALLED
+    let hasThrown = false
+    function called(this: This, ...given: unknown[]): unknown {
+      try {
+        outcome = original.apply(this, given)
+        return outcome
+      } catch (error) {
+        outcome = error
+        hasThrown = true
+        throw error
+      }
+    }
+    try {
+      return wrapper(this, args, called)
+    } catch (error) {
+      if (!hasThrown || error !== outcome) patch.failed(error)
+      if (hasThrown) throw outcome
+      return outcome === UNCALLED ? original.apply(this, args) : outcome
+    }
   }
-  const restore = () =>
-    Reflect.get(prototype, name) === measured && Reflect.set(prototype, name, original)
   Object.defineProperties(measured, {
     name: { value: original.name },
     length: { value: original.length },
   })
   // OpenTelemetry finds its wrapper by its properties, and can remove it only while it is on top.
   Object.setPrototypeOf(measured, original)
+  const restore = patch.replace(prototype, name, { value: measured })
   const { __unwrap: unwrap } = original
-  if (typeof unwrap === 'function') {
-    const value = (): void => {
-      if (!restore()) return
-      unwrap.call(original)
-      if (!isStopped) stopSuccessor = wrapMethod(prototype, name, wrapper)
-    }
-    Object.defineProperty(measured, '__unwrap', { value, configurable: true, writable: true })
+  if (typeof unwrap !== 'function') return
+  const value = (): void => {
+    if (!restore()) return
+    unwrap.call(original)
+    if (!patch.isUndone) wrapMethod(patch, prototype, name, wrapper)
   }
-  Reflect.set(prototype, name, measured)
-  return () => {
-    isStopped = true
-    restore()
-    stopSuccessor?.()
-  }
+  Object.defineProperty(measured, '__unwrap', { value, configurable: true, writable: true })
 }
 
 /**

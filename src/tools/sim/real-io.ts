@@ -8,9 +8,11 @@
  * a step used any. A step that used none has no continuations, so the next step can run
  * immediately.
  */
+
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 // Deno has no named export for the promise hooks.
 import v8 from 'node:v8'
+import { keptInWork } from '../../core/base/index.ts'
 import { runtimeHas } from '../../core/platform/runtime.ts'
 
 /** The host that owns the running step, including all of that step's promise continuations. */
@@ -18,7 +20,7 @@ export interface StepOwner {
   realIo(resource: string): void
 }
 
-const running = new AsyncLocalStorage<StepOwner>()
+const running = keptInWork(new AsyncLocalStorage<StepOwner>())
 
 /**
  * Runs one step of a host. Everything that the step starts, including its continuations, is
@@ -38,6 +40,7 @@ const HARMLESS = new Set([
   'TickObject',
   'Microtask',
   'AsyncLocalStorage',
+  'mpreg',
   'bound-anonymous-fn',
   'DERIVEBITSREQUEST',
   'RANDOMBYTESJOB',

@@ -1,12 +1,15 @@
 /** A request of every driver leads to its line, and shows the connection that it has waited for. */
+
 import dns from 'node:dns'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TraceRow } from '../../../src/core/wire/index.ts'
 import { mintCertificate } from '../../core/transport/mint-certificate.ts'
 import { createPostgresServer } from '../../node/storage/postgres-server.ts'
-import { startExplaining } from '../monitoring/explained-work.ts'
+import { requestsIn, startExplaining } from '../monitoring/explained-work.ts'
 import { host, ignore } from '../sockets/peers.ts'
 import { lacksServers, startServers, type Urls } from './servers.ts'
 
@@ -84,6 +87,25 @@ describe.skipIf(lacksServers)('a request of a driver', { timeout: 120_000 }, () 
     urls = servers.urls
     return servers.stop
   }, 180_000)
+
+  it('is told from the other queries of a slow route by its table and its line', async () => {
+    const pool = openPg(urls.postgres, { max: 10 })
+    const { ask, spansOf } = await startExplaining()
+    const server = createServer(async (_, response) => {
+      await pool.query('select 1')
+      await pool.query('select pg_sleep(1) from pg_am limit 1') // slow
+      await pool.query('select 2')
+      response.end()
+    }).listen(0, host)
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+    const url = `http://${host}:${Object(server.address()).port}/report`
+    await Promise.all(Array.from({ length: 10 }, () => fetch(url)))
+    const series = () => ask(`/work/series?kind=route&name=${encodeURIComponent('GET /report')}`)
+    const example = async () => /"([0-9A-Z]{26})"/.exec(JSON.stringify(await series()))?.[1]
+    const id = await vi.waitUntil(example, { timeout: 60_000, interval: 500 })
+    expect(marksOf(requestsIn(await spansOf(id)), /^SELECT pg_am$/)).toEqual(['slow'])
+  })
 
   describe('has its calling line', () => {
     it('with Postgres.js, the first time that it fails', async () => {

@@ -82,16 +82,36 @@ export interface WorkScope {
   isFollowed: boolean
   /** Monotonic milliseconds. */
   readonly startedMs: number
+  /** Only this file uses it. */
+  cell?: ScopeCell | undefined
   /** The run that this one is a part of. The nested work counts for both. */
   readonly outer?: WorkScope
   readonly span?: TraceSpan | undefined
   now(): number
 }
 
+/** What the storage holds. A timer may keep it for ever, so it is emptied when its run ends. */
+class ScopeCell {
+  /** It is private, because applications may serialise a call, which refers to its cell. */
+  #scope: WorkScope | undefined
+
+  constructor(scope: WorkScope) {
+    this.#scope = scope
+  }
+
+  get scope(): WorkScope | undefined {
+    return this.#scope
+  }
+
+  empty(): void {
+    this.#scope = undefined
+  }
+}
+
 interface ScopeStorage {
-  run<T>(scope: WorkScope | undefined, work: () => T): T
-  enterWith(scope: WorkScope): void
-  getStore(): WorkScope | undefined
+  run<T>(cell: ScopeCell | undefined, work: () => T): T
+  enterWith(cell: ScopeCell): void
+  getStore(): ScopeCell | undefined
   disable(): void
 }
 
@@ -133,13 +153,15 @@ export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): 
 export function enterScope(scope: WorkScope): void {
   if (!scope.isFollowed) followedCount++
   scope.isFollowed = true
-  storage?.enterWith(scope)
+  storage?.enterWith(cellOf(scope))
 }
 
 export function closeScope(scope: WorkScope, hasSucceeded = false): void {
   if (hasSucceeded && scope.nested?.failures !== undefined)
     for (const failure of scope.nested.failures.splice(0)) failure.tolerated()
   scope.site = undefined
+  scope.cell?.empty()
+  scope.cell = undefined
   if (!scope.isFollowed) return
   scope.isFollowed = false
   if (--followedCount === 0 && !staysEnabled) storage?.disable()
@@ -148,7 +170,7 @@ export function closeScope(scope: WorkScope, hasSucceeded = false): void {
 /** Returns the open scope that the present code runs in, if there is one. */
 export function currentScope(): WorkScope | undefined {
   if (running !== undefined) return running.site && running
-  const scope = followedCount === 0 ? undefined : storage?.getStore()
+  const scope = followedCount === 0 ? undefined : storage?.getStore()?.scope
   if (scope?.site === undefined) return undefined
   scope.site.nestsLate = true
   staysEnabled = true
@@ -180,8 +202,9 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
   running = scope
   try {
     // After an await, the callback would otherwise continue in the scope that the library is in.
-    const isElsewhere = followedCount > 0 && storage !== undefined && storage.getStore() !== scope
-    return isElsewhere ? storage.run(scope, work) : work()
+    const isElsewhere =
+      followedCount > 0 && storage !== undefined && storage.getStore()?.scope !== scope
+    return isElsewhere ? storage.run(scope.site && cellOf(scope), work) : work()
   } finally {
     running = outer
   }
@@ -191,12 +214,17 @@ function needsStorage(scope: WorkScope, site: WorkSite): boolean {
   if (storage === undefined || site.isAsync === false) return false
   if (followsAll) return true
   // Without a context of its own, the function would continue in that of its caller.
-  const inherits = followedCount > 0 && storage.getStore()?.site !== undefined
+  const inherits = followedCount > 0 && storage.getStore()?.scope?.site !== undefined
   return inherits || scope.span?.context.hops !== undefined || site.wantsFollowing(scope)
 }
 
 function follow<T>(scope: WorkScope, work: () => T): T {
   scope.isFollowed = true
   followedCount++
-  return (storage as ScopeStorage).run(scope, work)
+  return (storage as ScopeStorage).run(cellOf(scope), work)
+}
+
+function cellOf(scope: WorkScope): ScopeCell {
+  scope.cell ??= new ScopeCell(scope)
+  return scope.cell
 }

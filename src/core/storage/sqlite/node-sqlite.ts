@@ -4,6 +4,7 @@
  * module would also crash Node.js 18 and 20 before node-version.ts can explain why.
  */
 import type * as Sqlite from 'node:sqlite'
+import { withReplaced } from '../../base/index.ts'
 
 export type DatabaseSync = Sqlite.DatabaseSync
 export const { DatabaseSync } = loadQuietly()
@@ -13,11 +14,6 @@ export const { DatabaseSync } = loadQuietly()
  * lost.
  */
 function loadQuietly(): typeof Sqlite {
-  const { emitWarning } = process
-  process.emitWarning = () => {}
-  try {
-    return process.getBuiltinModule('node:sqlite')
-  } finally {
-    process.emitWarning = emitWarning
-  }
+  const load = () => process.getBuiltinModule('node:sqlite')
+  return withReplaced('sqlite-warning', [process, 'emitWarning', () => {}], load)
 }

@@ -13,6 +13,7 @@
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
+import { type Cancel, onProcessEnd } from '../../base/index.ts'
 import { TransportError } from '../errors.ts'
 import { openPortLocks, type PortLock, type PortLocks } from './port-locks.ts'
 
@@ -120,7 +121,8 @@ class LockedPorts implements PortAllocator {
    */
   readonly #next = new Map<PortCategory, number>()
 
-  readonly #exit = (): void => this.close()
+  /** It is set while any lock is held. */
+  #stopWatching: Cancel | undefined
 
   constructor({ environment = process.env, lockBase }: PortAllocatorOptions) {
     this.#files = openPortLocks(
@@ -130,9 +132,6 @@ class LockedPorts implements PortAllocator {
         tmpdir(),
     )
     this.#worker = workerOf(environment)
-    // Release the locks on exit. A leftover lock would be removed only when another process looks
-    // for ports.
-    process.on('exit', this.#exit)
   }
 
   async allocate(category: PortCategory = 'testing', preferred?: number): Promise<number> {
@@ -168,6 +167,9 @@ class LockedPorts implements PortAllocator {
   release(port: number): void {
     this.#locks.get(port)?.release()
     this.#locks.delete(port)
+    if (this.#locks.size > 0) return
+    this.#stopWatching?.()
+    this.#stopWatching = undefined
   }
 
   async withPort<T>(category: PortCategory, use: (port: number) => T | Promise<T>): Promise<T> {
@@ -203,7 +205,6 @@ class LockedPorts implements PortAllocator {
   }
 
   close(): void {
-    process.off('exit', this.#exit)
     for (const port of [...this.#locks.keys()]) this.release(port)
   }
 
@@ -212,6 +213,8 @@ class LockedPorts implements PortAllocator {
     const lock = this.#files.take(port, this.#worker.id)
     if (lock === undefined) return false
     this.#locks.set(port, lock)
+    // A leftover lock would be removed only when another process looks for ports.
+    this.#stopWatching ??= onProcessEnd('exit', () => this.close())
     if ((await isFree(port, category)) && lock.isHeld()) return true
     this.release(port)
     return false

@@ -18,13 +18,17 @@ import type { UserOptions } from '../../../cluster/users/index.ts'
 import { Logins, UserAccess } from '../../../cluster/users/index.ts'
 import {
   type Cancel,
+  contextForWork,
+  type DefaultFlags,
   defaultFlagsOf,
+  detachedContext,
   type Env,
   hostForUrl,
   type Member,
   OnDemand,
   type PresenceEvent,
   type PresenceWatch,
+  patchSwitchWarnings,
   SOFTWARE_VERSION,
   shadowAccessor,
 } from '../../../core/base/index.ts'
@@ -162,6 +166,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   isApplicationReady = true
   readonly #init: NodeInit
   readonly #env: Env
+  readonly #flags: DefaultFlags
   readonly #network: Network
   /** The network of the node's own ports and links, which replicas guard with their challenge. */
   readonly #fabricNetwork: Network
@@ -207,7 +212,9 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.settings = settings
     this.#inForce = new SettingsInForce(env.clock, init.given)
     this.#env = env
-    this.#network = init.network ?? createSocketNetwork({ env })
+    this.#flags = defaultFlagsOf(settings.defaults)
+    this.#network =
+      init.network ?? createSocketNetwork({ env, inContext: contextForWork(this.#flags) })
     this.instanceId = env.random.ulid()
     const nodeId = () => this.url
     this.#tracing = createNodeTracing({ env, settings, nodeId })
@@ -241,7 +248,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       env.random,
       settings.clusterId,
       (caller) => host.originWithin(caller),
-      defaultFlagsOf(settings.defaults),
+      this.#flags,
     )
     this.#client = createProgramClient(host, init.network === undefined, init.contract)
     this.#contract = new ReloadedContract(
@@ -427,7 +434,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   ): () => void {
     const joining = options && joiningOf(this.#env, this.#host.presence, options)
     const checked = this.#client.checks?.receiving(receive) ?? receive
-    return subscribeProgram(this.#host, patterns, checked, joining)
+    const inContext = this.#flags.isolatesWork ? detachedContext() : undefined
+    return subscribeProgram(this.#host, patterns, checked, joining, inContext)
   }
 
   async presence<T>(topic: string): Promise<readonly Member<T>[]> {
@@ -616,13 +624,13 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (this.#state !== 'created')
       return Promise.reject(new Error(`a node starts once; this one is ${this.#state}`))
     this.#state = 'starting'
-    this.#starting = this.#startUp()
+    this.#starting = contextForWork(this.#flags)(() => this.#startUp())
     return this.#starting
   }
 
   async #startUp(): Promise<void> {
     const log = this.#env.log.scope('server')
-    for (const warning of this.#init.warnings) log.warn(warning)
+    for (const warning of [...this.#init.warnings, ...patchSwitchWarnings()]) log.warn(warning)
     const { supervised } = this.#init
     try {
       if (supervised !== undefined) await supervised.waitForTurn(this)

@@ -6,7 +6,7 @@
  * It writes a small file beside its database instead.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
-import type { Cancel, Env } from '../../../core/base/index.ts'
+import { type Cancel, type Env, onProcessEnd } from '../../../core/base/index.ts'
 import { factsOf } from '../../../core/telemetry/index.ts'
 import { errorLine } from '../../../core/wire/index.ts'
 import type { ProcessCrash } from '../../../observe/diagnosis/index.ts'
@@ -15,8 +15,6 @@ const ERROR_CHARACTERS_MAX = 300
 /** A process that still runs this long after an uncaught error has survived it. */
 const SURVIVED_MS = 5_000
 const check = factsOf.record<ProcessCrash>({ at: factsOf.time, error: factsOf.text })
-/** All nodes of a process share one listener, because Node.js warns about more than ten. */
-const writers = new Set<(error: unknown) => void>()
 
 /** Returns and removes the note of the previous process, if it left one. */
 export function takeCrashNote(databasePath: string): ProcessCrash | undefined {
@@ -51,17 +49,11 @@ export function leaveCrashNote(databasePath: string, { clock, timers }: Env): Ca
     cancelRemoval = undefined
     takeCrashNote(databasePath)
   }
-  if (writers.size === 0) process.on('uncaughtExceptionMonitor', onUncaught)
-  writers.add(write)
+  const stopWatching = onProcessEnd('uncaughtExceptionMonitor', write)
   return () => {
     cancelRemoval?.()
-    writers.delete(write)
-    if (writers.size === 0) process.off('uncaughtExceptionMonitor', onUncaught)
+    stopWatching()
   }
-}
-
-function onUncaught(error: unknown): void {
-  for (const write of writers) write(error)
 }
 
 function noteBeside(databasePath: string): string {

@@ -3,7 +3,7 @@
  * does not have to keep an id.
  */
 
-import { type Env, isThenable, outsideScopes } from '../../../core/base/index.ts'
+import { type Env, type InContext, isThenable, outsideScopes } from '../../../core/base/index.ts'
 import type { Exchange, Subscriber } from '../../../core/pubsub/index.ts'
 import { SubscriptionError } from '../../../core/pubsub/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
@@ -88,6 +88,7 @@ export function subscribeProgram<T>(
   patterns: string | readonly string[],
   receive: (message: OwnMessage<T>) => unknown,
   joining?: Joining,
+  inContext?: InContext,
 ): () => void {
   const list = typeof patterns === 'string' ? [patterns] : patterns
   const meters = deps.publications?.meters
@@ -96,7 +97,8 @@ export function subscribeProgram<T>(
     const topic = meters?.delivered(message, deps.ownOrigin)
     const handle = () => receive(new ReadMessage<T>(message))
     // A publisher in this process calls its subscribers directly, but their work is not its own.
-    return outsideScopes(scopes && topic ? () => scopes.run(topic, handle) : handle)
+    const run = () => outsideScopes(scopes && topic ? () => scopes.run(topic, handle) : handle)
+    return inContext ? inContext(run) : run()
   }
   return subscribeInProcess(deps, list, deliver, joining, (message, error) =>
     meters?.handlerFailed(message, deps.ownOrigin, error),

@@ -4,7 +4,7 @@
  * next start, so it blocks for a moment while a thread writes to PostgreSQL.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
-import type { Cancel } from '../../../core/base/index.ts'
+import { type Cancel, onProcessEnd } from '../../../core/base/index.ts'
 import { type BucketWrite, bucketIn, SHELVES } from './buckets.ts'
 
 export interface ExitWatcher {
@@ -13,16 +13,13 @@ export interface ExitWatcher {
   exit(): void
 }
 
-/** All nodes of a process share the listeners, because Node.js warns about more than ten. */
-const watchers = new Set<ExitWatcher>()
-
-/** Neither event changes whether the process ends, or with which code. */
 export function watchExit(watcher: ExitWatcher): Cancel {
-  if (watchers.size === 0) process.on('uncaughtExceptionMonitor', onUncaught).on('exit', onExit)
-  watchers.add(watcher)
+  const stops = [
+    onProcessEnd('uncaughtExceptionMonitor', (error) => watcher.uncaught(error)),
+    onProcessEnd('exit', () => watcher.exit()),
+  ]
   return () => {
-    watchers.delete(watcher)
-    if (watchers.size === 0) process.off('uncaughtExceptionMonitor', onUncaught).off('exit', onExit)
+    for (const stop of stops) stop()
   }
 }
 
@@ -41,24 +38,6 @@ export function takeWrites(databasePath: string): BucketWrite[] {
   } catch {
     // Usually there is no file. A damaged one must not keep the node from starting.
     return []
-  }
-}
-
-function onUncaught(error: unknown): void {
-  forAll((watcher) => watcher.uncaught(error))
-}
-
-function onExit(): void {
-  forAll((watcher) => watcher.exit())
-}
-
-function forAll(action: (watcher: ExitWatcher) => void): void {
-  for (const watcher of watchers) {
-    try {
-      action(watcher)
-    } catch {
-      // An error thrown here would hide the one that ends the process.
-    }
   }
 }
 

@@ -1,23 +1,33 @@
 /** The wrappers and listeners that measure the drivers of the process, and the nodes they serve. */
-import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { type Cancel, currentScope, hostForUrl, type WorkScope } from '../../../core/base/index.ts'
+import {
+  applyPatch,
+  type Cancel,
+  currentScope,
+  hostForUrl,
+  type LogScope,
+  type Patch,
+  type PatchName,
+  type WorkScope,
+} from '../../../core/base/index.ts'
 import { WAIT_FOR_NEW_CONNECTION } from '../../../core/wire/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import type { Caller, DependencyMeters } from '../dependency-meters.ts'
 import type { RequestStep } from '../request-step.ts'
-import { type Method, type Wrapper, wrapMethod } from '../wrap-method.ts'
+import type { Method } from '../wrap-method.ts'
 import { classesOf, type DriverClass } from './driver-classes.ts'
 import { DriverConnections } from './driver-connections.ts'
 import { noteProduct, type ServerKind } from './server-products.ts'
 
 const SERVERS_MAX = 1_000
 
-export type WrapClass = (watch: DriverWatch, prototype: object) => void
+/** The patch to which a class belongs, and the function that wraps its methods. */
+type WrapClass = readonly [PatchName, (watch: DriverWatch, prototype: object, patch: Patch) => void]
 
 export class DriverWatch {
   /** The nodes of the process, in the order in which they started. */
   readonly nodes: DependencyMeters[] = []
   readonly connections = new DriverConnections()
+  readonly #log: LogScope
   readonly #wrappers: Readonly<Record<DriverClass, WrapClass>>
   readonly #wrapped = new WeakSet<object>()
   readonly #undo: Cancel[] = []
@@ -26,7 +36,8 @@ export class DriverWatch {
   #continued: CallOrigin | undefined
   #isClosed = false
 
-  constructor(wrappers: Readonly<Record<DriverClass, WrapClass>>) {
+  constructor(log: LogScope, wrappers: Readonly<Record<DriverClass, WrapClass>>) {
+    this.#log = log
     this.#wrappers = wrappers
   }
 
@@ -112,17 +123,13 @@ export class DriverWatch {
   adoptPrototype(prototype: object, kind: DriverClass): void {
     if (this.#isClosed || this.#wrapped.has(prototype)) return
     this.#wrapped.add(prototype)
-    this.#wrappers[kind](this, prototype)
+    const [name, wrap] = this.#wrappers[kind]
+    this.patch(name, (watch, patch) => wrap(watch, prototype, patch))
   }
 
-  /** Replaces a method until the last node stops. */
-  wrap<This>(prototype: object, name: string, wrapper: Wrapper<This>): void {
-    this.onClose(wrapMethod(prototype, name, wrapper))
-  }
-
-  listen<Message>(channel: string, listener: (message: Message) => void): void {
-    subscribe(channel, listener as ChannelListener)
-    this.onClose(() => void unsubscribe(channel, listener as ChannelListener))
+  /** Applies a patch until the last node stops. */
+  patch(name: PatchName, apply: (watch: DriverWatch, patch: Patch) => void): void {
+    this.onClose(applyPatch(name, this.#log, (patch) => apply(this, patch)))
   }
 
   onClose(undo: Cancel): void {
@@ -131,7 +138,7 @@ export class DriverWatch {
 
   close(): void {
     this.#isClosed = true
-    for (const undo of this.#undo.splice(0)) undo()
+    for (const undo of this.#undo.splice(0).reverse()) undo()
   }
 }
 

@@ -2,8 +2,11 @@
  * Measures ioredis with wrappers. While its channels have a subscriber, it hides the unhandled
  * rejections of its commands, and they omit the commands that wait for a connection.
  */
+
+import type { Patch } from '../../../core/base/index.ts'
 import { WAIT_FOR_CONNECTION } from '../../../core/wire/index.ts'
 import { type Caller, UNRECORDED } from '../dependency-meters.ts'
+import { wrapMethod } from '../wrap-method.ts'
 import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer, namedOnce } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
@@ -34,7 +37,7 @@ interface Command extends RedisCommand {
   [IS_OPEN]?: boolean
 }
 
-export function wrapIoredis(watch: DriverWatch, prototype: object): void {
+export function wrapIoredis(watch: DriverWatch, prototype: object, patch: Patch): void {
   const commands = new RedisCommands()
   const serverOf = namedOnce((redis: Redis) => {
     // In a bundle, the class of the pipelines is found only through a client.
@@ -47,11 +50,11 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
     }
   })
 
-  watch.wrap<Redis>(prototype, 'connect', (redis, args, connect) => {
+  wrapMethod<Redis>(patch, prototype, 'connect', (redis, args, connect) => {
     watch.noteServer(driverServer(redis.options.host, redis.options.port, 'redis'))
     return connect.apply(redis, args)
   })
-  watch.wrap<Redis>(prototype, 'sendCommand', (redis, args, send) => {
+  wrapMethod<Redis>(patch, prototype, 'sendCommand', (redis, args, send) => {
     watch.claimSocket(redis.stream)
     const command = args[0] as Command
     // A command passes here again after it has waited for a connection.
@@ -85,8 +88,8 @@ export function wrapIoredis(watch: DriverWatch, prototype: object): void {
 }
 
 /** With `enableAutoPipelining`, one pipeline later sends the commands of many callers. */
-export function wrapIoredisPipeline(watch: DriverWatch, prototype: object): void {
-  watch.wrap(prototype, 'sendCommand', (pipeline, args, enqueue) => {
+export function wrapIoredisPipeline(watch: DriverWatch, prototype: object, patch: Patch): void {
+  wrapMethod(patch, prototype, 'sendCommand', (pipeline, args, enqueue) => {
     const command = args[0] as Command
     command[CALLER] ??= watch.caller()
     command[CALLER].origin?.requested(redisSummary(command.name) ?? '')

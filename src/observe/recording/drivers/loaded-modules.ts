@@ -2,9 +2,9 @@
  * Finds the modules that may define a driver's class, without loading any. All wrapped drivers are
  * CommonJS, so they pass through its loader even if the application imports them.
  */
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { createRequire } from 'node:module'
-import type { Cancel } from '../../../core/base/index.ts'
+import type { Patch } from '../../../core/base/index.ts'
+import { listenTo } from '../listen-to.ts'
 
 const { isProxy } = process.getBuiltinModule('node:util').types
 
@@ -14,13 +14,13 @@ const CANDIDATE =
   /(?:pg-pool(?:[\\/]index)?|[\\/](?:client|connection|pool|Redis|Pipeline))(?:\.js)?$/
 
 /** Passes the class that each such module exports, whether it is loaded already or later. */
-export function watchLoadedModules(found: (exported: unknown) => void): Cancel {
+export function watchLoadedModules(patch: Patch, found: (exported: unknown) => void): void {
   const offer = (exports: unknown): void => {
     try {
       const exported = classIn(exports)
       if (exported !== undefined) found(exported)
     } catch {
-      // The module is left unmeasured. An error in a channel's listener would end the process.
+      // The module may be the application's own, so this is no failure of the patch.
     }
   }
   const required = (message: unknown): void => {
@@ -29,8 +29,7 @@ export function watchLoadedModules(found: (exported: unknown) => void): Cancel {
   }
   const { cache } = createRequire(process.execPath)
   for (const file of Object.keys(cache)) if (CANDIDATE.test(file)) offer(cache[file]?.exports)
-  subscribe(REQUIRED, required)
-  return () => void unsubscribe(REQUIRED, required)
+  listenTo(patch, REQUIRED, required)
 }
 
 /**

@@ -2,9 +2,12 @@
  * Measures mysql2 and its pool with wrappers. Its channels charge a pooled query to the wrong
  * caller, and while they have a subscriber, the driver swallows the errors of some queries.
  */
+
+import type { Patch } from '../../../core/base/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
 import type { RequestStep } from '../request-step.ts'
 import type { Wrapper } from '../wrap-method.ts'
+import { wrapMethod } from '../wrap-method.ts'
 import { mysqlAnswer } from './answers.ts'
 import { observedCallback, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
@@ -43,7 +46,7 @@ const nameOf = namedOnce(({ host, port, socketPath }: Config) =>
   driverServer(socketPath ? undefined : host, port, 'mysql'),
 )
 
-export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void {
+export function wrapMysqlConnection(watch: DriverWatch, prototype: object, patch: Patch): void {
   const queries = new QueryDetails('mysql')
   const measure: Wrapper<Connection> = (connection, args, send) => {
     const command = args[0] as Command | undefined
@@ -74,10 +77,10 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
       throw error
     }
   }
-  watch.wrap(prototype, 'query', measure)
-  watch.wrap(prototype, 'execute', measure)
+  wrapMethod(patch, prototype, 'query', measure)
+  wrapMethod(patch, prototype, 'execute', measure)
   // The result of `prepare` adds its commands directly. Those of `execute` also have their text.
-  watch.wrap<Connection>(prototype, 'addCommand', (connection, args, add) => {
+  wrapMethod<Connection>(patch, prototype, 'addCommand', (connection, args, add) => {
     watch.claimSocket(connection.stream)
     const command = args[0] as Command | undefined
     const isDirect = command?.statement !== undefined && command.sql === undefined
@@ -85,16 +88,16 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object): void
   })
 }
 
-export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
+export function wrapMysqlPool(watch: DriverWatch, prototype: object, patch: Patch): void {
   const holds = new WeakMap<Connection, EndOperation>()
   let hasAdopted = false
 
   for (const name of ['query', 'execute'])
-    watch.wrap<Pool>(prototype, name, (pool, args, method) =>
+    wrapMethod<Pool>(patch, prototype, name, (pool, args, method) =>
       watch.continuing(watch.caller(), method).apply(pool, args),
     )
 
-  watch.wrap<Pool>(prototype, 'getConnection', (pool, args, getConnection) => {
+  wrapMethod<Pool>(patch, prototype, 'getConnection', (pool, args, getConnection) => {
     if (typeof args[0] !== 'function' || OBSERVED in args[0]) return getConnection.apply(pool, args)
     const caller = watch.callerBehindPool()
     const name = nameOf(pool.config.connectionConfig)
@@ -127,7 +130,7 @@ export function wrapMysqlPool(watch: DriverWatch, prototype: object): void {
     }
   })
 
-  watch.wrap<Pool>(prototype, 'releaseConnection', (pool, args, release) => {
+  wrapMethod<Pool>(patch, prototype, 'releaseConnection', (pool, args, release) => {
     holds.get(args[0] as Connection)?.()
     holds.delete(args[0] as Connection)
     return release.apply(pool, args)

@@ -1,6 +1,9 @@
 /** Measures node-redis through its diagnostics channels. */
+
+import type { Patch } from '../../../core/base/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import type { EndOperation } from '../dependency-meters.ts'
+import { listenTo } from '../listen-to.ts'
 import { redisAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
 import { endWithError, redisFailure } from './failures.ts'
@@ -30,7 +33,7 @@ interface ConnectionEvent {
   readonly reason?: string
 }
 
-export function watchNodeRedis(watch: DriverWatch): void {
+export function watchNodeRedis(watch: DriverWatch, patch: Patch): void {
   const commands = new RedisCommands()
   let last = { host: '', port: 0 as number | undefined, name: '' }
   /** The ids of the clients that are connecting or reconnecting. */
@@ -53,29 +56,29 @@ export function watchNodeRedis(watch: DriverWatch): void {
     request[END] = commands.begin(clientId, sent, caller, last, onStep)
   }
 
-  watch.listen<Request>('tracing:node-redis:connect:start', (attempt) => {
+  listenTo<Request>(patch, 'tracing:node-redis:connect:start', (attempt) => {
     watch.noteServer(driverServer(attempt.serverAddress, attempt.serverPort, 'redis'))
     noteUnconnected(attempt.clientId)
   })
-  watch.listen<ConnectionEvent>('node-redis:connection:ready', ({ clientId }) =>
+  listenTo<ConnectionEvent>(patch, 'node-redis:connection:ready', ({ clientId }) =>
     unconnected.delete(clientId),
   )
-  watch.listen<ConnectionEvent>('node-redis:connection:closed', ({ clientId, reason }) =>
+  listenTo<ConnectionEvent>(patch, 'node-redis:connection:closed', ({ clientId, reason }) =>
     reason === 'application_close' ? unconnected.delete(clientId) : noteUnconnected(clientId),
   )
-  watch.listen<Request>('tracing:node-redis:command:start', (request) => {
+  listenTo<Request>(patch, 'tracing:node-redis:command:start', (request) => {
     if (isOfApplication(request.command ?? '')) begin(request)
   })
   // The commands of a pipeline are also published one by one, but those of a transaction are not.
-  watch.listen<Request>('tracing:node-redis:batch:start', (request) => {
+  listenTo<Request>(patch, 'tracing:node-redis:batch:start', (request) => {
     if (request.batchMode === 'MULTI') begin(request)
   })
   for (const channel of ['tracing:node-redis:command', 'tracing:node-redis:batch']) {
-    watch.listen<Request>(`${channel}:error`, (one) =>
+    listenTo<Request>(patch, `${channel}:error`, (one) =>
       endWithError(one[END], one.error, redisFailure),
     )
     // Node.js publishes this from a handler of the command's promise, also after an error.
-    watch.listen<Request>(`${channel}:asyncStart`, (one) => {
+    listenTo<Request>(patch, `${channel}:asyncStart`, (one) => {
       one[END]?.(undefined, undefined, redisAnswer(one.command ?? '', one.result))
       one[ORIGIN]?.settled()
     })

@@ -1,6 +1,8 @@
 /** Measures `pg` and its pool with wrappers, because they publish nothing. */
-import { isOwnConnection, isThenable } from '../../../core/base/index.ts'
+
+import { isOwnConnection, isThenable, type Patch } from '../../../core/base/index.ts'
 import { type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { wrapMethod } from '../wrap-method.ts'
 import { pgAnswer } from './answers.ts'
 import { observedCallback, observedPromise, type Settle } from './callbacks.ts'
 import { type DriverWatch, driverServer, namedOnce, OPENED } from './driver-watch.ts'
@@ -27,13 +29,13 @@ interface QueryConfig {
 
 const nameOf = namedOnce(({ host, port }: Client) => driverServer(host, port, 'postgres'))
 
-export function wrapPgClient(watch: DriverWatch, prototype: object): void {
+export function wrapPgClient(watch: DriverWatch, prototype: object, patch: Patch): void {
   const queries = new QueryDetails('postgres')
-  watch.wrap<Client>(prototype, 'connect', (client, args, connect) => {
+  wrapMethod<Client>(patch, prototype, 'connect', (client, args, connect) => {
     if (!isOwnConnection(client)) watch.noteServer(nameOf(client))
     return connect.apply(client, args)
   })
-  watch.wrap<Client>(prototype, 'query', (client, args, query) => {
+  wrapMethod<Client>(patch, prototype, 'query', (client, args, query) => {
     // The socket of a connector or a tunnel has another address than the client.
     watch.claimSocket(client.connection?.stream)
     const config = args[0] as QueryConfig | null | undefined
@@ -67,7 +69,7 @@ export function wrapPgClient(watch: DriverWatch, prototype: object): void {
   })
 }
 
-export function wrapPgPool(watch: DriverWatch, prototype: object): void {
+export function wrapPgPool(watch: DriverWatch, prototype: object, patch: Patch): void {
   const holds = new WeakMap<Client, EndOperation>()
   const poolName = namedOnce((pool: Pool) => {
     // In a bundle, the class of the clients is found only through their pool.
@@ -75,7 +77,7 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
     return nameOf(pool._clients[0] ?? {})
   })
 
-  watch.wrap<Pool>(prototype, 'connect', (pool, args, connect) => {
+  wrapMethod<Pool>(patch, prototype, 'connect', (pool, args, connect) => {
     if (pool.ending) return connect.apply(pool, args)
     const caller = watch.callerBehindPool()
     let end: EndOperation | undefined
@@ -99,14 +101,14 @@ export function wrapPgPool(watch: DriverWatch, prototype: object): void {
   })
 
   // The pool passes a callback to its client, so only this promise leads to the application.
-  watch.wrap<Pool>(prototype, 'query', (pool, args, query) => {
+  wrapMethod<Pool>(patch, prototype, 'query', (pool, args, query) => {
     const caller = watch.caller()
     if (caller.origin === undefined) return query.apply(pool, args)
     const result = watch.continuing(caller, query).apply(pool, args)
     return isThenable(result) ? observedPromise(result, caller) : result
   })
 
-  watch.wrap<Pool>(prototype, '_release', (pool, args, release) => {
+  wrapMethod<Pool>(patch, prototype, '_release', (pool, args, release) => {
     holds.get(args[0] as Client)?.()
     holds.delete(args[0] as Client)
     return release.apply(pool, args)

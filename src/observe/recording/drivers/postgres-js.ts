@@ -2,14 +2,17 @@
  * Measures Postgres.js through its diagnostics channels. It publishes no event when a query or a
  * transaction gets its connection, but it writes that into the published object.
  */
+
 import {
   currentScope,
   LinkedList,
   type ListHandle,
+  type Patch,
   type WorkScope,
 } from '../../../core/base/index.ts'
 import type { CallOrigin } from '../calling-lines.ts'
 import { type Caller, type EndOperation, UNRECORDED } from '../dependency-meters.ts'
+import { listenTo } from '../listen-to.ts'
 import type { RequestStep } from '../request-step.ts'
 import { postgresAnswer } from './answers.ts'
 import { type DriverWatch, driverServer } from './driver-watch.ts'
@@ -51,7 +54,7 @@ interface Operation {
   [MEASURED]?: MeasuredOperation
 }
 
-export function watchPostgresJs(watch: DriverWatch): void {
+export function watchPostgresJs(watch: DriverWatch, patch: Patch): void {
   const servers = new Servers()
   const unobserved = new LinkedList<MeasuredOperation>()
   let timer: NodeJS.Timeout | undefined
@@ -61,34 +64,36 @@ export function watchPostgresJs(watch: DriverWatch): void {
     for (const query of unobserved.values()) query.observe()
   }
 
-  watch.onClose(() => clearTimeout(timer))
-  watch.listen<Operation>('tracing:postgres:connect:start', (one) =>
+  patch.onUndo(() => clearTimeout(timer))
+  listenTo<Operation>(patch, 'tracing:postgres:connect:start', (one) =>
     watch.noteServer(servers.learn(one)),
   )
   // The pool has just opened a socket, in the context of the operation that needs it.
-  watch.listen<Operation>('tracing:postgres:connect:end', (one) => {
+  listenTo<Operation>(patch, 'tracing:postgres:connect:end', (one) => {
     const traced = [...unobserved.values(), ...servers.waiting].filter(({ waitStep }) => waitStep)
     const first = traced.find((operation) => operation.waitsIn(currentScope()))
     if (first === undefined) return
     watch.connections.waitFor(servers.learn(one), first.waitStep)
     first.waitStep = undefined
   })
-  watch.listen<Operation>('tracing:postgres:connect:error', (one) => servers.failed(one))
-  watch.listen<Operation>('tracing:postgres:query:start', (one) => {
+  listenTo<Operation>(patch, 'tracing:postgres:connect:error', (one) => servers.failed(one))
+  listenTo<Operation>(patch, 'tracing:postgres:query:start', (one) => {
     const caller = watch.caller()
     caller.origin?.expectPromise()
     one[MEASURED] = new MeasuredOperation(one, caller, servers, unobserved)
     timer ??= setTimeout(observeAll, OBSERVE_AFTER_MS).unref()
   })
-  watch.listen<Operation>('tracing:postgres:transaction:start', (one) => {
+  listenTo<Operation>(patch, 'tracing:postgres:transaction:start', (one) => {
     one[MEASURED] = new MeasuredOperation(one, watch.caller(), servers, unobserved)
     one[MEASURED].observe()
   })
-  watch.listen<Operation>('tracing:postgres:query:asyncStart', (one) => {
+  listenTo<Operation>(patch, 'tracing:postgres:query:asyncStart', (one) => {
     one[MEASURED]?.end()
     if (one.error) findLineOfFailure(one.error, one[MEASURED]?.origin)
   })
-  watch.listen<Operation>('tracing:postgres:transaction:asyncStart', (one) => one[MEASURED]?.end())
+  listenTo<Operation>(patch, 'tracing:postgres:transaction:asyncStart', (one) =>
+    one[MEASURED]?.end(),
+  )
 }
 
 interface Database extends Pick<Operation, 'host' | 'port'> {

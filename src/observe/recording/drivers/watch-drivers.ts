@@ -2,10 +2,12 @@
  * Measures the database and Redis drivers of the whole process, its other sockets and its child
  * processes, while any node wants that. No value of a request or of its answer is recorded.
  */
-import type { Cancel } from '../../../core/base/index.ts'
+
+import type { Cancel, LogScope } from '../../../core/base/index.ts'
 import { watchBlockingChildren } from '../blocking-children.ts'
 import { watchChildProcesses } from '../child-processes.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
+import { watchNameLookups } from '../sockets/name-lookups.ts'
 import { watchSockets } from '../sockets/watch-sockets.ts'
 import { ClientSpans } from '../spans/client-spans.ts'
 import { InnerSpans } from '../spans/inner-spans.ts'
@@ -20,12 +22,17 @@ import { wrapPgClient, wrapPgPool } from './pg.ts'
 import { watchPostgresJs } from './postgres-js.ts'
 
 let running: DriverWatch | undefined
+const watchingChildren = new WeakSet<DriverWatch>()
 
 export function watchDrivers(node: DependencyMeters): Cancel {
-  running ??= startWatch()
+  running ??= startWatch(node.env.log.scope('server'))
   const watch = running
   watch.nodes.push(node)
-  if (node.describesRequests) watchBlockingChildren(watch)
+  if (node.describesRequests && !watchingChildren.has(watch)) {
+    watchingChildren.add(watch)
+    watch.patch('child-processes', watchChildProcesses)
+    watch.patch('child-processes', watchBlockingChildren)
+  }
   return () => {
     const index = watch.nodes.indexOf(node)
     if (index === -1) return
@@ -36,24 +43,26 @@ export function watchDrivers(node: DependencyMeters): Cancel {
   }
 }
 
-function startWatch(): DriverWatch {
-  const watch = new DriverWatch({
-    pgClient: wrapPgClient,
-    pgPool: wrapPgPool,
-    ioredis: wrapIoredis,
-    ioredisPipeline: wrapIoredisPipeline,
-    mysqlConnection: wrapMysqlConnection,
-    mysqlPool: wrapMysqlPool,
+function startWatch(log: LogScope): DriverWatch {
+  const watch = new DriverWatch(log, {
+    pgClient: ['pg', wrapPgClient],
+    pgPool: ['pg', wrapPgPool],
+    ioredis: ['ioredis', wrapIoredis],
+    ioredisPipeline: ['ioredis', wrapIoredisPipeline],
+    mysqlConnection: ['mysql2', wrapMysqlConnection],
+    mysqlPool: ['mysql2', wrapMysqlPool],
   })
   const adopt = watch.adoptPrototype.bind(watch)
   for (const [prototype, kind] of namedPrototypes) adopt(prototype, kind)
   namedListeners.add(adopt)
   watch.onClose(() => void namedListeners.delete(adopt))
-  watch.onClose(watchLoadedModules((exported) => watch.adopt(exported)))
-  watchNodeRedis(watch)
-  watchPostgresJs(watch)
-  watch.onClose(watchSdkSpans([new ClientSpans(watch), new InnerSpans(watch)]))
-  watchSockets(watch)
-  watchChildProcesses(watch)
+  watch.patch('module-loading', (_, patch) => watchLoadedModules(patch, (one) => watch.adopt(one)))
+  watch.patch('node-redis', watchNodeRedis)
+  watch.patch('postgres-js', watchPostgresJs)
+  watch.patch('opentelemetry', (_, patch) =>
+    watchSdkSpans(patch, [new ClientSpans(watch), new InnerSpans(watch)]),
+  )
+  watch.patch('sockets', watchSockets)
+  watch.patch('dns', watchNameLookups)
   return watch
 }

@@ -2,8 +2,15 @@
  * Learns the errors of routes from frameworks that catch them and publish nothing. No module is
  * loaded that the application has not loaded itself.
  */
-import type { ChannelListener } from 'node:diagnostics_channel'
-import { type Cancel, currentScope } from '../../../core/base/index.ts'
+
+import {
+  applyPatch,
+  type Cancel,
+  currentScope,
+  type LogScope,
+  type Patch,
+} from '../../../core/base/index.ts'
+import { listenTo } from '../listen-to.ts'
 import { wrapMethod } from '../wrap-method.ts'
 import { ServedRequest, type ServedRequests } from './served-request.ts'
 
@@ -16,14 +23,13 @@ const FRAMES_MAX = 40
 const LOOKS_MAX = 16
 
 /** Next.js and many applications log an error just before they answer with a failure. */
-export const LOGGED_ERRORS: [string, ChannelListener] = [
-  'console.error',
-  (args) => {
-    const error = (args as unknown[]).findLast((one) => util.types.isNativeError(one))
+export function watchLoggedErrors(patch: Patch): void {
+  listenTo(patch, 'console.error', (args: unknown[]) => {
+    const error = args.findLast((one) => util.types.isNativeError(one))
     const served = error && currentScope()
     if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
-  },
-]
+  })
+}
 
 /**
  * NestJS passes every error to its `ExceptionsHandler`. It is an ES module, and Node.js does not
@@ -31,10 +37,12 @@ export const LOGGED_ERRORS: [string, ChannelListener] = [
  */
 export class NestErrors {
   readonly #requests: ServedRequests
+  readonly #log: LogScope
   readonly #looks = { answers: 0, failures: 0 }
   #stop: Cancel | undefined
 
-  constructor(requests: ServedRequests) {
+  constructor(requests: ServedRequests, log: LogScope) {
+    this.#log = log
     this.#requests = requests
   }
 
@@ -46,7 +54,8 @@ export class NestErrors {
     try {
       const sites = util.getCallSites(FRAMES_MAX, { sourceMap: false })
       const [folder] = sites.flatMap(({ scriptName }) => NEST_FOLDER.exec(scriptName) ?? [])
-      if (folder !== undefined) this.#wrap(folder)
+      if (folder !== undefined)
+        this.#stop = applyPatch('nestjs', this.#log, (patch) => this.#wrap(patch, folder))
     } catch {
       // The route keeps its status. An error here would reach the application.
     }
@@ -58,9 +67,9 @@ export class NestErrors {
     this.#stop = () => {}
   }
 
-  #wrap(folder: string): void {
+  #wrap(patch: Patch, folder: string): void {
     const { ExceptionsHandler } = createRequire(folder)('./exceptions/exceptions-handler.js')
-    this.#stop = wrapMethod(ExceptionsHandler.prototype, 'next', (handler, args, next) => {
+    wrapMethod(patch, ExceptionsHandler.prototype, 'next', (handler, args, next) => {
       const request = Object(args[1]).getArgByIndex?.(0)
       // Fastify keeps the request of Node.js in `raw`.
       const served = this.#requests.get(request) ?? this.#requests.get(request?.raw)

@@ -6,7 +6,7 @@
  * function as `next` than `req.next`. The wrappers here pass on all that the application can see.
  */
 import type { Server } from 'node:http'
-import type { Cancel } from '../../../core/base/index.ts'
+import { applyPatch, type Cancel, type LogScope, type Patch } from '../../../core/base/index.ts'
 import { ownerOf, wrapMethod } from '../wrap-method.ts'
 import { mountedPattern, segmentsOf } from './route-names.ts'
 import type { ServedRequest, ServedRequests } from './served-request.ts'
@@ -31,11 +31,13 @@ interface ExpressRequest {
 
 export class ExpressRouters {
   readonly #requests: ServedRequests
-  /** The wrappers, by the prototype of the routers or the layers of one copy of Express. */
-  readonly #stops = new Map<object, Cancel[]>()
+  readonly #log: LogScope
+  /** The patches, by the prototype of the routers or the layers of one copy of Express. */
+  readonly #stops = new Map<object, Cancel>()
   readonly #applications = new WeakSet<object>()
 
-  constructor(requests: ServedRequests) {
+  constructor(requests: ServedRequests, log: LogScope) {
+    this.#log = log
     this.#requests = requests
   }
 
@@ -59,15 +61,23 @@ export class ExpressRouters {
   }
 
   close(): void {
-    for (const stop of [...this.#stops.values()].flat()) stop()
+    for (const stop of this.#stops.values()) stop()
   }
 
-  /** An error either reaches a layer for errors, or leaves its router through the callback. */
+  #patch(prototype: object, apply: (patch: Patch) => void): void {
+    this.#stops.set(prototype, applyPatch('express', this.#log, apply))
+  }
+
   #wrapRouters(router: unknown): void {
     if (typeof Object(router).handle !== 'function') return
     const prototype = ownerOf(router as object, 'handle')
-    if (this.#stops.has(prototype)) return
-    const stop = wrapMethod<{ stack?: Layer[] }>(prototype, 'handle', (self, args, handle) => {
+    if (!this.#stops.has(prototype))
+      this.#patch(prototype, (patch) => this.#wrapHandle(patch, prototype))
+  }
+
+  /** An error either reaches a layer for errors, or leaves its router through the callback. */
+  #wrapHandle(patch: Patch, prototype: object): void {
+    wrapMethod<{ stack?: Layer[] }>(patch, prototype, 'handle', (self, args, handle) => {
       const [request, , done] = args
       const served = this.#requests.get(request)
       if (served === undefined || typeof done !== 'function') return handle.apply(self, args)
@@ -78,31 +88,27 @@ export class ExpressRouters {
       }
       return handle.apply(self, args)
     })
-    this.#stops.set(prototype, [stop])
   }
 
   #wrapLayers(layer: Layer | undefined): void {
     if (layer === undefined) return
     const prototype: object = Object.getPrototypeOf(layer)
     if (this.#stops.has(prototype)) return
-    const stops = ['handleError', 'handle_error']
-      .filter((name) => name in prototype)
-      .map((name) =>
-        wrapMethod(prototype, name, (self, args, handle) => {
+    this.#patch(prototype, (patch) => {
+      for (const name of ['handleError', 'handle_error'].filter((one) => one in prototype))
+        wrapMethod(patch, prototype, name, (self, args, handle) => {
           const served = this.#requests.get(args[1])
           if (served !== undefined) served.error = args[0]
           return handle.apply(self, args)
-        }),
-      )
-    if ('rawPath' in layer && 'handleRequest' in prototype)
-      stops.push(this.#wrapPatterns(prototype))
-    this.#stops.set(prototype, stops)
+        })
+      if ('rawPath' in layer && 'handleRequest' in prototype) this.#wrapPatterns(patch, prototype)
+    })
   }
 
   /** With older routers, a request finds its pattern by itself, but not that of its mount. */
-  #wrapPatterns(prototype: object): Cancel {
+  #wrapPatterns(patch: Patch, prototype: object): void {
     let key: symbol | undefined
-    return wrapMethod<Layer>(prototype, 'handleRequest', (layer, args, handle) => {
+    wrapMethod<Layer>(patch, prototype, 'handleRequest', (layer, args, handle) => {
       const request = args[0] as ExpressRequest
       const served = layer.route ? undefined : this.#requests.get(request)
       if (served !== undefined) {

@@ -6,12 +6,15 @@
  * application's error handler runs (fastify/fastify, pull request 6412). A redirect or a plain
  * answer of that handler would keep the status, so it is undone here.
  */
+
 import {
   type ChannelListener,
   subscribe,
   tracingChannel,
   unsubscribe,
 } from 'node:diagnostics_channel'
+import type { Patch } from '../../../core/base/index.ts'
+import { listenTo } from '../listen-to.ts'
 import type { ServedRequests } from './served-request.ts'
 
 interface Reply {
@@ -31,13 +34,15 @@ interface WatchedEvent extends FastifyEvent {
   [UNDO]?: (() => void) | undefined
 }
 
+type Subscription = readonly [channel: string, listener: ChannelListener]
+
 const CHANNEL = 'fastify.request.handler'
 const ERROR = Symbol('error')
 const UNDO = Symbol('undo')
 /** This member of a reply says whether the application has chosen a status. */
 const HAS_STATUS = 'fastify.reply.hasStatusCode'
 
-export function fastifyListeners(requests: ServedRequests): [string, ChannelListener][] {
+export function watchFastify(patch: Patch, requests: ServedRequests): void {
   /** Fastify assigns the error just before it sets the status, and publishes it just after. */
   const errorMember: PropertyDescriptor & ThisType<WatchedEvent> = {
     configurable: true,
@@ -62,8 +67,7 @@ export function fastifyListeners(requests: ServedRequests): [string, ChannelList
       const served = requests.get(event.request.raw)
       if (served !== undefined) served.error = event.error
     },
-  }) as [string, ChannelListener][]
-  return listeners
+  }).map(([name, listener]): Subscription => [name, listenTo(patch, name, listener)])
 }
 
 function statusRestorer(reply: Reply): () => void {
@@ -80,7 +84,7 @@ function statusRestorer(reply: Reply): () => void {
 }
 
 /** Node.js does not count the subscribers of a channel, so ours leave it for a moment. */
-function hasOtherSubscribers(ours: readonly [string, ChannelListener][]): boolean {
+function hasOtherSubscribers(ours: readonly Subscription[]): boolean {
   const subscribed = ours.filter(([name, listener]) => unsubscribe(name, listener))
   const { hasSubscribers } = tracingChannel(CHANNEL)
   for (const [name, listener] of subscribed) subscribe(name, listener)

@@ -4,7 +4,7 @@
  * all middleware, and a handler needs it to read a parameter. Any other request is named by its
  * path.
  */
-import { type Cancel, describeThrown, type LogScope } from '../../../core/base/index.ts'
+import { describeThrown, type LogScope, type Patch } from '../../../core/base/index.ts'
 import type { ServedRequest, ServedRequests } from './served-request.ts'
 
 const { existsSync, realpathSync } = process.getBuiltinModule('node:fs')
@@ -27,16 +27,15 @@ type MatchResult = readonly [matches: readonly (readonly [readonly [unknown, Hon
 /** Hono 4 has one build for `import` and one for `require`. */
 const CONTEXT_FILES = ['dist/context.js', 'dist/cjs/context.js']
 
-export function watchHono(requests: ServedRequests, log: LogScope): Cancel {
-  const stops: Cancel[] = []
+export function watchHono(patch: Patch, requests: ServedRequests, log: LogScope): void {
+  let prototypes: Iterable<object> = []
   try {
-    for (const prototype of contextPrototypes()) stops.push(wrapGetter(prototype, requests))
+    prototypes = contextPrototypes()
   } catch (error) {
+    // The application may have Hono in its folder without using it, so this is no failure.
     if (log.debugOn) log.debug(`Hono's routes are named by path: ${describeThrown(error).message}`)
   }
-  return () => {
-    for (const stop of stops) stop()
-  }
+  for (const prototype of prototypes) wrapGetter(patch, prototype, requests)
 }
 
 /** Returns the error that a handler or middleware of Hono has thrown, if there is one. */
@@ -58,25 +57,23 @@ function contextPrototypes(): Set<object> {
   return new Set(prototypes)
 }
 
-function wrapGetter(prototype: object, requests: ServedRequests): Cancel {
-  const original = Object.getOwnPropertyDescriptor(prototype, 'req')
-  const read = original?.get
-  if (original === undefined || read === undefined) return () => {}
+function wrapGetter(patch: Patch, prototype: object, requests: ServedRequests): void {
+  const read = Object.getOwnPropertyDescriptor(prototype, 'req')?.get
+  if (read === undefined) return
   function get(this: HonoContext): object {
     const request: object = read?.call(this)
-    const served = requests.get(this.env?.incoming)
-    if (served === undefined || served.memo === this) return request
-    served.memo = this
-    const pattern = patternOf(request)
-    if (pattern !== undefined) served.matched(pattern)
+    try {
+      const served = requests.get(this.env?.incoming)
+      if (served === undefined || served.memo === this) return request
+      served.memo = this
+      const pattern = patternOf(request)
+      if (pattern !== undefined) served.matched(pattern)
+    } catch (error) {
+      patch.failed(error)
+    }
     return request
   }
-  Object.defineProperty(prototype, 'req', { ...original, get })
-  return () => {
-    // If another tool has wrapped this wrapper, it stays and finds no more requests.
-    if (Object.getOwnPropertyDescriptor(prototype, 'req')?.get === get)
-      Object.defineProperty(prototype, 'req', original)
-  }
+  patch.replace(prototype, 'req', { get })
 }
 
 /** The result of the router is behind a symbol. By Hono's convention, middleware takes `next`. */

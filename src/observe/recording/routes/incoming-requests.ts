@@ -6,15 +6,25 @@
  * how fast the client reads, and a stream may never end. No channel reports that byte, so the
  * methods that send it are wrapped.
  */
-import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import { type Cancel, closeScope, enterScope, isOwnTraffic } from '../../../core/base/index.ts'
+import {
+  applyPatch,
+  type Cancel,
+  closeScope,
+  enterScope,
+  isOwnTraffic,
+  type LogScope,
+  type Patch,
+  sharedPatch,
+} from '../../../core/base/index.ts'
+import { listenTo } from '../listen-to.ts'
 import { lookForSdk } from '../spans/sdk-spans.ts'
 import { ownerOf, wrapMethod } from '../wrap-method.ts'
-import { LOGGED_ERRORS, NestErrors } from './caught-errors.ts'
+import { NestErrors, watchLoggedErrors } from './caught-errors.ts'
 import { ExpressRouters } from './express.ts'
-import { fastifyListeners } from './fastify.ts'
+import { watchFastify } from './fastify.ts'
 import { honoError, watchHono } from './hono.ts'
 import { RouteNames } from './route-names.ts'
 import { type RouteRecorder, ServedRequest } from './served-request.ts'
@@ -25,40 +35,47 @@ interface RequestStart {
   readonly server: Server
 }
 
-interface Wrappers {
-  readonly express: ExpressRouters
-  readonly stops: readonly Cancel[]
-}
-
 const SENDING_METHODS = ['write', 'end', 'flushHeaders'] as const
 /** Further requests are not measured. Each of these holds a connection of the application. */
 const REQUESTS_MAX = 100_000
 
 /** The nodes of the process, in the order in which they started. */
 let recorders: readonly RouteRecorder[] = []
-/** They wait for the first request, because many processes have no server. */
-let wrappers: Wrappers | undefined
-let namesOfServers = new WeakMap<object, RouteNames>()
 const requests = new Map<IncomingMessage, ServedRequest>()
 
-const LISTENERS: [string, ChannelListener][] = [
-  ['http.server.request.start', began as ChannelListener],
-  ...fastifyListeners(requests),
-  LOGGED_ERRORS,
-]
+const usePatch = sharedPatch('http-server', (patch, log) => {
+  const namesOfServers = new WeakMap<object, RouteNames>()
+  const express = new ExpressRouters(requests, log)
+  patch.onUndo(() => express.close())
+  patch.onUndo(applyPatch('fastify', log, (inner) => watchFastify(inner, requests)))
+  patch.onUndo(applyPatch('console-error', log, watchLoggedErrors))
+  let isWrapped = false
+  listenTo(patch, 'http.server.request.start', (start: RequestStart) => {
+    const { server } = start
+    if (isOwnTraffic(server) || requests.size >= REQUESTS_MAX) return
+    // The wrappers wait for the first request, because many processes have no server.
+    if (!isWrapped) {
+      isWrapped = true
+      wrap(patch, log, express)
+    }
+    let names = namesOfServers.get(server)
+    if (names === undefined) {
+      names = new RouteNames()
+      namesOfServers.set(server, names)
+      express.findFor(server)
+    }
+    began(start, names)
+  })
+})
 
 export function watchIncomingRequests(recorder: RouteRecorder): Cancel {
-  if (recorders.length === 0) for (const [name, listener] of LISTENERS) subscribe(name, listener)
+  const release = usePatch(recorder.env.log.scope('server'))
   recorders = [...recorders, recorder]
   return () => {
     recorders = recorders.filter((other) => other !== recorder)
     for (const [request, served] of requests)
       if (served.recorder === recorder) forget(request, served)
-    if (recorders.length > 0) return
-    for (const [name, listener] of LISTENERS) unsubscribe(name, listener)
-    for (const stop of wrappers?.stops ?? []) stop()
-    wrappers = undefined
-    namesOfServers = new WeakMap()
+    release()
   }
 }
 
@@ -75,17 +92,10 @@ export function unansweredRequests(recorder: RouteRecorder): ServedRequest[] {
   )
 }
 
-function began({ request, response, server }: RequestStart): void {
+function began({ request, response }: RequestStart, names: RouteNames): void {
   const [recorder] = recorders
-  if (recorder === undefined || isOwnTraffic(server) || requests.size >= REQUESTS_MAX) return
-  wrappers ??= wrap(recorder)
+  if (recorder === undefined) return
   if (recorder.readsSpans) lookForSdk()
-  let names = namesOfServers.get(server)
-  if (names === undefined) {
-    names = new RouteNames()
-    namesOfServers.set(server, names)
-    wrappers.express.findFor(server)
-  }
   const served = new ServedRequest(recorder, names, request)
   requests.set(request, served)
   listen(response, 'close', closed)
@@ -143,16 +153,17 @@ function forget(request: IncomingMessage, served: ServedRequest): void {
   served.memo = undefined
 }
 
-function wrap({ env }: RouteRecorder): Wrappers {
-  const express = new ExpressRouters(requests)
-  const nest = new NestErrors(requests)
-  const stops = [
-    ...SENDING_METHODS.map((method) => wrapSending(method, nest, express)),
-    watchHono(requests, env.log.scope('server')),
-    () => express.close(),
-    () => nest.close(),
-  ]
-  return { express, stops }
+function wrap(patch: Patch, log: LogScope, express: ExpressRouters): void {
+  const nest = new NestErrors(requests, log)
+  patch.onUndo(() => nest.close())
+  patch.onUndo(applyPatch('hono', log, (inner) => watchHono(inner, requests, log)))
+  try {
+    for (const method of SENDING_METHODS) wrapSending(patch, method, nest, express)
+  } catch (error) {
+    // Without these methods, every request would look abandoned.
+    patch.undo()
+    throw error
+  }
 }
 
 /**
@@ -160,12 +171,14 @@ function wrap({ env }: RouteRecorder): Wrappers {
  * member of `ServerResponse` would change what `for…in` finds in a response.
  */
 function wrapSending(
+  patch: Patch,
   method: (typeof SENDING_METHODS)[number],
   nest: NestErrors,
   express: ExpressRouters,
-): Cancel {
+): void {
   const { prototype } = process.getBuiltinModule('node:http').ServerResponse
-  return wrapMethod<ServerResponse>(ownerOf(prototype, method), method, (response, args, send) => {
+  const owner = ownerOf(prototype, method)
+  wrapMethod<ServerResponse>(patch, owner, method, (response, args, send) => {
     const result = send.apply(response, args)
     const served = requests.get(response.req)
     if (served?.state !== 'waiting') return result

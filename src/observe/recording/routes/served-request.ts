@@ -43,6 +43,7 @@ export class ServedRequest implements WorkScope {
   nested: NestedWork | undefined = undefined
   attributes: WorkScope['attributes'] = undefined
   isFollowed = false
+  cell: WorkScope['cell'] = undefined
   /** It is `sending` from the first byte of a successful answer, and `over` after any other. */
   state: 'waiting' | 'sending' | 'over' = 'waiting'
   /** The latest error that the framework has reported. */

@@ -4,12 +4,12 @@
  */
 import dns from 'node:dns'
 import { isIP } from 'node:net'
-import { currentScope, isThenable } from '../../../core/base/index.ts'
+import { currentScope, isThenable, type Patch } from '../../../core/base/index.ts'
 import { UNRECORDED } from '../dependency-meters.ts'
 import { observedCallback, observedPromise, type Settle } from '../drivers/callbacks.ts'
 import type { DriverWatch } from '../drivers/driver-watch.ts'
 import { CANCELLED, failureCode } from '../outgoing-requests.ts'
-import type { Wrapper } from '../wrap-method.ts'
+import { type Wrapper, wrapMethod } from '../wrap-method.ts'
 
 const NAME = 'DNS'
 const METHOD = /^(?:lookup$|resolve)/
@@ -29,7 +29,7 @@ export function asPartOfConnecting<T>(connect: () => T): T {
   }
 }
 
-export function watchNameLookups(watch: DriverWatch): void {
+export function watchNameLookups(watch: DriverWatch, patch: Patch): void {
   const measure: Wrapper<unknown> = (self, args, lookUp) => {
     const scope = isCounted || !isAwaited(args) ? undefined : currentScope()
     const caller = scope && watch.caller(scope)
@@ -48,7 +48,7 @@ export function watchNameLookups(watch: DriverWatch): void {
   }
   for (const owner of [dns, dns.promises, dns.Resolver.prototype, dns.promises.Resolver.prototype])
     for (const name of Object.getOwnPropertyNames(owner))
-      if (METHOD.test(name)) watch.wrap(owner, name, measure)
+      if (METHOD.test(name)) wrapMethod(patch, owner, name, measure)
 }
 
 /** `node:dgram` passes a family as a number for each datagram, and no work waits for those. */

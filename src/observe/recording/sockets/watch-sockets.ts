@@ -2,15 +2,23 @@
  * Finds the outgoing TCP sockets of the process that nothing else measures. The channel
  * `net.client.socket` names no peer and misses STARTTLS, so this wraps `connect` instead.
  */
+
 import { isIP, Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
-import { type Cancel, isOpeningOwnSocket, isOwnConnection } from '../../../core/base/index.ts'
+import {
+  type Cancel,
+  isOpeningOwnSocket,
+  isOwnConnection,
+  type Patch,
+} from '../../../core/base/index.ts'
 import { NAME_CHARACTERS_MAX } from '../../../core/telemetry/index.ts'
 import { type DriverWatch, serverName } from '../drivers/driver-watch.ts'
 import { followOpening } from '../http-connections.ts'
+import { listenTo } from '../listen-to.ts'
 import { undiciConnecting } from '../outgoing-requests.ts'
+import { wrapMethod } from '../wrap-method.ts'
 import { Expectations } from './expectations.ts'
-import { asPartOfConnecting, watchNameLookups } from './name-lookups.ts'
+import { asPartOfConnecting } from './name-lookups.ts'
 import { ObservedSocket, type ObservedSocketDeps } from './observed-socket.ts'
 
 /** Further sockets are not measured. */
@@ -18,7 +26,7 @@ const SOCKETS_MAX = 10_000
 
 type Fields = Readonly<Record<string, unknown>>
 
-export function watchSockets(watch: DriverWatch): void {
+export function watchSockets(watch: DriverWatch, patch: Patch): void {
   const observed = new Map<unknown, ObservedSocket>()
   const deps = {
     watch,
@@ -30,7 +38,7 @@ export function watchSockets(watch: DriverWatch): void {
   /** The connection that undici has announced last, until it opens the socket. */
   let announced: Fields | undefined
 
-  watch.wrap<Socket>(Socket.prototype, 'connect', (socket, args, connect) => {
+  wrapMethod<Socket>(patch, Socket.prototype, 'connect', (socket, args, connect) => {
     observed.get(socket)?.stop()
     const options = optionsOf(args)
     const observer = observeConnect(socket, options, deps)
@@ -49,7 +57,7 @@ export function watchSockets(watch: DriverWatch): void {
     }
   })
   if ('_start' in TLSSocket.prototype)
-    watch.wrap<Socket>(TLSSocket.prototype, '_start', (secure, args, start) => {
+    wrapMethod<Socket>(patch, TLSSocket.prototype, '_start', (secure, args, start) => {
       const plain = Reflect.get(secure, '_parent')
       observed.get(plain)?.upgrade(secure)
       watch.connections.upgrade(plain, secure)
@@ -63,17 +71,16 @@ export function watchSockets(watch: DriverWatch): void {
     if (socket instanceof Socket && socket.connecting && watch.describesRequests)
       watch.connections.follow(socket, observer.conversation.peer, Boolean(Object(socket)._host))
   })
-  watch.listen<{ connectParams: Fields }>('undici:client:beforeConnect', ({ connectParams }) => {
+  listenTo<{ connectParams: Fields }>(patch, 'undici:client:beforeConnect', ({ connectParams }) => {
     const { hostname, port, protocol } = connectParams
     announced = connectParams
     watch.noteServer(serverName(hostname, port || (protocol === 'https:' ? 443 : 80), ''))
   })
-  watch.listen<Fields>('undici:client:connected', ({ socket }) => watch.claimSocket(socket))
-  watch.onClose(() => {
+  listenTo<Fields>(patch, 'undici:client:connected', ({ socket }) => watch.claimSocket(socket))
+  patch.onUndo(() => {
     for (const observer of observed.values()) observer.stop()
   })
   observeExisting(deps)
-  watchNameLookups(watch)
 }
 
 /** `net.connect` passes its arguments as one array, with the options first. */

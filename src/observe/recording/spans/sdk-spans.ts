@@ -3,7 +3,7 @@
  * add a processor once it has been created, so this joins its list of processors. An SDK that has
  * no such list is left alone.
  */
-import { type Cancel, registeredTracerProvider } from '../../../core/base/index.ts'
+import { type Patch, registeredTracerProvider } from '../../../core/base/index.ts'
 
 /** The members that the spans of versions 1 to 3 of the SDK have. Names are never read. */
 export interface SdkSpan {
@@ -39,9 +39,8 @@ const LOOK_INTERVAL_MS = 5_000
 /** It is set while a node waits for an SDK. */
 let join: (() => void) | undefined
 
-export function watchSdkSpans(readers: readonly SpanReader[]): Cancel {
-  const processor = processorOf(readers)
-  let leave: Cancel | undefined
+export function watchSdkSpans(patch: Patch, readers: readonly SpanReader[]): void {
+  const processor = processorOf(patch, readers)
   const stopLooking = (): void => {
     clearInterval(timer)
     join = undefined
@@ -53,17 +52,15 @@ export function watchSdkSpans(readers: readonly SpanReader[]): Cancel {
     if (!Array.isArray(list?._spanProcessors)) return
     stopLooking()
     // The array itself may belong to the application.
-    list._spanProcessors = [...list._spanProcessors, processor]
-    leave = () => {
+    if (!Reflect.set(list, '_spanProcessors', [...list._spanProcessors, processor]))
+      return patch.failed(new TypeError('the list of span processors is frozen'))
+    patch.onUndo(() => {
       list._spanProcessors = list._spanProcessors.filter((other) => other !== processor)
-    }
+    })
   }
   const timer = setInterval(lookForSdk, LOOK_INTERVAL_MS).unref()
+  patch.onUndo(stopLooking)
   lookForSdk()
-  return () => {
-    stopLooking()
-    leave?.()
-  }
 }
 
 /**
@@ -78,12 +75,12 @@ export function tracerOf(span: SdkSpan): string {
   return (span.instrumentationScope ?? span.instrumentationLibrary)?.name ?? ''
 }
 
-function processorOf(readers: readonly SpanReader[]) {
+function processorOf(patch: Patch, readers: readonly SpanReader[]) {
   const read = (event: keyof SpanReader) => (span: SdkSpan) => {
     try {
       for (const reader of readers) reader[event](span)
-    } catch {
-      // The span is left unread. The error would reach the code that has started or ended it.
+    } catch (error) {
+      patch.failed(error)
     }
   }
   return {

@@ -2,15 +2,18 @@
  * Deno leaves the async context of a timer or an immediate before it reports the exception that the
  * callback has thrown. But the timer's async id is still the current one.
  */
+import type { Patch } from './patch.ts'
+
 export interface ResourceHooks {
   createHook(callbacks: {
     init(id: number, type: string, trigger: number, resource: object): void
-  }): { enable(): unknown }
+  }): { enable(): unknown; disable(): unknown }
   executionAsyncId(): number
 }
 
 /** Returns a function that gives what `current` returned when the running timer was set. */
 export function followTimers<T extends object>(
+  patch: Patch,
   hooks: ResourceHooks,
   current: () => T | undefined,
 ): () => T | undefined {
@@ -23,6 +26,8 @@ export function followTimers<T extends object>(
     values.set(id, new WeakRef(value))
     timers.register(timer, id)
   }
-  hooks.createHook({ init }).enable()
+  const hook = hooks.createHook({ init })
+  hook.enable()
+  patch.onUndo(() => void hook.disable())
   return () => values.get(hooks.executionAsyncId())?.deref()
 }

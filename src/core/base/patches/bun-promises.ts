@@ -7,6 +7,8 @@
  * `then` is replaced, the engine calls it in all these cases, and the replacement uses `await`,
  * which keeps the context. The order of all callbacks stays the same.
  */
+import type { Patch } from './patch.ts'
+
 type Handler = (outcome: unknown) => unknown
 
 /**
@@ -16,7 +18,7 @@ type Handler = (outcome: unknown) => unknown
 export const OPEN_RACE_FRAME = 'awaitInOpenRace'
 
 /** @param applies Whether the calling code gets the replacements, and not the original methods. */
-export function replacePromiseMethods(applies: () => boolean): void {
+export function replacePromiseMethods(patch: Patch, applies: () => boolean): void {
   const [originalThen, originalRace] = [Promise.prototype.then, Promise.race]
   function then(this: Promise<unknown>, onValue?: Handler, onError?: Handler) {
     return applies() && this.constructor === Promise
@@ -26,8 +28,8 @@ export function replacePromiseMethods(applies: () => boolean): void {
   function race(this: unknown, values: unknown[]) {
     return applies() && this === Promise ? raceByAwait(values) : originalRace.call(this, values)
   }
-  Reflect.set(Promise.prototype, 'then', then)
-  Reflect.set(Promise, 'race', race)
+  patch.replace(Promise.prototype, 'then', { value: then })
+  patch.replace(Promise, 'race', { value: race })
 }
 
 async function thenByAwait(promise: Promise<unknown>, onValue?: Handler, onError?: Handler) {

@@ -1,0 +1,81 @@
+/**
+ * Chooses the async context in which work runs. Applications keep the user of a request there, so
+ * work must never begin in the context of whichever code has happened to set it off.
+ */
+import type { DefaultFlags } from './default-flags.ts'
+
+/** Runs a function in one particular async context. */
+export type InContext = <T>(work: () => T) => T
+
+interface Resource {
+  runInAsyncScope: InContext
+}
+
+interface Storage {
+  run<T>(store: unknown, work: () => T): T
+  getStore(): unknown
+}
+
+interface NodeProcess {
+  readonly versions?: { readonly node?: string }
+  getBuiltinModule?(name: 'async_hooks'): { AsyncResource: new (type: string) => Resource }
+}
+
+const { process } = globalThis as { process?: NodeProcess }
+const hooks = process?.getBuiltinModule?.('async_hooks')
+/** Node.js 24 keeps all stores in one member of a resource. Earlier versions have one for each. */
+const STORE_KEY = /^(?:context_frame|kResourceStore)$/
+const HAS_FRAMES = /* @__PURE__ */ Number.parseInt(process?.versions?.node ?? '', 10) >= 24
+const EMPTY = /* @__PURE__ */ emptyContext()
+const kept = new Set<Storage>()
+
+/** Returns the context of the calling code. */
+export function currentContext(): InContext {
+  // `AsyncLocalStorage.snapshot` does the same, but takes several times as long.
+  return contextOf(hooks && new hooks.AsyncResource('mpreg'))
+}
+
+/**
+ * Returns a context in which none of the application's storages has a store. Those that were passed
+ * to {@link keptInWork} keep their present ones.
+ */
+export function detachedContext(): InContext {
+  const stores = [...kept].map((storage) => [storage, storage.getStore()] as const)
+  const enter = (): InContext => {
+    const [storage, store] = stores.pop() ?? []
+    if (storage === undefined) return currentContext()
+    return store === undefined ? enter() : storage.run(store, enter)
+  }
+  return EMPTY(enter)
+}
+
+/** Returns the context for the handlers and subscribers that the calling code defines. */
+export function contextForWork({ isolatesWork }: Partial<DefaultFlags> = {}): InContext {
+  return isolatesWork ? detachedContext() : currentContext()
+}
+
+/** Marks a storage of MPREG itself, which must last as long as its module. */
+export function keptInWork<S extends Storage>(storage: S): S {
+  kept.add(storage)
+  return storage
+}
+
+/**
+ * No runtime has an API for an empty context, and this module may itself have been loaded by a
+ * request. So on Node.js, the stores are removed from a resource. Bun and Deno hide them, and get
+ * the context in which MPREG was loaded.
+ */
+function emptyContext(): InContext {
+  const resource = hooks && new hooks.AsyncResource('mpreg')
+  for (const key of Object.getOwnPropertySymbols(resource ?? {}))
+    if (STORE_KEY.test(key.description ?? '')) Reflect.set(resource as Resource, key, undefined)
+  return contextOf(resource)
+}
+
+function contextOf(resource: Resource | undefined): InContext {
+  if (hooks === undefined || resource === undefined) return (work) => work()
+  if (HAS_FRAMES) return (work) => resource.runInAsyncScope(work)
+  // Without frames, `enterWith` writes to the resource, and the next work would find that store.
+  return (work) =>
+    resource.runInAsyncScope(() => new hooks.AsyncResource('mpreg').runInAsyncScope(work))
+}

@@ -1,0 +1,175 @@
+/**
+ * An application keeps the user of each request in an `AsyncLocalStorage`. Whatever the requests
+ * do, no work sees another user than its own.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { setTimeout as sleep } from 'node:timers/promises'
+import fc from 'fast-check'
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect } from '../../../src/client-node.ts'
+import { createNode, type SettingsInput } from '../../../src/index.ts'
+import { connect as connectDatabase } from '../../../src/postgres.ts'
+import { createPostgresServer, isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+
+const PATIENCE = { timeout: 60_000 }
+const user = new AsyncLocalStorage<string>()
+type Sighting = readonly [work: string, owner: string, seen: string | undefined]
+type Owned = { readonly payload: unknown }
+
+const strangers = (seen: readonly Sighting[]) =>
+  seen.filter(([, owner, found]) => found !== undefined && found !== owner)
+
+async function startNode(settings: SettingsInput) {
+  const node = await createNode({
+    port: 0,
+    logLevel: 'CRITICAL',
+    gossipInterval: 0.25,
+    ...settings,
+  })
+  await node.start()
+  onTestFinished(() => node.stop())
+  return node
+}
+
+/** Defines work of each kind. A handler also enters a user, as some SDKs do. */
+async function defineWork(settings: SettingsInput) {
+  const seen: Sighting[] = []
+  const note = (work: string, owner: unknown) => {
+    seen.push([work, String(owner), user.getStore()])
+    if (work === 'job') user.enterWith(String(owner))
+  }
+  const near = await startNode(settings)
+  const far = await startNode({ ...settings, peers: [near.url] })
+  near.register('near', (owner) => note('local call', owner))
+  far.register('far', (owner) => note('remote call', owner))
+  far.subscribe('news', ({ payload }) => note('subscriber', payload))
+  for (const queue of ['mails', 'rows']) await near.declareQueue(queue)
+  near.consume('mails', ({ payload }: Owned) => note('job', payload), { concurrency: 8 })
+  near.consumeBatch('rows', (rows) => rows.map(({ payload }) => note('batch', payload)))
+  await near.workflow('import', async (run, owner: string) => {
+    await run.step('read', () => sleep(1).then(() => note('step', owner)))
+  }).ready
+  const client = await connect({ url: near.url, defaults: settings.defaults ?? undefined })
+  onTestFinished(() => client.close())
+  await client.subscribe('views', ({ payload }) => note('client subscriber', payload))
+  // Both publications and calls must have found the other node.
+  const probe = vi.fn()
+  far.subscribe('probe', probe)
+  await vi.waitUntil(() => near.publish('probe', 1) >= 0 && probe.mock.calls.length > 0, PATIENCE)
+  await vi.waitFor(() => near.call('far', 'nobody'), PATIENCE)
+  const requests = [
+    (name: string) => near.call('near', name),
+    (name: string) => near.call('far', name),
+    (name: string) => client.call('far', name),
+    (name: string) => near.publish('news', name),
+    (name: string) => near.publish('views', name),
+    (name: string) => near.send('mails', name),
+    (name: string) => client.submit('mails', name),
+    (name: string) => near.send('rows', name),
+    (name: string) => near.workflows.start('import', name),
+  ]
+  return { requests, seen }
+}
+
+describe('the requests of many users', { timeout: 120_000 }, () => {
+  it.for([
+    { defaults: '0.7', starter: undefined },
+    { defaults: '0.8', starter: 'the first user' },
+  ] as const)(
+    'lend their context to no other work (defaults $defaults, started by $starter)',
+    async ({ defaults, starter }) => {
+      const define = () => defineWork({ defaults })
+      const { requests, seen } = await (starter ? user.run(starter, define) : define())
+      const kinds = fc.array(fc.nat(requests.length - 1), { minLength: 2, maxLength: 12 })
+      const property = fc.asyncProperty(kinds, async (chosen) => {
+        seen.length = 0
+        const made = chosen.map((kind, index) =>
+          user.run(`user ${index}`, () => requests[kind]?.(`user ${index}`)),
+        )
+        await Promise.all(made)
+        await vi.waitUntil(() => seen.length === chosen.length, { ...PATIENCE, interval: 5 })
+        expect(strangers(seen)).toEqual([])
+      })
+      const examples: [number[]][] = [[[...requests.keys(), 5, 5, 5]]]
+      await fc.assert(property, { numRuns: 15, examples, endOnFailure: true })
+    },
+  )
+
+  it('leave handlers the context of the application that has defined them, with earlier defaults', async () => {
+    const { requests, seen } = await user.run('shop', () => defineWork({ defaults: '0.7' }))
+    await Promise.all(requests.slice(1).map((request) => user.run('ada', () => request('ada'))))
+    await vi.waitUntil(() => seen.length === requests.length, PATIENCE)
+    expect(new Set(seen.map(([, , found]) => found))).toEqual(new Set(['shop']))
+  })
+})
+
+describe.runIf(isPostgresNeeded)('a call of work', { timeout: 120_000 }, () => {
+  let databaseUrl: string
+  beforeAll(async () => {
+    const server = await createPostgresServer()
+    await server.start()
+    databaseUrl = server.url
+    return () => server.dispose()
+  }, 120_000)
+
+  async function openWorker(defaults: '0.7' | '0.8') {
+    const worker = await connectDatabase({ databaseUrl, defaults })
+    onTestFinished(() => worker.close())
+    return worker
+  }
+
+  it.for(['0.7', '0.8'] as const)(
+    'shows its request to no run, nor does a request that defines work (defaults %s)',
+    async (defaults) => {
+      const worker = await openWorker(defaults)
+      const seen: Sighting[] = []
+      const began = Promise.withResolvers<void>()
+      const note = (owner: unknown) => void seen.push(['work', String(owner), user.getStore()])
+      const ofAda = user.run('ada', async () => {
+        worker.workflow('import', (run, owner: string) =>
+          run.step('save', async () => {
+            began.resolve()
+            note(owner)
+            await vi.waitUntil(() => seen.length === 3, PATIENCE)
+          }),
+        )
+        await worker.workflows.start('import', 'ada')
+        await worker.work({ forMs: 90_000 })
+      })
+      await began.promise
+      await user.run('bob', async () => {
+        await worker.declareQueue('late')
+        await worker.submit('late', 'cy')
+        worker.consume('late', ({ payload }: Owned) => note(payload))
+        await worker.workflows.start('import', 'bob')
+        await worker.work({ forMs: 90_000 })
+      })
+      await ofAda
+      expect(seen.map(([, , found]) => found)).toEqual([undefined, undefined, undefined])
+    },
+  )
+
+  it("gives steps Vercel's token and services, but nothing else of the request", async () => {
+    const requests = new AsyncLocalStorage<object>()
+    const get = () => requests.getStore()
+    const host = { get }
+    vi.stubGlobal(Symbol.for('@vercel/request-context'), host)
+    onTestFinished(() => void vi.unstubAllGlobals())
+    const worker = await openWorker('0.8')
+    const found: unknown[] = []
+    worker.workflow('ask', (run) => run.step('model', () => void found.push(host.get())))
+    const waitUntil = () => {}
+    for (const token of ['first', 'second']) {
+      const headers = { 'x-vercel-oidc-token': token, cookie: 'session=ada' }
+      const request = { headers, waitUntil, url: '/orders/ada' }
+      await requests.run(request, async () => {
+        await worker.workflows.start('ask', null)
+        const working = worker.work({ forMs: 90_000 })
+        expect(host.get()).toBe(request)
+        await working
+      })
+      expect(found.pop()).toEqual({ headers: { 'x-vercel-oidc-token': token }, waitUntil })
+    }
+    expect(host.get).toBe(get)
+  })
+})

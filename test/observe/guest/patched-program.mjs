@@ -1,0 +1,89 @@
+/** Uses two nodes in an application with many frameworks, and prints what they have changed. */
+import { channel } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { getRequestListener } from '@hono/node-server'
+import { Controller, Get, Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import express from 'express'
+import { Hono } from 'hono'
+import { watchSurface } from './surface.mjs'
+
+const CHANNELS = [
+  'child_process',
+  'console.error',
+  'http.client.request.created',
+  'http.server.request.start',
+  'tracing:fastify.request.handler:start',
+  'tracing:module.require:end',
+  'tracing:node-redis:command:start',
+  'tracing:postgres:query:start',
+  'undici:client:connected',
+  'undici:request:create',
+]
+
+async function nestApplication() {
+  class Shop {
+    list() {
+      return 'nest'
+    }
+  }
+  class Application {}
+  Get('/')(Shop.prototype, 'list', Object.getOwnPropertyDescriptor(Shop.prototype, 'list'))
+  Controller()(Shop)
+  Module({ controllers: [Shop] })(Application)
+  const nest = await (await NestFactory.create(Application, { logger: false })).init()
+  return nest.getHttpAdapter().getInstance()
+}
+
+const servers = [
+  express().get('/', (_, response) => response.send('express')),
+  getRequestListener(new Hono().get('/', (context) => context.text('hono')).fetch),
+  await nestApplication(),
+].map((listener) => createServer(listener).listen(0, '127.0.0.1'))
+await Promise.all(servers.map((server) => server.listening || once(server, 'listening')))
+const visit = () =>
+  Promise.all(
+    servers.map(async (one) => (await fetch(`http://127.0.0.1:${one.address().port}`)).text()),
+  )
+await visit()
+process.on('uncaughtException', (error) => {
+  console.error(error)
+  process.exit(1)
+})
+process.once('unhandledRejection', () => process.exit(2))
+
+const surface = watchSurface()
+const changes = () => [
+  ...surface(),
+  ...CHANNELS.filter((name) => channel(name).hasSubscribers).map((name) => `channel ${name}`),
+]
+const { createNode } = await import('../../../src/index.ts')
+const seen = { imported: changes() }
+
+async function use() {
+  const node = await createNode({ defaults: process.env.DEFAULTS, port: 0, logLevel: 'CRITICAL' })
+  const step = () => visit().then((answers) => Object.assign(seen, { answers, running: changes() }))
+  node.workflow('visit', (run) => run.step('all', () => step().then(() => {})))
+  await node.start()
+  await (await node.workflows.start('visit', null)).result()
+  return node
+}
+let nodes = [await use(), await use()]
+await nodes[0].stop()
+seen.shared = changes()
+await nodes[1].stop()
+seen.stopped = changes()
+await (await use()).stop()
+seen.stoppedAgain = changes()
+
+nodes = undefined
+for (const server of servers) server.close().closeAllConnections?.()
+for (let round = 0; globalThis.gc && changes().length > 0 && round < 200; round++) {
+  globalThis.gc()
+  await sleep(50)
+}
+seen.collected = changes()
+console.log(JSON.stringify(seen))
+process.exit(0)
