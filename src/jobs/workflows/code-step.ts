@@ -273,9 +273,9 @@ export class CodeStep extends OpenStep {
       onceResolved(runLinked(link, callStepWork.bind(null, this.#work, step)), (value) =>
         this.#encodeAtOnce(value),
       )
-    // A hook may call `next` in another async context, so `owned` sets the owner once more.
+    // A hook may call `next` in another async context, so `owned` sets the link once more.
     const inScope = hooked
-      ? () => runOwningRejections(owner, () => hooked.run(() => this.#ifWanted(attempt, owned)))
+      ? () => runLinked(link, () => hooked.run(() => this.#ifWanted(attempt, owned)))
       : owned
     const work = () => scope?.run(deps.workflow, this.name, inScope) ?? inScope()
     const { promise, reject, resolve } = Promise.withResolvers()

@@ -117,7 +117,8 @@ export class RunDriver {
     const { messageId: id } = message
     const hooked = HandledMessage.hooksOf(message)
     // A kept function would go on in the async context of an earlier call of the hooks.
-    const candidate = hooked ? undefined : this.#kept.get(id)
+    if (hooked) this.#drop(id)
+    const candidate = this.#kept.get(id)
     this.#kept.delete(id)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
     if (kept === undefined) candidate?.rejections.cutOff()
@@ -132,7 +133,7 @@ export class RunDriver {
     const execute = async (): Promise<Verdict> => {
       const execution = kept ?? (await this.#start(store, { is: 'first' }))
       const end = await execution.proceed()
-      if (end === 'suspended' && !hooked) this.#keep(id, execution)
+      if (end === 'suspended') this.#keep(id, execution)
       const misfit = misfitIn(end)
       if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
       return this.#reread(execution, misfit)
@@ -187,7 +188,9 @@ export class RunDriver {
   }
 
   #keep(id: string, execution: Execution): void {
-    if (execution.store.history.size < KEPT_STEPS_MIN) return execution.rejections.cutOff()
+    const { history, message } = execution.store
+    if (history.size < KEPT_STEPS_MIN || HandledMessage.hooksOf(message))
+      return execution.rejections.cutOff()
     this.#kept.set(id, execution)
     let characters = 0
     for (const [other, { store }] of [...this.#kept].reverse()) {
