@@ -42,6 +42,11 @@ const COMMAND = 'cli/main'
  * the application.
  */
 const NESTJS = 'nestjs'
+/**
+ * This entry point awaits its node, which only an ES module can do. It has no version check, which
+ * would end the application's process.
+ */
+const REGISTER = 'register'
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence
@@ -153,6 +158,8 @@ function filesOf({ code, exports, fileName, isEntry, name }: OutputChunk): [stri
     return [commonJsName(fileName), isShared ? withOneCopyInNext(converted) : converted]
   }
   if (isEntry && name === COMMAND) return [commonJs(code), [fileName, 'import "./main.cjs";\n']]
+  if (isEntry && name === REGISTER)
+    return [commonJs(code.replace(/^await /m, '')), [fileName, importingCommonJs(code)]]
   if (!isEntry || FOR_BROWSERS.includes(name)) return [commonJs(code)]
   if (!exportedEntries().includes(name)) return [[fileName, importingCommonJs(code)]]
   const check = path.posix.relative(path.posix.dirname(name), VERSION_CHECK)

@@ -52,7 +52,7 @@ const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Entry points that are loaded only beside a node or a client. They would only split groups. */
-const ADDITIONS: readonly string[] = ['ai', 'ai-client', 'env']
+const ADDITIONS: readonly string[] = ['ai', 'ai-client', 'env', 'register']
 
 /**
  * Size classes for the remaining CLI commands, by the amount of code that they need. The classes

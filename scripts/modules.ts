@@ -278,6 +278,7 @@ const node: Feature = {
         lifecycle: 'Creates, starts and stops a node',
       },
     },
+    preload: { holds: 'The node of `mpreg/register`, which only watches its process' },
   },
 }
 

@@ -76,6 +76,12 @@ const ENTRIES: readonly Entry[] = [
       'Importing it adds the variables of the `.env` files to `process.env`. It has no exports',
     main: [],
   },
+  {
+    name: 'mpreg/register',
+    source: 'register',
+    about: 'Preloading it watches the application. It has no exports',
+    main: [],
+  },
   { name: 'mpreg/ai', source: 'ai', about: 'Durable chats for the AI SDK', main: ['serveChat'] },
   {
     name: 'mpreg/ai/client',

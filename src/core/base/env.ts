@@ -115,6 +115,23 @@ export interface Env {
    * report that.
    */
   readonly onOnline?: ((listener: () => void) => Cancel) | undefined
+  /**
+   * Set for a node that only watches its process, and must not keep it alive.
+   * @internal
+   */
+  readonly background?: Background | undefined
+}
+
+/**
+ * Takes the sockets and servers of `node:net` that must not keep the process alive.
+ * @internal
+ */
+export interface Background {
+  addSocket(socket: object): void
+  /** The connections that the server accepts are added too. */
+  addServer(server: object): void
+  /** Replaces standard output, which belongs to the application. Returns false if it fails. */
+  readonly print: (record: string) => boolean
 }
 
 /**

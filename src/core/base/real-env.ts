@@ -22,6 +22,8 @@ export interface RealEnvOptions {
    * trace. By default callbacks are not bound, because browsers have no async context.
    */
   readonly bind?: (run: () => void) => () => void
+  /** @internal It gets each timer of the platform, and returns it. */
+  readonly onTimer?: (timer: ReturnType<typeof setTimeout>) => ReturnType<typeof setTimeout>
 }
 
 /**
@@ -44,7 +46,7 @@ export function createRealEnv(options: RealEnvOptions): Env {
 export function createLiteEnv(options: RealEnvOptions): LiteEnv {
   return {
     clock: realClock,
-    timers: createTimers(options.log),
+    timers: createTimers(options),
     random: createLiteRandom(systemWords(), () => Date.now()),
     log: options.log,
     ...('ononline' in globalThis && { onOnline }),
@@ -104,12 +106,12 @@ export const realClock: Clock = {
  */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
-function createTimers(log: LogScope): Timers {
+function createTimers({ log, onTimer = (timer) => timer }: RealEnvOptions): Timers {
   const after = (ms: number, fn: () => void): Cancel => {
     let rest = ms
     // The platform cuts delays to whole milliseconds: rounding up ensures that no timer fires
     // early.
-    const arm = () => setTimeout(onTimeout, Math.ceil(Math.min(rest, TIMEOUT_MS_MAX)))
+    const arm = () => onTimer(setTimeout(onTimeout, Math.ceil(Math.min(rest, TIMEOUT_MS_MAX))))
     const onTimeout = (): void => {
       rest -= TIMEOUT_MS_MAX
       if (rest > 0) handle = arm()
@@ -120,7 +122,7 @@ function createTimers(log: LogScope): Timers {
   }
 
   const every = (ms: number, fn: () => void): Cancel => {
-    const handle = setInterval(logged(log, fn), Math.ceil(ms))
+    const handle = onTimer(setInterval(logged(log, fn), Math.ceil(ms)))
     return () => clearInterval(handle)
   }
 

@@ -19,3 +19,4 @@ export {
   type TextFileOptions,
 } from './read-text-file.ts'
 export { isProcessRunning } from './running-process.ts'
+export { leaveWatchNote, type WatchNote, watchNotes } from './watch-notes.ts'

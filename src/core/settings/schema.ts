@@ -798,6 +798,10 @@ const monitoring = {
     boolean(),
     'Keep the text of each SQL statement in traces, without its literals and comments. Only operators see it.',
   ),
+  inspectLocks: optional(
+    boolean(),
+    'While a query of `pg` waits, log in to its server in the same way, and read who holds the lock. It is on by default with `mpreg/register`.',
+  ),
   detectRoutes: setting(
     boolean(),
     true,
@@ -979,7 +983,11 @@ export interface Settings
   extends Resolved<
     Omit<
       typeof settingFields,
-      'mgmtShowProgress' | 'storeEvidence' | 'traceStatements' | 'withholdErrorMessages'
+      | 'inspectLocks'
+      | 'mgmtShowProgress'
+      | 'storeEvidence'
+      | 'traceStatements'
+      | 'withholdErrorMessages'
     >
   > {
   /** A node always has this member. It is optional so that test doubles do not need it. */
@@ -990,6 +998,8 @@ export interface Settings
   readonly storeEvidence?: boolean | null | undefined
   /** A node always has this member too. */
   readonly traceStatements?: boolean | undefined
+  /** A node always has this member too. */
+  readonly inspectLocks?: boolean | undefined
 }
 
 /**

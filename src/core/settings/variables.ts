@@ -4,7 +4,7 @@
  */
 import type { AnyKind, Fields } from './kinds.ts'
 import { snakeCase } from './report.ts'
-import { settingFields } from './schema.ts'
+import { type Subsystem, sections, settingFields } from './schema.ts'
 
 export interface SettingVariable {
   readonly name: string
@@ -28,6 +28,13 @@ export function settingVariables(
   })
 }
 
+/** Returns undefined if the variable is no setting. */
+export function subsystemOfVariable(variable: string): Subsystem | undefined {
+  return (Object.keys(sections) as Subsystem[]).find((subsystem) =>
+    settingVariables(sections[subsystem].fields).some(({ name }) => name === variable),
+  )
+}
+
 export function variableName(path: readonly string[]): string {
   const name = path.join('__').toUpperCase()
   return otherMeanings.has(`MPREG_${name}`) ? `MPREG_NODE_${name}` : `MPREG_${name}`
@@ -44,6 +51,7 @@ const otherMeanings: ReadonlySet<string> = new Set([
   'MPREG_PORT_LOCK_DIR',
   'MPREG_DISABLED_PATCHES',
   'MPREG_PICTURE',
+  'MPREG_PRELOADED_IN',
   'MPREG_PROCESS',
   'MPREG_SUPERVISOR_PID',
 ])

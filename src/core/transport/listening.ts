@@ -32,6 +32,7 @@ export async function startListener(
     counters.refused++
     if (log.debugOn) log.debug(`TLS handshake failed: ${firstLine(error)}`)
   })
+  context.env.background?.addServer(server)
   await bind(server, options)
   const { port } = server.address() as AddressInfo
   const certificates =

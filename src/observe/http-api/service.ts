@@ -24,7 +24,13 @@ export function createMonitorService(views: Lazy<MonitorViews>, options: Monitor
   const log = env.log.scope('fabric.monitoring')
   const accessOptions = { ...options, hasHolders: options.findHolder !== undefined }
   const access = createAccess(accessOptions)
-  const server = new WebServer({ log, timers: env.timers, tls, createApp })
+  const server = new WebServer({
+    log,
+    timers: env.timers,
+    background: env.background,
+    tls,
+    createApp,
+  })
   let port = 0
 
   async function createApp(): Promise<FastifyInstance> {

@@ -14,7 +14,13 @@ import type { Duplex } from 'node:stream'
 import { setImmediate as afterPoll } from 'node:timers/promises'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
-import { asOwnTraffic, type Cancel, type LogScope, type Timers } from '../../core/base/index.ts'
+import {
+  asOwnTraffic,
+  type Background,
+  type Cancel,
+  type LogScope,
+  type Timers,
+} from '../../core/base/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 
 // A regular import of node:http would also load the client behind `fetch`, which takes 20 ms.
@@ -34,6 +40,7 @@ export interface MonitorTls {
 export interface WebServerInit {
   readonly log: LogScope
   readonly timers: Timers
+  readonly background?: Background | undefined
   /** The TLS configuration, or undefined for plain HTTP. */
   readonly tls: MonitorTls | undefined
   /**
@@ -90,7 +97,9 @@ export class WebServer {
    */
   async listen(host: string, wanted: number): Promise<number> {
     const { address, port } = await this.#bind(host, wanted)
-    this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
+    // In the process of another application, the memory of an unused app matters more.
+    if (this.#init.background === undefined)
+      this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
     if (host !== 'localhost') return port
     // Bind every address of `localhost`, because clients differ in whether they resolve it to IPv4
     // or IPv6. Failures are ignored, because the machine may lack one of the two.
@@ -119,6 +128,7 @@ export class WebServer {
         ? createServer(TIME_LIMITS)
         : createSecureServer({ ...TIME_LIMITS, ...tls.options })
     asOwnTraffic(server)
+    this.#init.background?.addServer(server)
     server.setTimeout(IDLE_TIMEOUT_MS)
     server.maxConnections = CONNECTIONS_MAX
     // At the connection limit, close idle keep-alive connections to make room.

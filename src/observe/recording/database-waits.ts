@@ -1,4 +1,4 @@
-/** Reports the sessions of the nodes' database that are waiting or block another session. */
+/** Reports the sessions of a PostgreSQL server that are waiting or block another session. */
 import {
   howToEnd,
   type LastingEvent,
@@ -36,23 +36,31 @@ const EVENTS: Readonly<Record<LastingEvent, Pick<OpenWait, 'remedy' | 'text'>>> 
   },
 }
 
-/** @param readAt When the sessions were read, in Unix seconds. */
-export function reportSessions(report: WaitReport, queues: LockQueues, readAt: number): void {
+/**
+ * @param readAt When the sessions were read, in Unix seconds.
+ * @param server The name of the server, unless it has the nodes' own database.
+ */
+export function reportSessions(
+  report: WaitReport,
+  queues: LockQueues,
+  readAt: number,
+  server?: string,
+): void {
   const blocking = new Set(queues.sessions.map(({ pid }) => queues.blockerOf(pid)))
   for (const session of queues.sessions) {
     const mayBeOfApplication = session.isOfDatabase && !session.isOfNode
     // A chain begins at the end of a queue, and reaches the sessions that block others from there.
     const level = mayBeOfApplication && !blocking.has(session) && { reason: 'contention' }
     report.add({
-      ...activityOf(session, queues.blockerOf(session.pid), queues.ageMsOf(session)),
+      ...activityOf(session, queues.blockerOf(session.pid), queues.ageMsOf(session), server),
       ...level,
     })
     const isWaiting = session.blockers.length > 0 || session.waitEvent !== null
     if (!mayBeOfApplication || !isWaiting || session.waitedMs === null) continue
     for (const offset of SENT_SECONDS)
       report.relay(
-        waitIds.statements(readAt - session.waitedMs / 1000 + offset),
-        waitIds.session(session.pid),
+        waitIds.statements(readAt - session.waitedMs / 1000 + offset, server),
+        waitIds.session(session.pid, server),
       )
   }
 }
@@ -61,22 +69,23 @@ function activityOf(
   session: LockingSession,
   blocker: LockingSession | undefined,
   ms: number,
+  server: string | undefined,
 ): Activity {
   const { blockers, command, pid, prepared, program, state, waitedMs } = session
   const isBlocked = blockers.length > 0
   const wait = {
     ...{
       kind: 'database',
-      name: session.isOfDatabase ? OWN_DATABASE : 'another database',
+      name: session.isOfDatabase ? (server ?? OWN_DATABASE) : 'another database',
       text: lockText(session),
     },
     ...{ ms: Math.max(0, waitedMs ?? ms), held_by: 'That lock is blocked by' },
-    ...(blocker && { on: waitIds.session(blocker.pid) }),
+    ...(blocker && { on: waitIds.session(blocker.pid, server) }),
   }
   // An idle session can hold only an advisory lock.
   const holder = state === 'idle' ? 'session' : 'transaction'
   return {
-    ...{ id: waitIds.session(pid), kind: 'session', name: program, ms, holds: [] },
+    ...{ id: waitIds.session(pid, server), kind: 'session', name: program, ms, holds: [] },
     ...(session.isOfNode && { reason: 'lock_waits' }),
     waits: isBlocked ? [wait] : eventWaits(session),
     text: prepared

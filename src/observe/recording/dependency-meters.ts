@@ -18,6 +18,7 @@ import {
   type WorkTable,
 } from '../../core/telemetry/index.ts'
 import { FIRST_BYTE, type WorkLabels } from '../../core/wire/index.ts'
+import { ApplicationLocks } from './application-locks.ts'
 import { CallingLines, CallOrigin } from './calling-lines.ts'
 import { reportDependencies } from './dependency-waits.ts'
 import { noteAnswer } from './note-answer.ts'
@@ -84,6 +85,8 @@ interface DependencyOptions
     Partial<Pick<DefaultFlags, 'readsSpans'>> {
   /** The setting of this name. */
   readonly traceStatements?: boolean | undefined
+  /** The setting of this name. */
+  readonly inspectLocks?: boolean | undefined
 }
 
 function stepName(name: string, operation: Operation): string {
@@ -109,6 +112,7 @@ export class DependencyMeters {
   readonly keepsStatements: boolean
   readonly readsSpans: boolean
   readonly #lines: CallingLines
+  readonly #locks: ApplicationLocks | undefined
   readonly #statements: StatementMeters
   readonly #release: string | undefined
   readonly #examples: WorkTable['examples']
@@ -127,6 +131,7 @@ export class DependencyMeters {
     this.describesRequests = options?.describesRequests === true || this.keepsStatements
     this.readsSpans = options?.readsSpans === true
     this.#lines = new CallingLines(env)
+    if (options?.inspectLocks === true) this.#locks = new ApplicationLocks(env)
     this.#statements = new StatementMeters(work)
     this.#release = release
     this.#examples = work.examples
@@ -148,8 +153,11 @@ export class DependencyMeters {
     this.#stopWatching?.()
   }
 
-  reportWaits(report: WaitReport, databaseServers: readonly string[]): void {
-    reportDependencies(report, this.#open.all(), databaseServers)
+  reportWaits(report: WaitReport, databaseServers: readonly string[]): Promise<void> | undefined {
+    const open = this.#open.all()
+    const logins = this.#locks?.waitingIn(open, databaseServers)
+    reportDependencies(report, open, databaseServers, [...(logins?.keys() ?? [])])
+    return logins?.size ? this.#locks?.report(report, logins) : undefined
   }
 
   async measure<T>(name: string, work: () => T): Promise<Awaited<T>> {

@@ -27,11 +27,15 @@ const AWAITED: ReadonlyMap<string | undefined, string> = new Map([
   [WAIT_FOR_REST, `${WAIT_FOR_REST} from`],
 ])
 
-/** @param databaseServers The names of the nodes' own database, whose sessions they can see. */
+/**
+ * @param databaseServers The names of the nodes' own database, whose sessions they can see.
+ * @param inspected The names of other servers whose sessions are in the report.
+ */
 export function reportDependencies(
   report: WaitReport,
   open: readonly OpenRequest[],
   databaseServers: readonly string[],
+  inspected: readonly string[] = [],
 ): void {
   // A hold precedes its queries. They belong to the holder even if its request has timed out.
   const holders = new Map<object | undefined, RunningCode>()
@@ -45,15 +49,16 @@ export function reportDependencies(
       code.waits.push(poolWait(name, poolId, ms))
       continue
     }
-    const isOfDatabase = databaseServers.includes(name)
+    const server = inspected.find((one) => one === name)
+    const isOfDatabase = server !== undefined || databaseServers.includes(name)
     const pid = isOfDatabase ? pidOf(request) : undefined
     // Without a process id, a query is recognised in the database by the time at which it began.
     const isAnonymous = isOfDatabase && pid === undefined && operation === 'request'
-    const on = isAnonymous && { on: waitIds.statements(report.at - ms / 1000) }
+    const on = isAnonymous && { on: waitIds.statements(report.at - ms / 1000, server) }
     if (operation !== 'hold') code.waits.push({ ...serverWait(request, ms), ...on })
     if (holders.has(connection)) continue
     code.holds.push({ id: poolId, ms })
-    if (pid !== undefined) code.holds.push({ id: waitIds.session(pid), ms })
+    if (pid !== undefined) code.holds.push({ id: waitIds.session(pid, server), ms })
     if (operation === 'hold' && connection !== undefined) holders.set(connection, code)
   }
 }

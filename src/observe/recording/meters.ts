@@ -142,6 +142,7 @@ export class Meters implements RequestObserver {
     this.dependencies = new DependencyMeters(env, work, release, {
       ...flags,
       traceStatements: settings.traceStatements,
+      inspectLocks: settings.inspectLocks,
     })
     this.routes = new RouteMeters(env, work, { ...flags, callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))

@@ -133,6 +133,13 @@ export const PATCHES = {
     also: 'It listens to the channel of `console.error`.',
     without: 'A route lacks an error that its framework only logs, as Next.js does.',
   },
+  'error-stacks': {
+    group: 'routes',
+    replaces: ['Error.prepareStackTrace'],
+    also: 'Only [`mpreg/register`](../operate/watch.md) applies it. The stacks stay the same.',
+    without:
+      'A route lacks an error that the application gives only to its own logger, as Strapi does.',
+  },
   rejections: {
     group: 'work',
     replaces: ['process.emit'],

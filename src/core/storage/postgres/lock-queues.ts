@@ -63,7 +63,7 @@ const lockedIn = (row: string): string =>
  * The locks of a prepared transaction have no pid, and `pg_blocking_pids` calls it 0. Its lock on
  * its own transaction id leads to its other locks.
  */
-const READ_QUEUES = `
+export const READ_QUEUES = `
   WITH listed AS MATERIALIZED (SELECT * FROM pg_locks),
   prepared AS MATERIALIZED (
     SELECT -xact.transaction::text::bigint AS pid, virtualtransaction, xact.prepared AS since,

@@ -5,6 +5,7 @@
  *
  * The field names appear unchanged in settings files and in the output shown to operators.
  */
+import type { Background } from '../../base/index.ts'
 import type { Alert, AlertSeverity } from '../../wire/index.ts'
 
 export const ALERT_BACKENDS = [
@@ -188,6 +189,7 @@ export interface AlertBackend {
     notification: AlertNotification,
     config: ChannelConfig,
     signal: AbortSignal,
+    background?: Background,
   ): Promise<DeliveryOutcome>
 }
 

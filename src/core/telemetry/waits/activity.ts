@@ -84,10 +84,11 @@ export const waitIds = {
   /** A few of the suspended jobs of a queue, of all ages. */
   sample: (queue: string) => `sample ${queue}`,
   lock: (name: string) => `lock ${name}`,
-  /** A session of the nodes' database. */
-  session: (pid: number) => `session ${pid}`,
+  /** A session of the nodes' database, or of the application's database on this server. */
+  session: (pid: number, server?: string) => `session ${pid}${server ? ` ${server}` : ''}`,
   /** The blocked statements of that database that began in one quarter of a second. */
-  statements: (beganAt: number) => `statements ${Math.floor(4 * beganAt)}`,
+  statements: (beganAt: number, server?: string) =>
+    `statements ${Math.floor(4 * beganAt)}${server ? ` ${server}` : ''}`,
 } as const
 
 /** Reverses `waitIds.job`. */

@@ -392,6 +392,7 @@ export async function dialTcp(
         ? connect(socketOptions)
         : connectTls({ ...socketOptions, ...tlsOptions }),
     )
+    context.env.background?.addSocket(socket)
     const connected = isSecure ? 'secureConnect' : 'connect'
     const onError = (error: Error): void => attempt.fail(dialError('TCP', shown, error))
     const onClose = (): void =>

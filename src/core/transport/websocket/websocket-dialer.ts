@@ -49,11 +49,12 @@ export async function dialWebSocket(
       ...programHeader(options.program, process.uptime()),
     },
     finishRequest(request) {
-      request.once('socket', (opened) =>
+      request.once('socket', (opened) => {
+        context.env.background?.addSocket(opened)
         opened.once('connect', () => {
           wasAccepted = true
-        }),
-      )
+        })
+      })
       request.end()
     },
     ...(isSecure ? await loadClientTls(host, options.tls) : {}),

@@ -235,7 +235,7 @@ async function assemble(
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)
   const own = await withAddress(withStrictErrors(resolved.settings, deps), deps)
   const supervised =
-    network === undefined && isSupervisedProcess()
+    network === undefined && deps.background === undefined && isSupervisedProcess()
       ? await (await import('../multiprocess/supervised-process.ts')).takePlace(own)
       : undefined
   const { warnings } = resolved
@@ -259,10 +259,7 @@ async function assemble(
     format: settings.logFormat,
     errors: errorForms(settings.withholdErrorMessages),
   })
-  const env: Env =
-    deps.env === undefined
-      ? createRealEnv({ log: log.root, bind: (run) => AsyncLocalStorage.bind(run) })
-      : { ...deps.env, log: log.root }
+  const env: Env = deps.env ? { ...deps.env, log: log.root } : envOfProcess(log.root, deps)
   const diagnostics = createDiagnostics({ environment: deps.environment ?? process.env, log })
   const createMeters = meters && ((given: MetersDeps) => new meters.Meters(given))
   return withNamedSystems(
@@ -286,6 +283,12 @@ async function assemble(
       supervised,
     }),
   )
+}
+
+function envOfProcess(log: Env['log'], { background }: NodeDeps): Env {
+  const bind = (run: () => void) => AsyncLocalStorage.bind(run)
+  if (background === undefined) return createRealEnv({ log, bind })
+  return { ...createRealEnv({ log, bind, onTimer: (timer) => timer.unref() }), background }
 }
 
 const USERS_ADVICE = 'write createNode(settings, { users: { authenticate } })'

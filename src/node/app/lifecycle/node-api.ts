@@ -46,6 +46,11 @@ export interface NodeDeps {
    * @internal
    */
   readonly machine?: Machine | undefined
+  /**
+   * Makes the node one that only watches its process, for `mpreg/register`.
+   * @internal
+   */
+  readonly background?: Env['background']
   readonly logSink?: LogSink | undefined
   /** A logger of Pino or Winston, which then gets the node's records instead of `logSink`. */
   readonly logger?: ApplicationLogger | undefined

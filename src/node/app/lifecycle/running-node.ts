@@ -3,6 +3,7 @@
  * host/core/node-host.ts and, once its id is known, in host/fabric/running-fabric.ts.
  */
 
+import { channel } from 'node:diagnostics_channel'
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
 import { isCredentialRequired } from '../../../cluster/authorization/index.ts'
@@ -633,19 +634,15 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     for (const warning of [...this.#init.warnings, ...patchSwitchWarnings()]) log.warn(warning)
     const { supervised } = this.#init
     try {
+      const isReal = this.#init.network === undefined
+      for (const wait of this.#announceStart()) await wait
       if (supervised !== undefined) await supervised.waitForTurn(this)
       await this.#listeners.claimPort()
       const tracing = this.#tracing.start()
       if (tracing !== undefined) await tracing
       const opening = this.#host.open()
       if (opening !== undefined) await opening
-      const isReal = this.#init.network === undefined
-      if (isReal && this.settings.detectDependencies) {
-        this.#host.meters?.dependencies.watchProcess()
-        this.#host.meters?.watchRuntime()
-        await this.#host.meters?.watchDrivers()
-      }
-      if (isReal && this.settings.detectRoutes) this.#host.meters?.routes.watchProcess()
+      if (isReal) await this.#watchProcess()
       const running = new RunningFabric({
         host: this.#host,
         network: this.#fabricNetwork,
@@ -689,6 +686,27 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       await this.#release()
       throw error
     }
+  }
+
+  /**
+   * Asks the node of `mpreg/register` to stop, and returns what to wait for. The channel also
+   * reaches another copy of the package.
+   */
+  #announceStart(): readonly Promise<void>[] {
+    const waits: Promise<void>[] = []
+    if (this.#init.network === undefined && this.#env.background === undefined)
+      channel('mpreg.node.starts').publish(waits)
+    return waits
+  }
+
+  async #watchProcess(): Promise<void> {
+    const { meters } = this.#host
+    if (this.settings.detectDependencies) {
+      meters?.dependencies.watchProcess()
+      meters?.watchRuntime()
+      await meters?.watchDrivers()
+    }
+    if (this.settings.detectRoutes) meters?.routes.watchProcess()
   }
 
   /**

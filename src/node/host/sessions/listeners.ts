@@ -55,6 +55,14 @@ export class Listeners {
     this.#port = deps.settings.port ?? 0
   }
 
+  /** A node that only watches its process has no port, unless its settings ask for connections. */
+  get #isUnreachable(): boolean {
+    const { env, settings } = this.#deps
+    const { connect, fabricHubs, listen, peers, port } = settings
+    const addresses = [connect ?? [], fabricHubs, listen, peers, port ?? []].flat()
+    return env.background !== undefined && addresses.length === 0
+  }
+
   /** The main port, as configured or claimed. It is 0 until one has been claimed. */
   get port(): number {
     return this.#port
@@ -108,7 +116,7 @@ export class Listeners {
    * @throws {PortAllocationError} If no port can be claimed.
    */
   async claimPort(): Promise<void> {
-    if (this.#port !== 0) return
+    if (this.#port !== 0 || this.#isUnreachable) return
     this.#claimedPort = await claimPort(this.#deps.env.log, 'servers')
     this.#port = this.#claimedPort
   }
@@ -137,6 +145,7 @@ export class Listeners {
       return { ...shared, ...target, ...guard }
     }
     this.#optionsOf = optionsOf
+    if (this.#isUnreachable) return
     for (const target of [main, ...settings.listen.map(listenTarget)])
       await this.#listen(optionsOf(target), accept)
     if (this.#claimedPort !== undefined) await this.#reportPort(this.#claimedPort)

@@ -95,7 +95,8 @@ export class NodeMonitoring {
     const { fabric, host, nodeId, remote } = running
     const { env, settings, systems } = host
     this.#running = running
-    this.telemetry = new NodeTelemetry({ running, meters, probe, print: standardOutput })
+    const print = env.background?.print ?? standardOutput
+    this.telemetry = new NodeTelemetry({ running, meters, probe, print })
     const { telemetry } = this
     this.#work = work
     this.#keeper = keeper

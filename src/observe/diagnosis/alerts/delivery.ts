@@ -30,7 +30,7 @@ export interface Delivered {
  * Aborting `signal` ends the delivery early.
  */
 export async function deliver(
-  env: Pick<Env, 'timers'>,
+  env: Pick<Env, 'background' | 'timers'>,
   backend: AlertBackend,
   notification: AlertNotification,
   config: ChannelConfig,
@@ -51,7 +51,7 @@ export async function deliver(
 
 /** Makes one attempt. Resolves at the timeout even if the backend has not responded. */
 async function attempt(
-  env: Pick<Env, 'timers'>,
+  env: Pick<Env, 'background' | 'timers'>,
   backend: AlertBackend,
   notification: AlertNotification,
   config: ChannelConfig,
@@ -77,7 +77,10 @@ async function attempt(
     ),
   )
   try {
-    return await Promise.race([givenUp.promise, backend.send(notification, config, ended)])
+    return await Promise.race([
+      givenUp.promise,
+      backend.send(notification, config, ended, env.background),
+    ])
   } catch (error) {
     return refused(error instanceof Error ? `${error.name}: ${error.message}` : String(error))
   } finally {

@@ -6,7 +6,8 @@
  * idle connection between them.
  */
 import { randomUUID } from 'node:crypto'
-import { outsideScopes } from '../../../core/base/index.ts'
+import { Socket } from 'node:net'
+import { type Background, outsideScopes } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -22,6 +23,7 @@ const PORT = 587
  * minutes.
  */
 const TIMEOUT_SECONDS = 30
+const BACKGROUND_SETUP_MS = 5_000
 
 interface Progress {
   /**
@@ -41,7 +43,7 @@ interface Progress {
 const progress = new WeakMap<AlertNotification, Progress>()
 
 export const emailBackend: AlertBackend = {
-  async send(notification, config, signal) {
+  async send(notification, config, signal, background) {
     const missing = missingIn(config)
     if (missing !== undefined) return refused(`${missing} is required`)
     const { createTransport } = await import('nodemailer')
@@ -58,7 +60,7 @@ export const emailBackend: AlertBackend = {
       text: body,
       messageId: known.messageId,
     }
-    const transport = createTransport(transportOptions(config))
+    const transport = createTransport({ ...transportOptions(config), ...ownSocketFor(background) })
     // An alert is no request of the work that has set it off.
     const outcome = await outsideScopes(() => transport.sendMail({ ...mail, signal })).then(
       (sent) => settled(known, sent),
@@ -117,6 +119,16 @@ function recipientsOf({ recipients, recipient }: ChannelConfig): readonly string
   return [recipients, recipient]
     .flat()
     .filter((address): address is string => typeof address === 'string' && address !== '')
+}
+
+/**
+ * nodemailer's own socket would keep the process alive, and so do its timers until the greeting.
+ */
+function ownSocketFor(background: Background | undefined) {
+  if (background === undefined) return {}
+  const socket = new Socket()
+  background.addSocket(socket)
+  return { socket, connectionTimeout: BACKGROUND_SETUP_MS, greetingTimeout: BACKGROUND_SETUP_MS }
 }
 
 /** The port for implicit TLS, which is encrypted from the start (RFC 8314, 3.3). */

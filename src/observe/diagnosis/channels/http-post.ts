@@ -4,7 +4,7 @@
  * Redirects are not followed, because a redirected POST loses its body and would still be reported
  * as delivered.
  */
-import { asOwnRequest } from '../../../core/base/index.ts'
+import { asOwnRequest, type Background } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -12,6 +12,7 @@ import {
   type DeliveryOutcome,
   refused,
 } from '../../../core/telemetry/index.ts'
+import { postInBackground } from './background-post.ts'
 
 /** The maximum number of response bytes to read. One sentence is enough to show the error. */
 const ANSWER_BYTES_MAX = 2_048
@@ -38,6 +39,7 @@ const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 425, 429])
 export async function postJson(
   { url, document, headers, isSuccess = (status) => status < 300 }: HttpPost,
   signal: AbortSignal,
+  background?: Background,
 ): Promise<DeliveryOutcome> {
   if (!/^https?:$/.test(URL.parse(url)?.protocol ?? ''))
     return refused('the URL must begin with http:// or https://')
@@ -57,7 +59,9 @@ export async function postJson(
     return refused(`the request cannot be made: ${reason(error)}`)
   }
   try {
-    const response = await asOwnRequest(url, () => fetch(request))
+    const response = await asOwnRequest(url, () =>
+      background ? postInBackground(request, background) : fetch(request),
+    )
     const { status } = response
     const answer = await readBodyStart(response)
     const success = isSuccess(status)
@@ -98,11 +102,11 @@ export function postingToWebhooks(
   postOf: (notification: AlertNotification, config: ChannelConfig) => Omit<HttpPost, 'url'>,
 ): AlertBackend {
   return {
-    send(notification, config, signal) {
+    send(notification, config, signal, background) {
       const { webhook_url: url } = config
       if (typeof url !== 'string' || url === '')
         return Promise.resolve(refused('webhook_url is required'))
-      return postJson({ url, ...postOf(notification, config) }, signal)
+      return postJson({ url, ...postOf(notification, config) }, signal, background)
     },
   }
 }

@@ -28,11 +28,15 @@ const DEDUP_KEY_CHARACTERS_MAX = 255
 
 export const pagerdutyBackend: AlertBackend = {
   keepsIncidents: true,
-  send(notification, { routing_key, events_url }, signal) {
+  send(notification, { routing_key, events_url }, signal, background) {
     if (typeof routing_key !== 'string' || routing_key === '')
       return Promise.resolve(refused('routing_key is required'))
     const url = typeof events_url === 'string' ? events_url : EVENTS_URL
-    return postJson({ url, document: pagerdutyEvent(notification, routing_key) }, signal)
+    return postJson(
+      { url, document: pagerdutyEvent(notification, routing_key) },
+      signal,
+      background,
+    )
   },
 }
 

@@ -10,6 +10,7 @@ import {
   type LogScope,
   type Patch,
 } from '../../../core/base/index.ts'
+import { IS_NODE } from '../../../core/platform/runtime.ts'
 import { listenTo } from '../listen-to.ts'
 import { wrapMethod } from '../wrap-method.ts'
 import { ServedRequest, type ServedRequests } from './served-request.ts'
@@ -28,6 +29,23 @@ export function watchLoggedErrors(patch: Patch): void {
     const error = args.findLast((one) => util.types.isNativeError(one))
     const served = error && currentScope()
     if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
+  })
+}
+
+/**
+ * V8 formats a stack when it is first read, which is what any logger does with an error. This finds
+ * the errors that Koa, Strapi and others catch and log by themselves.
+ */
+export function watchReadStacks(patch: Patch): void {
+  // Other runtimes format a stack when the error is created.
+  if (!IS_NODE || typeof Error.prepareStackTrace !== 'function') return
+  wrapMethod(patch, Error, 'prepareStackTrace', (self, args, prepare) => {
+    const [error] = args
+    // Libraries create errors without a message only to learn their caller.
+    const isThrown = util.types.isNativeError(error) && Object.hasOwn(error, 'message')
+    const served = isThrown && currentScope()
+    if (served instanceof ServedRequest && served.state === 'waiting') served.logged = error
+    return prepare.apply(self, args)
   })
 }
 

@@ -1,5 +1,6 @@
 /** Records the requests to the application's HTTP servers as work of the kind `route`. */
 import {
+  applyPatch,
   type Cancel,
   callerLabel,
   copiedText,
@@ -29,6 +30,7 @@ import {
   UNKNOWN_OUTCOME,
   type WorkLabels,
 } from '../../../core/wire/index.ts'
+import { watchReadStacks } from './caught-errors.ts'
 import { unansweredRequests, watchIncomingRequests } from './incoming-requests.ts'
 import { refusedErrorFrames, refusedErrorStack, refusedErrorText } from './refused-error.ts'
 import { OTHER_PATHS } from './route-names.ts'
@@ -80,6 +82,9 @@ export class RouteMeters implements RouteRecorder {
     if (this.#stops.length > 0) return
     this.#stops = [
       watchIncomingRequests(this),
+      ...(this.env.background
+        ? [applyPatch('error-stacks', this.env.log.scope('server'), watchReadStacks)]
+        : []),
       this.#work.addLevels(() => this.#openLevels()),
       this.#work.waits.add({ report: (report) => this.#reportOpen(report) }),
     ]

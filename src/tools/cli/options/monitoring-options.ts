@@ -8,6 +8,7 @@ import { firstNode, thoseThatAnswer } from './first-node.ts'
 import { textOfGivenFile } from './given-file.ts'
 import { isHttpUrl } from './http-url.ts'
 import { collect, environmentText, positiveSeconds } from './option-values.ts'
+import { watchedService, watchedToken } from './watched-processes.ts'
 
 export interface MonitoringFlags {
   readonly url?: string
@@ -75,19 +76,26 @@ export function monitoringUrls({ url = [] }: SeveralMonitoringFlags): readonly s
 }
 
 /**
- * Returns the token from the command line, a file or the environment.
+ * Returns the token from the command line, a file, a watched process or the environment.
  * @throws {UsageError} If both token options are given, the file is unreadable, or the token is
  *   malformed.
  */
 export function tokenOf({
   token,
   tokenFile,
-}: Pick<MonitoringFlags, 'token' | 'tokenFile'>): string | undefined {
+  url,
+}: Pick<MonitoringFlags | SeveralMonitoringFlags, 'token' | 'tokenFile' | 'url'>):
+  | string
+  | undefined {
   if (token !== undefined && tokenFile !== undefined)
     throw new UsageError('Pass --token or --token-file, not both.')
   const given =
     tokenFile === undefined
-      ? (token ?? environmentText('MPREG_MONITORING_TOKEN') ?? environmentText('MPREG_TOKEN') ?? '')
+      ? (token ??
+        watchedToken(url) ??
+        environmentText('MPREG_MONITORING_TOKEN') ??
+        environmentText('MPREG_TOKEN') ??
+        '')
       : textOfGivenFile(tokenFile, 'Token file')
   const trimmed = given.trim()
   if (/[^\x21-\x7e]/.test(trimmed))
@@ -180,8 +188,14 @@ async function namedService(url: string, timeoutMs: number): Promise<string> {
 
 /** Returns undefined if there is no default node, or if MPREG_MONITORING_URL names the service. */
 async function serviceOfDefaultNode(timeoutMs: number): Promise<string | undefined> {
-  const nodes = isMonitoringNamed({}) ? undefined : await defaultNodes()
-  return nodes && serviceOfNodes(nodes.urls, timeoutMs, `${nodes.source}, `)
+  if (isMonitoringNamed({})) return undefined
+  // The DATABASE_URL of a watched application has no nodes.
+  const isNamed = ['MPREG_URL', 'MPREG_DATABASE_URL'].some((name) => environmentText(name))
+  const watched = isNamed ? undefined : watchedService('project')
+  if (watched !== undefined) return watched
+  const nodes = await defaultNodes()
+  if (nodes === undefined) return watchedService('machine')
+  return serviceOfNodes(nodes.urls, timeoutMs, `${nodes.source}, `)
 }
 
 async function serviceOfNodes(urls: string, timeoutMs: number, source?: string): Promise<string> {

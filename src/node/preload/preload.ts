@@ -1,0 +1,90 @@
+/**
+ * Decides whether and when a process is watched. Threads, child processes and package managers all
+ * inherit the preload, so this file loads no node before that is decided. It must also run on a
+ * Node.js that is too old for the rest of the package.
+ */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import path from 'node:path'
+import { isMainThread } from 'node:worker_threads'
+import { say } from './say.ts'
+
+/** The variable has the id of the nearest process that has loaded the preload. */
+const PRELOADED_IN = 'MPREG_PRELOADED_IN'
+const NO_APPLICATION = /^(?:npm|npx|pnpm|pnpx|yarn|yarnpkg|corepack|mpreg)(?:-cli|-\d[\d.]*)?$/
+const LISTENED = 'tracing:net.server.listen:asyncEnd'
+const CONNECTING = 'net.client.socket'
+/** The application's own nodes announce their start on this channel. See running-node.ts. */
+const NODE_STARTS = 'mpreg.node.starts'
+/** A child process without a server is a worker if it outlives its first connection this long. */
+const WORKER_AFTER_MS = 10_000
+/** The application waits no longer than this for the node, as for the lookup of its host name. */
+const START_MS_MAX = 5_000
+
+interface Watch {
+  stop(): Promise<void>
+}
+
+/** Never rejects. */
+export async function preload(): Promise<void> {
+  const { argv, env, pid } = process
+  const inheritedFrom = env[PRELOADED_IN]
+  if (!isMainThread || inheritedFrom === String(pid)) return
+  if (NO_APPLICATION.test(path.basename(argv[1] ?? '').replace(/\.[cm]?js$/, ''))) return
+  env[PRELOADED_IN] = String(pid)
+  const isChild = inheritedFrom !== undefined
+  let starting: Promise<Watch | undefined> | undefined
+  const start = () => {
+    starting ??= watch(isChild)
+    return starting
+  }
+  // A node of the application measures the same work, and may need the same ports.
+  function makeWay(waits: unknown): void {
+    starting ??= Promise.resolve(undefined)
+    const awaited = waits as Promise<unknown>[]
+    awaited.push(keptAlive(starting.then((running) => running?.stop())))
+  }
+  subscribe(NODE_STARTS, makeWay)
+  if (isChild) whenServing(start)
+  else await keptAlive(start())
+}
+
+async function watch(isChild: boolean): Promise<Watch | undefined> {
+  try {
+    const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+    if (major < 24 && !(major === 22 && minor >= 18))
+      throw new Error(`it needs Node.js 22.18 or a later 22, or 24, and this is ${process.version}`)
+    return await (await import('./watching-node.ts')).startWatchingNode({ isChild })
+  } catch (error) {
+    say(`the application runs without being watched: ${Object(error).message}`)
+    return undefined
+  }
+}
+
+/** Most child processes are short helpers, whose parent may read their output. */
+function whenServing(start: () => unknown): void {
+  function serving(): void {
+    unsubscribe(LISTENED, listened)
+    start()
+  }
+  function listened(): void {
+    queueMicrotask(serving)
+  }
+  function connecting(): void {
+    unsubscribe(CONNECTING, connecting)
+    setTimeout(serving, WORKER_AFTER_MS).unref()
+  }
+  subscribe(LISTENED, listened)
+  subscribe(CONNECTING, connecting)
+}
+
+/** Nothing of the node keeps the process alive, so it would end while the application waits. */
+function keptAlive(work: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, START_MS_MAX)
+    function ended(): void {
+      clearTimeout(timer)
+      resolve()
+    }
+    work.then(ended, ended)
+  })
+}

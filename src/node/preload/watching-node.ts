@@ -1,0 +1,39 @@
+/** Starts the node that watches a process, and tells the user and the command line where it is. */
+import { onProcessEnd } from '../../core/base/index.ts'
+import { leaveWatchNote } from '../../core/files/index.ts'
+import { ownProgram } from '../../core/platform/program-name.ts'
+import { createOperatedNode } from '../app/index.ts'
+import { createBackground } from './background.ts'
+import { say, writeLine } from './say.ts'
+import { watchSettings } from './watch-settings.ts'
+
+/** @throws {Error} If a setting is invalid or a port is taken. Nothing is left running then. */
+export async function startWatchingNode({ isChild }: { readonly isChild: boolean }) {
+  const program = ownProgram().program ?? 'node'
+  const { environment, isLogged, remarks, token } = watchSettings(process.env, { isChild, program })
+  const node = await createOperatedNode(
+    { environment },
+    { background: createBackground(), logSink: isLogged ? writeLine : () => true },
+  )
+  await node.start()
+  const url = node.monitoringUrl as string
+  const removeNote = leaveWatchNote({
+    pid: process.pid,
+    program,
+    folder: process.cwd(),
+    url,
+    token,
+  })
+  const stopListening = onProcessEnd('exit', removeNote)
+  const watching = `watching ${program} (pid ${process.pid}). The dashboard is at ${url}/ui/`
+  say([watching, ...remarks].join(' - '))
+  return {
+    async stop(): Promise<void> {
+      if (node.state !== 'running') return
+      say(`the application starts its own node, which takes over from ${url}`)
+      stopListening()
+      removeNote()
+      await node.stop()
+    },
+  }
+}
