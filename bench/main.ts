@@ -5,6 +5,7 @@
  */
 
 import { parseArgs } from 'node:util'
+import { benchApplicationFaults, benchApplications } from './applications.ts'
 import { benchBalancing } from './balancing.ts'
 import { benchCache } from './cache.ts'
 import { benchCacheCalls } from './cache-calls.ts'
@@ -161,6 +162,15 @@ const benches: Readonly<Record<string, Bench>> = {
     about: 'processor time per HTTP request, with and without the measuring of routes',
     run: benchRoutes,
   },
+  applications: {
+    about: "three public servers alone, with mpreg/register and with OpenTelemetry's agent",
+    run: benchApplications,
+    runs: 8,
+  },
+  faults: {
+    about: 'the commands that lead to a broken hook, a dropped index and a lock in those servers',
+    run: benchApplicationFaults,
+  },
   versions: {
     about: 'processor time of a call and a publication beside the last release, or --beside DIR',
     run: benchVersions,
@@ -185,7 +195,7 @@ ${Object.entries(benches)
   --beside DIR  the other checkout, for versions, queue, postgres, fabric, routes, drivers and coordination
   --newest-defaults
                 gives each node the newest value of defaults that its checkout knows, instead of 0.6
-  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, events, streams, cache, fabric, coordination and versions`
+  --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, events, streams, cache, fabric, coordination, applications, faults and versions`
 
 async function main(args: string[]): Promise<void> {
   const { positionals, values } = parseArgs({
