@@ -10,6 +10,7 @@ import {
   type Coordination,
   contextForWork,
   type Env,
+  type InContext,
   type Member,
   type PresenceEvent,
   type PresenceWatch,
@@ -62,8 +63,8 @@ export abstract class ClientBase extends QueueClient {
   readonly #env: Env
   readonly #tracer: Tracer | undefined
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
-  /** Messages arrive in the context of their socket, which any request may have opened. */
-  readonly #inContext = contextForWork(this.flags)
+  /** The context of its connections and subscribers. Any request may cause a dial. */
+  protected readonly inContext: InContext = contextForWork(this.flags)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 
@@ -131,7 +132,7 @@ export abstract class ClientBase extends QueueClient {
     checkOptions('subscribe', options)
     const traced = this.#tracer === undefined ? receive : tracedReceiver(this.#tracer, receive)
     const accept = this.checks?.receiving(traced) ?? traced
-    const checked = (message: Message) => this.#inContext(() => accept(message))
+    const checked = (message: Message) => this.inContext(() => accept(message))
     if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
     return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)
   }

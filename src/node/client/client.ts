@@ -215,7 +215,11 @@ export class NodeClient extends ClientBase {
     }
     this.#calls = new NodeCalls(env, calls, this.#followed, options, this.#timeoutMs)
     this.#reconnector = new Reconnector(
-      { env, dial: (signal) => this.#login.dial(dial, options.url, { ...dialOptions, signal }) },
+      {
+        env,
+        dial: (signal) =>
+          this.inContext(() => this.#login.dial(dial, options.url, { ...dialOptions, signal })),
+      },
       {
         handlers: (connection) => this.#connected(connection),
         onWaiting: (error, closed) => this.#onConnectionFailure(error, closed),

@@ -7,15 +7,17 @@ import type { PatchName } from './patch-table.ts'
 
 export const PATCH_SWITCH = 'MPREG_DISABLED_PATCHES'
 
+type PatchLog = LogScope | (() => LogScope | undefined)
+
 /** A patch that has been applied. */
 export class Patch {
   readonly #name: PatchName
-  readonly #log: LogScope
+  readonly #log: PatchLog
   readonly #undo: Cancel[] = []
   #isUndone = false
   #hasFailed = false
 
-  constructor(name: PatchName, log: LogScope) {
+  constructor(name: PatchName, log: PatchLog) {
     this.#name = name
     this.#log = log
   }
@@ -53,10 +55,11 @@ export class Patch {
   failed(error: unknown): void {
     if (this.#hasFailed) return
     this.#hasFailed = true
+    const log = typeof this.#log === 'function' ? this.#log() : this.#log
     // The message of an error may quote a value of the application.
     const kind = error instanceof Error ? error.name : typeof error
-    const reason = this.#log.errors?.text(String(Object(error).message), error) ?? kind
-    this.#log.warn(
+    const reason = log?.errors?.text(String(Object(error).message), error) ?? kind
+    log?.warn(
       `the patch '${this.#name}' has failed (${reason}), so what it provides may be missing. ${PATCH_SWITCH}=${this.#name} switches it off`,
     )
   }
@@ -76,7 +79,7 @@ export class Patch {
 type Replacement = Pick<PropertyDescriptor, 'get' | 'value'>
 
 /** Applies a patch unless it is switched off. If that fails halfway, nothing of it remains. */
-export function applyPatch(name: PatchName, log: LogScope, apply: (patch: Patch) => void): Cancel {
+export function applyPatch(name: PatchName, log: PatchLog, apply: (patch: Patch) => void): Cancel {
   const patch = new Patch(name, log)
   try {
     if (isPatchOn(name)) apply(patch)

@@ -205,7 +205,7 @@ class ClusterNodesClient extends ClientBase {
     })
     this.#links = createClusterLinks({
       clock: env.clock,
-      dial,
+      dial: (...given) => this.inContext(() => dial(...given)),
       login: new ClientLogin(env, options),
       options: {
         env,

@@ -4,7 +4,6 @@ import {
   type Cancel,
   currentScope,
   hostForUrl,
-  type LogScope,
   type Patch,
   type PatchName,
   type WorkScope,
@@ -27,7 +26,6 @@ export class DriverWatch {
   /** The nodes of the process, in the order in which they started. */
   readonly nodes: DependencyMeters[] = []
   readonly connections = new DriverConnections()
-  readonly #log: LogScope
   readonly #wrappers: Readonly<Record<DriverClass, WrapClass>>
   readonly #wrapped = new WeakSet<object>()
   readonly #undo: Cancel[] = []
@@ -36,8 +34,8 @@ export class DriverWatch {
   #continued: CallOrigin | undefined
   #isClosed = false
 
-  constructor(log: LogScope, wrappers: Readonly<Record<DriverClass, WrapClass>>) {
-    this.#log = log
+  constructor(first: DependencyMeters, wrappers: Readonly<Record<DriverClass, WrapClass>>) {
+    this.nodes.push(first)
     this.#wrappers = wrappers
   }
 
@@ -129,7 +127,9 @@ export class DriverWatch {
 
   /** Applies a patch until the last node stops. */
   patch(name: PatchName, apply: (watch: DriverWatch, patch: Patch) => void): void {
-    this.onClose(applyPatch(name, this.#log, (patch) => apply(this, patch)))
+    // The node that has started first may have stopped by the time of a failure.
+    const log = () => this.nodes[0]?.env.log
+    this.onClose(applyPatch(name, log, (patch) => apply(this, patch)))
   }
 
   onClose(undo: Cancel): void {

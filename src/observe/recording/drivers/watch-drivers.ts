@@ -3,7 +3,7 @@
  * processes, while any node wants that. No value of a request or of its answer is recorded.
  */
 
-import type { Cancel, LogScope } from '../../../core/base/index.ts'
+import type { Cancel } from '../../../core/base/index.ts'
 import { watchBlockingChildren } from '../blocking-children.ts'
 import { watchChildProcesses } from '../child-processes.ts'
 import type { DependencyMeters } from '../dependency-meters.ts'
@@ -25,9 +25,9 @@ let running: DriverWatch | undefined
 const watchingChildren = new WeakSet<DriverWatch>()
 
 export function watchDrivers(node: DependencyMeters): Cancel {
-  running ??= startWatch(node.env.log.scope('server'))
+  running?.nodes.push(node)
+  running ??= startWatch(node)
   const watch = running
-  watch.nodes.push(node)
   if (node.describesRequests && !watchingChildren.has(watch)) {
     watchingChildren.add(watch)
     watch.patch('child-processes', watchChildProcesses)
@@ -43,8 +43,8 @@ export function watchDrivers(node: DependencyMeters): Cancel {
   }
 }
 
-function startWatch(log: LogScope): DriverWatch {
-  const watch = new DriverWatch(log, {
+function startWatch(first: DependencyMeters): DriverWatch {
+  const watch = new DriverWatch(first, {
     pgClient: ['pg', wrapPgClient],
     pgPool: ['pg', wrapPgPool],
     ioredis: ['ioredis', wrapIoredis],
