@@ -8,6 +8,7 @@
  */
 
 import { createSharedTicks, LONG_TICK_MS, TICK_MS } from './env/shared-ticks.ts'
+import { withoutSpans } from './env/without-spans.ts'
 import type { Cancel, Clock, Env, LiteEnv, LogScope, Random, Timers } from './env.ts'
 import { createLiteRandom, createRandom } from './random.ts'
 import { createUncaughtErrors } from './uncaught-errors.ts'
@@ -18,8 +19,8 @@ export interface RealEnvOptions {
   /**
    * Binds a periodic callback to the current async context, as `AsyncLocalStorage.bind` does.
    * Periodic callbacks share one timer, which has the context of the code that last set it. If that
-   * code ran in the span of a request, all later periodic work would otherwise join that request's
-   * trace. By default callbacks are not bound, because browsers have no async context.
+   * code ran for a request, all later periodic work would otherwise have that request's
+   * context. By default callbacks are not bound, because browsers have no async context.
    */
   readonly bind?: (run: () => void) => () => void
   /** @internal It gets each timer of the platform, and returns it. */
@@ -150,8 +151,10 @@ function withSharedTicks(
   })
   return {
     ...timers,
-    every: (ms, fn) =>
-      ms >= TICK_MS ? sharedTick(ms, bind(logged(log, fn))) : timers.every(ms, fn),
+    every(ms, periodic) {
+      const run = (): void => withoutSpans(() => void periodic())
+      return ms >= TICK_MS ? sharedTick(ms, bind(logged(log, run))) : timers.every(ms, run)
+    },
     get wakeUpLateMs() {
       return wakeUpLateMs
     },

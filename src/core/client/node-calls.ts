@@ -15,7 +15,7 @@ import {
   copyValue,
   encodeRpcRequest,
   followedFrame,
-  isConsumerTraffic,
+  isTracedCall,
   type WaitFor,
   type WaitTarget,
   withCaller,
@@ -92,7 +92,7 @@ export class NodeCalls {
     args: readonly unknown[],
   ): Promise<T> {
     const { tracer } = this.#options
-    if (tracer === undefined || isConsumerTraffic(fun))
+    if (tracer === undefined || !isTracedCall(fun, args))
       return this.#send(kind, options, fun, args, undefined)
     const span = clientSpan(tracer, 'call', fun)
     return endedWith(span, this.#send(kind, options, fun, args, span?.context))
@@ -134,7 +134,7 @@ export class NodeCalls {
     args: readonly unknown[],
     receiver: PartReceiver,
   ): Promise<unknown> {
-    const span = clientSpan(this.#options.tracer, 'call', fun)
+    const span = isTracedCall(fun, args) ? clientSpan(this.#options.tracer, 'call', fun) : undefined
     return endedWith(span, this.#follow('value', options, fun, args, span?.context, receiver))
   }
 

@@ -101,7 +101,6 @@ export { type Conforming, conformReceived, SchemaError, type SchemaIssue } from 
 export {
   CONSUMER_STOPPED,
   consumerId,
-  isConsumerTraffic,
   type ProgramName,
 } from './systems/consumer-id.ts'
 export {
@@ -136,6 +135,7 @@ export {
   storedError,
   storedErrorText,
 } from './systems/stored-error.ts'
+export { isTracedCall } from './systems/traced-builtins.ts'
 export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
 export { workflowOfQueue, workflowQueue } from './systems/workflow-names.ts'
 export type { TraceHop } from './trace-context.ts'

@@ -3,7 +3,13 @@
  * client, the cluster client and nodes themselves all share this class.
  */
 
-import { contextForWork, type Env, macroTurn, withTimeLimit } from '../../core/base/index.ts'
+import {
+  contextForWork,
+  type Env,
+  macroTurn,
+  withoutSpans,
+  withTimeLimit,
+} from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import type { CallOptions } from '../../core/client/options.ts'
@@ -140,7 +146,7 @@ export abstract class QueueClient extends SendingClient {
     this.#running.add(lease)
     void lease.stopped.then(() => this.#running.delete(lease))
     this.adopt(lease, lease.stopped)
-    const renewing = lease.renew()
+    const renewing = withoutSpans(() => lease.renew())
     this.eventSender.waitFor(renewing)
     return renewing
   }
@@ -214,7 +220,10 @@ export abstract class QueueClient extends SendingClient {
     // Each delivery enters the context anew, because a handler may change it with `enterWith`.
     const inContext = contextForWork(this.flags)
     const deliver: Handler<T> = (message) => inContext(() => handler(message))
-    const consumer = inContext(() => new QueueConsumer<T>(deps, queue, deliver, given))
+    // Its polls go on after the request that may have started it.
+    const consumer = inContext(() =>
+      withoutSpans(() => new QueueConsumer<T>(deps, queue, deliver, given)),
+    )
     this.#running.add(consumer)
     void consumer.stopped.then(() => {
       this.#running.delete(consumer)

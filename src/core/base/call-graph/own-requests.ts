@@ -1,8 +1,9 @@
 /**
- * Marks MPREG's own HTTP requests, so that they do not count as dependencies of the application.
- * They are known by their URL, because libraries send them after an await, and a header would be
+ * Marks MPREG's own HTTP requests, so that they make no spans, and do not count as dependencies
+ * of the application. They are known by their URL, because libraries send them after an await, and a header would be
  * visible to the server.
  */
+import { withoutSpans } from '../env/without-spans.ts'
 
 const running = new Set<URL>()
 
@@ -10,7 +11,7 @@ export async function asOwnRequest<T>(url: string | URL, send: () => Promise<T>)
   const target = new URL(url)
   running.add(target)
   try {
-    return await send()
+    return await withoutSpans(send)
   } finally {
     running.delete(target)
   }
@@ -40,7 +41,7 @@ let isOpening = false
 export function ownSocket<Socket extends object>(open: () => Socket): Socket {
   isOpening = true
   try {
-    const socket = open()
+    const socket = withoutSpans(open)
     markOwnConnection(socket)
     return socket
   } finally {

@@ -24,16 +24,34 @@ export function registeredTracerProvider(): unknown {
   return proxy?.getDelegate?.() ?? proxy
 }
 
+interface ActiveSpan {
+  spanContext(): { traceId: string }
+  isRecording(): boolean
+}
+
 interface ContextManager {
-  active(): { getValue(key: symbol): { spanContext(): { traceId: string } } | undefined }
+  active(): { getValue(key: symbol): ActiveSpan | undefined }
+  with<T>(context: object, work: () => T): T
+}
+
+export function registeredContextManager(): ContextManager | undefined {
+  return registered()?.context as ContextManager | undefined
 }
 
 /** All copies of the API keep the active span under this key. */
 const SPAN_KEY = /* @__PURE__ */ Symbol.for('OpenTelemetry Context Key SPAN')
 
+function activeSpan(): ActiveSpan | undefined {
+  return registeredContextManager()?.active().getValue(SPAN_KEY)
+}
+
 /** Returns the trace id of the application's active span, if it has one. */
 export function activeTraceId(): string | undefined {
-  const manager = registered()?.context as ContextManager | undefined
-  const traceId = manager?.active().getValue(SPAN_KEY)?.spanContext().traceId
+  const traceId = activeSpan()?.spanContext().traceId
   return traceId === undefined || /^0+$/.test(traceId) ? undefined : traceId
+}
+
+/** Whether the active span is sampled and has not ended. */
+export function isInOpenSpan(): boolean {
+  return activeSpan()?.isRecording() === true
 }

@@ -14,7 +14,7 @@ import {
   CALLER_DISCONNECTED,
   type Command,
   encodeRpcError,
-  isConsumerTraffic,
+  isTracedBuiltin,
   messageWithCause,
   RETRY_AFTER_TEXT,
   RPC_CODES,
@@ -42,6 +42,7 @@ const OWN_LIMIT_MS_MAX = 24 * 86_400_000
 export interface ExecutorDeps extends RunDeps {
   readonly registry: Registry
   readonly tracer?: Tracer | undefined
+  readonly isBuiltin?: (fun: string) => boolean
   /** The rights of callers, or undefined if no caller is restricted. */
   readonly rights?: CallRights | undefined
 }
@@ -254,10 +255,10 @@ export class Executor {
   }
 
   #spanOf(request: RpcRequest, { traceKey }: RequestSource): TraceSpan | undefined {
-    const { tracer } = this.#deps
+    const { isBuiltin, tracer } = this.#deps
     if (tracer === undefined || (request.trace === undefined && !tracer.begins())) return undefined
-    if (request.trace === undefined && isConsumerTraffic(request.cmds[0]?.fun ?? ''))
-      return undefined
+    const fun = request.cmds[0]?.fun ?? ''
+    if (request.trace === undefined && isBuiltin?.(fun) && !isTracedBuiltin(fun)) return undefined
     return requestSpan(tracer, request, traceKey)
   }
 

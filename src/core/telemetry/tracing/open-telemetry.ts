@@ -15,6 +15,7 @@ import {
   type SpanInit,
   type SpanKind,
   type TraceContext,
+  withSpansAllowed,
 } from '../../base/index.ts'
 import type { RecordedSpan, SpanRecorder } from './recorder.ts'
 
@@ -51,6 +52,8 @@ export function createOpenTelemetryRecorder({
     consumer: api.SpanKind.CONSUMER,
   }
 
+  const active = (): Context => withSpansAllowed(context.active())
+
   function spanContextOf(
     { traceparent, tracestate }: Pick<TraceContext, 'traceparent' | 'tracestate'>,
     isRemote: boolean,
@@ -81,7 +84,7 @@ export function createOpenTelemetryRecorder({
     within<T>(work: () => T): T {
       return !hasOpenTelemetryContext()
         ? work()
-        : context.with(trace.setSpan(context.active(), this.span), work)
+        : context.with(trace.setSpan(active(), this.span), work)
     }
 
     set(attributes: NonNullable<SpanInit['attributes']>): void {
@@ -96,7 +99,7 @@ export function createOpenTelemetryRecorder({
   }
 
   function contextOf(parent: TraceContext | RecordedSpan | undefined): Context {
-    if (parent === undefined) return context.active()
+    if (parent === undefined) return active()
     if (parent instanceof Recorded) return trace.setSpan(ROOT_CONTEXT, parent.span)
     return trace.setSpanContext(ROOT_CONTEXT, spanContextOf(parent, true))
   }
@@ -119,10 +122,7 @@ export function createOpenTelemetryRecorder({
     },
     within(unrecorded, work) {
       return hasOpenTelemetryContext()
-        ? context.with(
-            trace.setSpanContext(context.active(), spanContextOf(unrecorded, true)),
-            work,
-          )
+        ? context.with(trace.setSpanContext(active(), spanContextOf(unrecorded, true)), work)
         : work()
     },
   }

@@ -15,6 +15,7 @@ import {
   type SpanInit,
   type SpanKind,
   type TraceContext,
+  withSpansAllowed,
 } from '../../base/index.ts'
 import { quoted } from '../../wire/index.ts'
 import type { OpenTelemetryApi } from './open-telemetry.ts'
@@ -92,7 +93,7 @@ class OtlpRecorder implements SpanRecorder {
   /** Runs `work` so that the application's spans inside it become children of `span`. */
   withSpan<T>(span: SpanContext, work: () => T): T {
     const { context, trace } = this.#api
-    return context.with(trace.setSpanContext(context.active(), span), work)
+    return context.with(trace.setSpanContext(withSpansAllowed(context.active()), span), work)
   }
 
   /** Returns the position of a new span in its trace, or undefined if that trace is not sampled. */

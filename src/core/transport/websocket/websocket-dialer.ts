@@ -1,6 +1,8 @@
 /** Opens a WebSocket connection to another process. */
+
 import type { Socket } from 'node:net'
 import type { ClientOptions } from 'ws'
+import { withoutSpans } from '../../base/index.ts'
 import { CLOSE_TIMEOUT_MS, PING_INTERVAL_MS, PONG_TIMEOUT_MS } from '../constants.ts'
 import type { TransportContext } from '../context.ts'
 import { DialAttempt } from '../dial-attempt.ts'
@@ -62,7 +64,7 @@ export async function dialWebSocket(
   signal?.throwIfAborted()
 
   return new Promise((resolve, reject) => {
-    const ws = new OwnedWebSocket(target, clientOptions)
+    const ws = withoutSpans(() => new OwnedWebSocket(target, clientOptions))
     let socket: Socket | undefined
     const attempt = new DialAttempt(context, options, {
       discard() {

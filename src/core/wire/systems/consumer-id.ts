@@ -67,8 +67,3 @@ export function consumerProgram(consumer: string): string | null {
   const known = programIn(consumer)
   return known === undefined ? null : programText(known)
 }
-
-/** Whether consumers call a function to get and settle messages. Such calls start no trace. */
-export function isConsumerTraffic(fun: string): boolean {
-  return /^queue_(?:receive|cancel_receive|n?ack|ack_many|extend|job_complete|note_work)$/.test(fun)
-}

@@ -32,6 +32,7 @@ import {
   patchSwitchWarnings,
   SOFTWARE_VERSION,
   shadowAccessor,
+  withoutSpans,
 } from '../../../core/base/index.ts'
 import type { ContractChecks } from '../../../core/client/contract/checks.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
@@ -625,7 +626,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (this.#state !== 'created')
       return Promise.reject(new Error(`a node starts once; this one is ${this.#state}`))
     this.#state = 'starting'
-    this.#starting = contextForWork(this.#flags)(() => this.#startUp())
+    this.#starting = contextForWork(this.#flags)(() => withoutSpans(() => this.#startUp()))
     return this.#starting
   }
 

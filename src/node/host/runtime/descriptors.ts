@@ -2,6 +2,7 @@
  * Counts the open file descriptors of this process, so that dialling can wait when they run short.
  * This works only on Linux.
  */
+import { withoutSpans } from '../../../core/base/index.ts'
 import { readdirSync, readFileSync } from 'node:fs'
 
 interface Descriptors {
@@ -20,7 +21,7 @@ let countedAtMs = Number.NEGATIVE_INFINITY
 export function openDescriptors(): Descriptors | undefined {
   const nowMs = performance.now()
   if (nowMs - countedAtMs >= COUNT_CACHE_MS) {
-    count = countDescriptors()
+    count = withoutSpans(countDescriptors)
     countedAtMs = nowMs
   }
   return count

@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { Socket } from 'node:net'
-import { type Background, outsideScopes } from '../../../core/base/index.ts'
+import { type Background, outsideScopes, withoutSpans } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type AlertNotification,
@@ -62,10 +62,9 @@ export const emailBackend: AlertBackend = {
     }
     const transport = createTransport({ ...transportOptions(config), ...ownSocketFor(background) })
     // An alert is no request of the work that has set it off.
-    const outcome = await outsideScopes(() => transport.sendMail({ ...mail, signal })).then(
-      (sent) => settled(known, sent),
-      failure,
-    )
+    const outcome = await outsideScopes(() =>
+      withoutSpans(() => transport.sendMail({ ...mail, signal })),
+    ).then((sent) => settled(known, sent), failure)
     transport.close()
     if (outcome.retriable) progress.set(notification, known)
     else progress.delete(notification)

@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
-import { markOwnConnection } from '../../../base/index.ts'
+import { markOwnConnection, withoutSpans } from '../../../base/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 import { DRIVER_TIMEOUTS, type Parameters } from './parameters.ts'
 import { passwordFor } from './password.ts'
@@ -41,15 +41,22 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
       socket instanceof TLSSocket && (parameters.get('channel_binding') ?? 'disable') !== 'disable',
   })
   markOwnConnection(client)
+  hideFromTracers(client)
   client.on('error', () => {})
   const guard = guardAuthentication(client, socket, parameters)
-  const connected = client.connect()
+  const connected = withoutSpans(() => client.connect())
   const restore = catchParserErrors(socket)
   await connected
   restore()
   // The server's last messages may have arrived together with the one that was refused.
   if (guard.refusal !== undefined) throw guard.refusal
   return client
+}
+
+/** An instrumentation wraps the prototype, perhaps only later, so the method is looked up each time. */
+function hideFromTracers(client: Client): void {
+  client.query = (...args: unknown[]) =>
+    withoutSpans(() => Object.getPrototypeOf(client).query.apply(client, args))
 }
 
 /** The driver insists on connecting its socket itself. */

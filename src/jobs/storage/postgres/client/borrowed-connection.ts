@@ -2,6 +2,7 @@
  * Borrows a connection from the application's pool for each statement. The statement runs in a
  * transaction with its own settings, so the application gets the connection back unchanged.
  */
+import { withoutSpans } from '../../../../core/base/index.ts'
 import { StorageError } from '../../../../core/storage/errors.ts'
 import { ANSWER_MS, BEGIN, TYPES } from '../../../../core/storage/postgres/connection.ts'
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
@@ -37,15 +38,19 @@ export class BorrowedConnection implements Connector {
     this.#pool = pool
   }
 
+  next(): Promise<Query> {
+    return withoutSpans(() => this.#begin())
+  }
+
   /** `BEGIN` tests the connection. All idle ones may have died while the process was frozen. */
-  async next(): Promise<Query> {
+  async #begin(): Promise<Query> {
     const testMs = testLimitMs(ageMs(this.#used))
     for (let suspects = this.#pool.idleCount; ; suspects--) {
       const client = await this.#borrow()
       try {
         await client.query({ text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
         this.#used = now()
-        return (text, values = []) => finish(client, text, values)
+        return (text, values = []) => withoutSpans(() => finish(client, text, values))
       } catch (error) {
         giveBack(client, { isBroken: true })
         if (suspects === 0) throw error
