@@ -242,6 +242,12 @@ export const DEFAULT_FLAGS = {
     on: 'A message, job, run or event gets that of its sender, in the headers `traceparent` and `tracestate`. A function or handler always keeps its id after an `await`.',
     off: 'Without OpenTelemetry, each of them has its own id, and its trace is linked to that of its sender. A function that rarely starts other work may lose its id after an `await`.',
   },
+  boundsTraces: {
+    since: '0.8',
+    subject: 'The trace of [endless work](tracing.md#endless-work)',
+    on: 'A run that continues as a new one begins a new, linked trace. So does a chain of messages, jobs, runs or events after 20 of them.',
+    off: 'All of it stays in the trace that has started it.',
+  },
   printsTraceIds: {
     since: '0.8',
     subject: 'The member `traceId` of an error',

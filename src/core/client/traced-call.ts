@@ -5,6 +5,7 @@
 import {
   type Clock,
   describeThrown,
+  isNotExported,
   isThenable,
   NOT_EXPORTED,
   type Random,
@@ -91,29 +92,54 @@ export function publishSpan(tracer: Tracer | undefined, topic: string): TraceSpa
   return tracer.start(undefined, { event: 'publish', kind: 'producer', attributes })
 }
 
-export function sendSpan(tracer: Tracer | undefined, queue: string): TraceSpan | undefined {
+/** @param ended If it is given, the span begins a new trace with a link to that one. */
+export function sendSpan(
+  tracer: Tracer | undefined,
+  queue: string,
+  ended?: TraceContext,
+): TraceSpan | undefined {
   if (tracer === undefined || !tracer.begins()) return undefined
   const attributes = messaging(queue, 'send')
-  return tracer.start(undefined, { event: 'send', subject: queue, kind: 'producer', attributes })
+  const place = ended && { links: [ended], isDetached: true, isSequel: true }
+  return tracer.start(undefined, {
+    event: 'send',
+    subject: queue,
+    kind: 'producer',
+    attributes,
+    ...place,
+  })
 }
 
-/**
- * Runs a handler in a span that continues the trace of its message's sender. The span of a batch
- * starts a trace of its own, with links to those of the senders.
- */
+type Delivered = readonly { readonly headers: Readonly<Record<string, unknown>> }[]
+
+/** Runs a handler in its {@link processSpan}. */
 export function processTraced(
   tracer: Tracer,
   queue: string,
-  messages: readonly { readonly headers: Readonly<Record<string, unknown>> }[],
+  messages: Delivered,
   handle: () => unknown,
 ): unknown {
+  return runWithin(processSpan(tracer, queue, messages), handle)
+}
+
+/**
+ * Starts a span that continues the trace of its message's sender. The span of a batch or of a
+ * run's later generation starts a trace of its own, with links to those of the senders.
+ */
+export function processSpan(
+  tracer: Tracer,
+  queue: string,
+  messages: Delivered,
+  isSequel = false,
+): TraceSpan | undefined {
   const senders = messages
-    .filter(({ headers }) => headers.tracestate !== NOT_EXPORTED)
+    .filter(({ headers }) => !isNotExported(headers.tracestate))
     .map(({ headers }) => traceContextOf(headers))
     .filter((one) => !!one)
-  if (senders.length === 0 && !tracer.begins()) return handle()
+  if ((senders.length === 0 || isSequel) && !tracer.begins()) return undefined
   const isBatch = messages.length > 1
-  const span = tracer.start(isBatch ? undefined : senders[0], {
+  const isLinked = isBatch || isSequel
+  return tracer.start(isLinked ? undefined : senders[0], {
     event: 'process',
     subject: queue,
     kind: 'consumer',
@@ -121,10 +147,10 @@ export function processTraced(
       ...messaging(queue, 'process'),
       ...(isBatch && { 'messaging.batch.message_count': messages.length }),
     },
-    links: isBatch ? senders : [],
+    links: isLinked ? senders : [],
     isDetached: true,
+    ...(isSequel && { isSequel }),
   })
-  return runWithin(span, handle)
 }
 
 /** Returns a subscriber that continues the traces of its messages' publishers. */

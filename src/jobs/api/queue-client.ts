@@ -96,7 +96,7 @@ export abstract class QueueClient extends SendingClient {
     const tracked = own.track(checksOwnPayload(options) ? handle : hookedHandler(handle))
     const consumer = this.#startConsumer(
       queue,
-      new HandlerScopes(this.#scopeDeps, queue).single(
+      new HandlerScopes(this.#scopeDeps, queue, checksOwnPayload(options)).single(
         this.valueWarnings ? samplingResults(this.valueWarnings, queue, tracked) : tracked,
       ),
       options,

@@ -10,17 +10,11 @@ import {
   type Env,
   inCurrentScope,
   shadowAccessor,
-  type TraceSpan,
 } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions, ClientOptions } from '../../core/client/options.ts'
-import {
-  endedWith,
-  keptTraceHeaders,
-  sendSpan,
-  traceHeaders,
-} from '../../core/client/traced-call.ts'
+import { endedWith } from '../../core/client/traced-call.ts'
 import { SHARED_WARNINGS, ValueWarnings } from '../../core/client/value-warnings.ts'
 import { copyValue, KEEP_INSTANCES } from '../../core/wire/browser.ts'
 import { checkJobOptions } from '../client/check-job-options.ts'
@@ -34,6 +28,7 @@ import { IS_RUN, QueueSender, type SendOptions, type SendToQueue } from '../clie
 import { withPinnedTransaction } from '../client/transactional-send.ts'
 import { ClientEvents } from '../workflows/events.ts'
 import { ClientWorkflows } from '../workflows/workflows.ts'
+import { traceOfSend } from './send-trace.ts'
 
 export type ProgramOptions = Pick<
   ClientOptions,
@@ -106,10 +101,9 @@ export abstract class SendingClient {
     if (asked !== undefined) checkJobOptions('send', asked)
     const options = asked && this.#handedOver(asked)
     this.valueWarnings?.sample('a message for queue', queue, payload)
-    const span = sendSpan(this.#tracer, queue)
-    if (span === undefined && currentScope() === undefined)
+    if (this.#tracer === undefined && currentScope() === undefined)
       return this.#send(queue, payload, options)
-    return this.#asPartOfTrace(queue, span, options, (given) => this.#send(queue, payload, given))
+    return this.#asPartOfTrace(queue, options, (given) => this.#send(queue, payload, given))
   }
 
   /** Without a contract, the options are encoded before the method returns, and need no copy. */
@@ -130,12 +124,11 @@ export abstract class SendingClient {
     this.valueWarnings?.sample('a message for queue', queue, payload)
     const marked = MUST_EXIST in options ? { ...options, [IS_RUN]: true } : options
     const owned = withOwner(this.#handedOver(marked), this.#env.random)
-    const span = sendSpan(this.#tracer, queue)
     let isNew: boolean | undefined
     const onAnswer = (answer: boolean | undefined): void => {
       isNew = answer
     }
-    const id = await this.#asPartOfTrace(queue, span, owned, async (given) => {
+    const id = await this.#asPartOfTrace(queue, owned, async (given) => {
       const submit = (kept: unknown) => this.#jobs.submit(queue, kept, given, onAnswer)
       return this.checks?.sending(queue, payload, submit) ?? submit(payload)
     })
@@ -147,31 +140,19 @@ export abstract class SendingClient {
    */
   #asPartOfTrace<O extends Pick<SendOptions, 'headers'> | undefined, T>(
     queue: string,
-    span: TraceSpan | undefined,
     options: O,
     send: (options: O) => Promise<T>,
   ): Promise<T> {
-    return inCurrentScope(`send to queue ${queue}`, undefined, () => {
-      if (span === undefined) return send(this.#withTraceId(options))
-      const headers = { ...traceHeaders(span.context), ...options?.headers }
-      return endedWith(
-        span,
-        span.within(() => send({ ...options, headers })),
-      )
-    })
-  }
-
-  #withTraceId<O extends Pick<SendOptions, 'headers'> | undefined>(options: O): O {
-    const traceKey = this.flags.keepsTraceIds ? currentScope()?.traceKey : undefined
-    if (traceKey === undefined || options?.headers?.traceparent !== undefined) return options
-    return { ...options, headers: { ...keptTraceHeaders(traceKey), ...options?.headers } }
+    const { headers, span } = traceOfSend(this.#tracer, this.flags, queue, options?.headers)
+    const start = () => send(headers === options?.headers ? options : { ...options, headers })
+    return inCurrentScope(`send to queue ${queue}`, undefined, () =>
+      span === undefined ? start() : endedWith(span, span.within(start)),
+    )
   }
 
   traced<T>(queue: string, send: (headers: SendOptions['headers']) => Promise<T>): Promise<T> {
     const options: SendOptions = {}
-    return this.#asPartOfTrace(queue, sendSpan(this.#tracer, queue), options, ({ headers }) =>
-      send(headers),
-    )
+    return this.#asPartOfTrace(queue, options, ({ headers }) => send(headers))
   }
 
   job<R>(queue: string, id: string, owner?: JobOwner): Job<R> {

@@ -16,6 +16,7 @@ import type { QueueOperationName } from '../wire/browser.ts'
 import type { ConsumeOptions } from './consumer-api.ts'
 import type { HookSlot } from './hooks/hook-slot.ts'
 import type { QueuedMessage } from './queued-message.ts'
+import { RunTrace } from './run-traces.ts'
 import { withheldHint } from './withheld-hint.ts'
 
 export interface ConsumerDeps {
@@ -98,7 +99,8 @@ export class ConsumerCalls {
   /** Passes an error to `onError`, or else logs it. Never rejects. */
   async report(error: unknown, message?: QueuedMessage): Promise<void> {
     const onError = this.#onError
-    const work = message && messageWork(this.queue, message.messageId, message.headers, this.env)
+    const sent = message && messageWork(this.queue, message.messageId, message.headers, this.env)
+    const work = sent && { ...sent, traceKey: RunTrace.of(message)?.key ?? sent.traceKey }
     try {
       if (onError !== undefined) await loggingFor(work, () => onError(error, message))
       else if (message !== undefined) loggingFor(work, () => this.#logFailure(error, message))

@@ -7,6 +7,7 @@ import {
   claimsOf,
   closeScope,
   type DefaultFlags,
+  depthIn,
   describeThrown,
   type Env,
   isThenable,
@@ -25,6 +26,7 @@ import { attributesOfScope, type CaseAttribute, workflowOfQueue } from '../../co
 import type { BatchHandler } from './batch-consumer.ts'
 import type { CallFunction } from './queue-sender.ts'
 import { HandledMessage, type QueuedMessage } from './queued-message.ts'
+import { RunTrace } from './run-traces.ts'
 
 export class HandlerScope implements WorkScope {
   readonly requestId: string | undefined
@@ -52,7 +54,19 @@ export class HandlerScope implements WorkScope {
 
   get traceKey(): string | undefined {
     this.#traceKey ??= this.#findTraceKey()
-    return this.#traceKey
+    return this.#generationKey ?? this.#traceKey
+  }
+
+  get traceDepth(): number {
+    if (this.#generationKey !== undefined) return 1
+    return this.#messages.reduce(
+      (max, one) => Math.max(max, depthIn(one.headers?.tracestate) ?? 1),
+      1,
+    )
+  }
+
+  get #generationKey(): string | undefined {
+    return RunTrace.of(this.#messages[0])?.key
   }
 
   get job(): AwaitedJob | undefined {
@@ -188,9 +202,12 @@ export interface HandlerScopesDeps {
 export class HandlerScopes {
   readonly #deps: HandlerScopesDeps
   readonly #queue: string
+  readonly #isOfWorker: boolean
   #reports: HandlerReports | undefined
 
-  constructor(deps: HandlerScopesDeps, queue: string) {
+  /** @param isOfWorker Whether the handler is that of a workflow, which enters its own trace. */
+  constructor(deps: HandlerScopesDeps, queue: string, isOfWorker = false) {
+    this.#isOfWorker = isOfWorker && deps.flags?.boundsTraces === true
     this.#deps = deps
     this.#queue = queue
   }
@@ -206,6 +223,8 @@ export class HandlerScopes {
   #run(messages: readonly QueuedMessage[], handle: () => unknown): unknown {
     const { callGraph, tracer } = this.#deps
     const work = callGraph ? () => this.#runInScope(messages, handle) : handle
+    if (this.#isOfWorker)
+      return RunTrace.around(tracer, this.#queue, messages[0] as QueuedMessage, work)
     return tracer === undefined ? work() : processTraced(tracer, this.#queue, messages, work)
   }
 

@@ -3,7 +3,7 @@
  * the background work of a node, but no fabric.
  */
 
-import type { DefaultsRelease, Env } from '../../core/base/index.ts'
+import { type DefaultsRelease, defaultFlagsOf, type Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
@@ -81,6 +81,7 @@ export class WorkerQueues {
       nodeId: () => name,
     }
     const observer = createQueueMeter({
+      boundsTraces: defaultFlagsOf(init.defaults).boundsTraces,
       clock: env.clock,
       events: NO_EVENTS,
       work,

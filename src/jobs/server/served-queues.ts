@@ -95,6 +95,7 @@ export class ServedQueues implements QueueApi {
       events &&
       work &&
       createQueueMeter({
+        boundsTraces: flags.boundsTraces,
         clock: env.clock,
         events,
         work,

@@ -10,6 +10,7 @@ import { JobCancelledError } from '../client/job-errors.ts'
 import { JobMessage } from '../client/job-message.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
+import { RunTrace } from '../client/run-traces.ts'
 import { conclude } from './conclusion.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
@@ -138,9 +139,14 @@ export class RunDriver {
       if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
       return this.#reread(execution, misfit)
     }
-    return this.#deps.poisonRuns.run(store, () =>
-      hooked ? hooked.execute({ isReplay: store.history.size > 0 }, execute) : execute(),
-    )
+    const trace = RunTrace.of(message)
+    const run = () => {
+      if (trace?.key !== undefined) hooked?.moveToTrace(trace.key)
+      return this.#deps.poisonRuns.run(store, () =>
+        hooked ? hooked.execute({ isReplay: store.history.size > 0 }, execute) : execute(),
+      )
+    }
+    return trace === undefined ? run() : trace.enter(store.history.start?.generation, run)
   }
 
   /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */

@@ -21,6 +21,10 @@ export const UNIQUE_ID_CHARACTERS_MIN = 26
  */
 export const NOT_EXPORTED = 'mpreg=kept'
 
+export function isNotExported(tracestate: unknown): boolean {
+  return typeof tracestate === 'string' && tracestate.endsWith(NOT_EXPORTED)
+}
+
 export function isTraceId(text: string): boolean {
   return TRACE_ID.test(text)
 }

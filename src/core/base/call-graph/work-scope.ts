@@ -70,6 +70,8 @@ export interface WorkScope {
   readonly requestId?: string | undefined
   /** The trace to which the run belongs. trace-ids.ts explains the key. */
   readonly traceKey?: string | undefined
+  /** How many messages in a row have led to the one that is handled. See trace-chains.ts. */
+  readonly traceDepth?: number | undefined
   /** The message, job or run of a workflow that is being handled. */
   readonly job?: AwaitedJob | undefined
   /** It is set while the run is open. Timers that outlive the run are not linked to it. */

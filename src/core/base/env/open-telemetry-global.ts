@@ -1,3 +1,5 @@
+import type { TraceContext } from './tracer.ts'
+
 /**
  * Returns whether a tracer provider is registered with the OpenTelemetry API in this process,
  * without loading the API. Version 1.x of the API keeps its registrations under one key of the
@@ -25,7 +27,12 @@ export function registeredTracerProvider(): unknown {
 }
 
 interface ActiveSpan {
-  spanContext(): { traceId: string }
+  spanContext(): {
+    traceId: string
+    spanId: string
+    traceFlags: number
+    traceState?: { serialize(): string }
+  }
   isRecording(): boolean
 }
 
@@ -49,6 +56,14 @@ function activeSpan(): ActiveSpan | undefined {
 export function activeTraceId(): string | undefined {
   const traceId = activeSpan()?.spanContext().traceId
   return traceId === undefined || /^0+$/.test(traceId) ? undefined : traceId
+}
+
+/** Returns the place of the application's active span in its trace, if it has one. */
+export function activeTraceContext(): TraceContext | undefined {
+  const { spanId, traceFlags, traceId, traceState } = activeSpan()?.spanContext() ?? {}
+  if (activeTraceId() === undefined) return undefined
+  const traceparent = `00-${traceId}-${spanId}-0${Number(traceFlags) & 1}`
+  return { traceparent, tracestate: traceState?.serialize(), hops: undefined }
 }
 
 /** Whether the active span is sampled and has not ended. */

@@ -39,6 +39,8 @@ export interface SpanInit {
   readonly traceId?: string | undefined
   /** Without a parent, the span starts a new trace instead of joining the one that is active. */
   readonly isDetached?: boolean
+  /** The detached span goes on with the work of its first link, and so keeps its baggage. */
+  readonly isSequel?: boolean
 }
 
 /** A piece of work in progress. */

@@ -80,7 +80,7 @@ class OtlpRecorder implements SpanRecorder {
     init: SpanInit,
     at: number,
   ): RecordedSpan | undefined {
-    const place = this.#placeUnder(parent)
+    const place = this.#placeUnder(parent, init)
     return place && new OtlpSpan(this, place, name, init, at)
   }
 
@@ -97,7 +97,10 @@ class OtlpRecorder implements SpanRecorder {
   }
 
   /** Returns the position of a new span in its trace, or undefined if that trace is not sampled. */
-  #placeUnder(parent: TraceContext | RecordedSpan | undefined): SpanPosition | undefined {
+  #placeUnder(
+    parent: TraceContext | RecordedSpan | undefined,
+    { isSequel }: SpanInit,
+  ): SpanPosition | undefined {
     if (parent instanceof OtlpSpan) {
       return {
         traceId: parent.traceId,
@@ -114,7 +117,8 @@ class OtlpRecorder implements SpanRecorder {
       }
     }
     const { context, trace } = this.#api
-    const around = hasOpenTelemetryContext() ? trace.getSpanContext(context.active()) : undefined
+    const around =
+      hasOpenTelemetryContext() && !isSequel ? trace.getSpanContext(context.active()) : undefined
     if (around !== undefined && (around.traceFlags & SAMPLED) === 0) return undefined
     return {
       traceId: around?.traceId,

@@ -49,8 +49,7 @@ export function createTracer({
     start(context, init) {
       const mayRecord = context === undefined || isSampled(context)
       if (!mayRecord && context.hops === undefined) return new UnrecordedSpan(context, deps)
-      const baggage =
-        context === undefined && init.isDetached !== true ? carrier()?.active() : context?.baggage
+      const baggage = context === undefined ? firstBaggage(init, carrier()) : context.baggage
       const startedAt = now()
       const span = mayRecord ? recorder()?.start(context, nameOf(init), init, startedAt) : undefined
       const recorded = span?.isRecording === true ? span : undefined
@@ -120,6 +119,11 @@ class UnrecordedSpan implements TraceSpan {
   reported(): void {}
   fail(): void {}
   end(): void {}
+}
+
+function firstBaggage(init: SpanInit, carrier: BaggageCarrier | undefined): string | undefined {
+  if (init.isSequel) return init.links?.[0]?.baggage ?? carrier?.active()
+  return init.isDetached ? undefined : carrier?.active()
 }
 
 function withBaggage<T>(deps: SpanDeps, baggage: string | undefined, work: () => T): () => T {

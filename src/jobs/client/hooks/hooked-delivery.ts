@@ -1,6 +1,6 @@
 /** What the hooks learn of one delivery of a message, a job or a run. */
 
-import { onceResolved } from '../../../core/base/index.ts'
+import { onceResolved, traceIdOf } from '../../../core/base/index.ts'
 import { DeliveryEndedError } from '../../../core/client/errors.ts'
 import { copyValue } from '../../../core/wire/browser.ts'
 import { isPassingOrLost, mayPass } from '../delivery-requests.ts'
@@ -26,7 +26,7 @@ export class HookedDelivery {
   readonly #deps: HookDeps
   readonly #message: Delivered
   /** Hooks may write into their description, so the engine keeps its own. */
-  readonly #info: Readonly<OpenInfo>
+  #info: Readonly<OpenInfo>
   /** It is set for a member of a batch, because the hooks are called once for all members. */
   #endInBatch: ((ending: AttemptEnding) => void) | undefined
   #hasEnded = false
@@ -36,6 +36,12 @@ export class HookedDelivery {
     this.#message = message
     this.#info = info
     this.#attempt = new HookedAttempt(deps, copyOf(info))
+  }
+
+  /** A run's later generation has a trace of its own. */
+  moveToTrace(traceKey: string): void {
+    this.#info = { ...this.#info, traceId: traceIdOf(traceKey) }
+    this.#attempt.info.traceId = this.#info.traceId
   }
 
   get isLastAttempt(): boolean {

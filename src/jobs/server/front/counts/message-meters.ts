@@ -5,9 +5,11 @@ import {
   callerLabel,
   copiedText,
   foldIds,
+  isNotExported,
   type NestedStep,
-  NOT_EXPORTED,
   traceIdIn,
+  traceIdOf,
+  traceKeyOfGeneration,
   traceKeyOfMessage,
 } from '../../../../core/base/index.ts'
 import {
@@ -121,7 +123,10 @@ export class MessageMeters {
   #wall = 0
   #wallReadMs = Number.NEGATIVE_INFINITY
 
-  constructor(clock: Clock, work: WorkTable) {
+  readonly #boundsTraces: boolean
+
+  constructor(clock: Clock, work: WorkTable, boundsTraces = false) {
+    this.#boundsTraces = boundsTraces
     this.#clock = clock
     this.#work = work
     this.causes = new ErrorCauses(work.errors)
@@ -270,6 +275,7 @@ export class MessageMeters {
     const { at, attempt, error, name, started_at: startedAt } = record
     if (this.#cutShort.size >= NOTES_MAX) this.#cutShort.clear()
     if (record.limit !== undefined) this.#cutShort.add(copiedText(id))
+    if (this.#boundsTraces && record.generation) this.#noteGeneration(queue, id, record.generation)
     if (attempt === undefined) return
     const workflow = workflowOfQueue(queue) ?? queue
     const meter = this.#steps.meter(`${workflow}/${foldIds(name)}`, this.#labelsOf(consumer))
@@ -374,8 +380,15 @@ export class MessageMeters {
     if (this.#traceIds.size >= TRACE_IDS_MAX) this.#traceIds.clear()
     this.#traceIds.set(copiedText(keyOf(queue, message_id)), {
       trace: copiedText(traceId),
-      has_sender_trace: options.headers?.tracestate === NOT_EXPORTED,
+      has_sender_trace: isNotExported(options.headers?.tracestate),
     })
+  }
+
+  /** The node learns the generation of a delivery from the records that it stores. */
+  #noteGeneration(queue: string, id: string, generation: number): void {
+    if (this.#traceIds.size >= TRACE_IDS_MAX) this.#traceIds.clear()
+    const trace = traceIdOf(traceKeyOfGeneration(queue, id, generation))
+    this.#traceIds.set(copiedText(keyOf(queue, id)), { trace, has_sender_trace: true })
   }
 
   #traceOf(queue: string, id: string): SpanTrace {

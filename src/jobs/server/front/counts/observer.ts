@@ -19,6 +19,8 @@ import { MessageMeters } from './message-meters.ts'
 
 export interface QueueMeterDeps {
   readonly clock: Clock
+  /** The flag of this name. */
+  readonly boundsTraces?: boolean
   /** The node's name. */
   readonly systemName: string
   readonly events: Pick<EventLog, 'answered' | 'report'>
@@ -34,6 +36,7 @@ export type QueueMeter = QueueObserver &
   Pick<QueueMeterDeps, 'waiting'>
 
 export function createQueueMeter({
+  boundsTraces,
   clock,
   events,
   refusals,
@@ -44,7 +47,7 @@ export function createQueueMeter({
 }: QueueMeterDeps): QueueMeter {
   const sends = work.meter('queue_send', '')
   const outcomes = work.meter('queue_outcome', '')
-  const meters = new MessageMeters(clock, work)
+  const meters = new MessageMeters(clock, work, boundsTraces)
   const reader = new SystemReader(clock, {
     system: 'queue',
     systemName,
