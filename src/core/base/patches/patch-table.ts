@@ -47,6 +47,16 @@ export const PATCHES = {
     ],
     without: 'Its queries and its pool are not measured.',
   },
+  tarn: {
+    group: 'dependencies',
+    replaces: ['tarn.Pool.prototype.{acquire,release}'],
+    without: 'The pool of Knex is not measured.',
+  },
+  'sequelize-pool': {
+    group: 'dependencies',
+    replaces: ['sequelize-pool.Pool.prototype.{acquire,release,destroy}'],
+    without: 'The pool of Sequelize is not measured.',
+  },
   'postgres-js': {
     group: 'dependencies',
     replaces: [],

@@ -11,6 +11,8 @@ const METHODS = {
   ioredisPipeline: ['sendCommand', 'fillResult'],
   mysqlConnection: ['query', 'execute', 'addCommand'],
   mysqlPool: ['getConnection', 'releaseConnection', '_removeConnection'],
+  tarn: ['acquire', 'release', 'numPendingCreates', '_tryAcquireOrCreate'],
+  sequelizePool: ['acquire', 'release', 'destroy', '_dispense', '_addResourceToInUseObjects'],
 } as const
 
 export type DriverClass = keyof typeof METHODS

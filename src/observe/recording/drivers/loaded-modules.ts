@@ -11,7 +11,7 @@ const { isProxy } = process.getBuiltinModule('node:util').types
 const REQUIRED = 'tracing:module.require:end'
 /** It matches both the argument of `require` and the path of the file. */
 const CANDIDATE =
-  /(?:pg-pool(?:[\\/]index)?|[\\/](?:client|connection|pool|Redis|Pipeline))(?:\.js)?$/
+  /(?:pg-pool(?:[\\/]index)?|[\\/](?:client|connection|[pP]ool|Redis|Pipeline))(?:\.js)?$/
 
 /** Passes the class that each such module exports, whether it is loaded already or later. */
 export function watchLoadedModules(patch: Patch, found: (exported: unknown) => void): void {
@@ -39,7 +39,8 @@ export function watchLoadedModules(patch: Patch, found: (exported: unknown) => v
  */
 function classIn(exports: unknown): unknown {
   if (isProxy(exports)) return undefined
-  const main = Object.getOwnPropertyDescriptor(Object(exports), 'default')?.value ?? exports
+  const member = (name: string) => Object.getOwnPropertyDescriptor(Object(exports), name)?.value
+  const main = member('default') ?? (typeof exports === 'function' ? exports : member('Pool'))
   if (typeof main !== 'function' || isProxy(main)) return undefined
   const prototype = Object.getOwnPropertyDescriptor(main, 'prototype')?.value
   for (let link = prototype; link; link = Object.getPrototypeOf(link))

@@ -20,6 +20,7 @@ import { wrapMysqlConnection, wrapMysqlPool } from './mysql2.ts'
 import { watchNodeRedis } from './node-redis.ts'
 import { wrapPgClient, wrapPgPool } from './pg.ts'
 import { watchPostgresJs } from './postgres-js.ts'
+import { wrapSequelizePool, wrapTarn } from './resource-pools.ts'
 
 let running: DriverWatch | undefined
 const watchingChildren = new WeakSet<DriverWatch>()
@@ -51,6 +52,8 @@ function startWatch(first: DependencyMeters): DriverWatch {
     ioredisPipeline: ['ioredis', wrapIoredisPipeline],
     mysqlConnection: ['mysql2', wrapMysqlConnection],
     mysqlPool: ['mysql2', wrapMysqlPool],
+    tarn: ['tarn', wrapTarn],
+    sequelizePool: ['sequelize-pool', wrapSequelizePool],
   })
   const adopt = watch.adoptPrototype.bind(watch)
   for (const [prototype, kind] of namedPrototypes) adopt(prototype, kind)
