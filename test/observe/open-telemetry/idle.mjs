@@ -1,4 +1,5 @@
-// Starts every kind of MPREG's background work inside a span that never ends, and reports all spans.
+// Starts every kind of MPREG's background work inside a span that never ends, and reports all
+// spans.
 
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'

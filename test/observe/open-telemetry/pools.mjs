@@ -28,7 +28,7 @@ gate.resolve()
 let holders = 2
 const server = createServer(async ({ url }, response) => {
   function hold() {
-    if (++holders === 2) process.send("held")
+    if (++holders === 2) process.send('held')
     return gate.promise
   }
   await (url === '/export' ? db.hold(hold) : db.query())

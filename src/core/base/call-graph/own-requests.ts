@@ -1,7 +1,7 @@
 /**
- * Marks MPREG's own HTTP requests, so that they make no spans, and do not count as dependencies
- * of the application. They are known by their URL, because libraries send them after an await, and a header would be
- * visible to the server.
+ * Marks MPREG's own HTTP requests, so that they make no spans, and do not count as dependencies of
+ * the application. They are known by their URL, because libraries send them after an await, and a
+ * header would be visible to the server.
  */
 import { withoutSpans } from '../env/without-spans.ts'
 

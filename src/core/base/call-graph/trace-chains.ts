@@ -45,7 +45,9 @@ export function traceKeyOfGeneration(queue: string, id: string, generation: numb
   return `${ownTraceKey(queue, id)}\n${generation}`
 }
 
-/** A call or an HTTP request carries no depth, so a loop through one is known by its many rounds. */
+/**
+ * A call or an HTTP request carries no depth, so a loop through one is known by its many rounds.
+ */
 function isInLoop({ requestId, traceKey }: WorkScope): boolean {
   if (traceKey === undefined || !isTraceId(traceKey)) return false
   const calls = sendingCalls.get(traceKey) ?? { count: 0, latest: undefined }

@@ -53,7 +53,9 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
   return client
 }
 
-/** An instrumentation wraps the prototype, perhaps only later, so the method is looked up each time. */
+/**
+ * An instrumentation wraps the prototype, perhaps only later, so the method is looked up each time.
+ */
 function hideFromTracers(client: Client): void {
   client.query = (...args: unknown[]) =>
     withoutSpans(() => Object.getPrototypeOf(client).query.apply(client, args))
