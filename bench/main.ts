@@ -165,7 +165,7 @@ const benches: Readonly<Record<string, Bench>> = {
   applications: {
     about: "three public servers alone, with mpreg/register and with OpenTelemetry's agent",
     run: benchApplications,
-    runs: 8,
+    runs: 12,
   },
   faults: {
     about: 'the commands that lead to a broken hook, a dropped index and a lock in those servers',

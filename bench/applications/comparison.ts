@@ -17,7 +17,7 @@ const CONTENDERS = {
   mpreg: REGISTER,
   otel: ['--require', '@opentelemetry/auto-instrumentations-node/register'],
 }
-const WARM_UP_ROUNDS = 5
+const WARM_UP_ROUNDS = 12
 const REQUESTS_PER_ROUND = 300
 const AT_ONCE = 3
 

@@ -54,7 +54,7 @@ core
       SELECT 'en', 'Old ' || n, 'old-' || n, '' FROM generate_series(1, 600000) n;
     DO $$ BEGIN
       EXECUTE format('ALTER INDEX %I RENAME TO searched', (SELECT indexname FROM pg_indexes
-        WHERE tablename = 'product_translation' AND indexdef LIKE '%(slug)'));
+        WHERE tablename = 'product_translation' AND indexdef LIKE '%("baseId")'));
     END $$`,
   traffic: [
     () => query('query BySlug { product(slug: "desk") { id name } }'),
