@@ -45,15 +45,13 @@ export async function compare(project: Project, rounds: number, report: Report):
     const numbers = Array.from({ length: REQUESTS_PER_ROUND / traffic.length }, (_, at) => at)
     const asks = numbers.flatMap((at) => traffic.map((ask) => ask(round * numbers.length + at)))
     const answers = new Map<Contender, string[]>()
-    const before = contenders.map(({ server }) => processorUs(server.pid))
-    for (const one of round % 2 === 0 ? contenders : contenders.toReversed())
+    for (const one of round % 2 === 0 ? contenders : contenders.toReversed()) {
+      const { pid } = one.server
+      const beforeUs = processorUs(pid)
       answers.set(one, await askAll(one.server, [...asks, ...mistakes]))
-    for (const [at, { megabytes, server, usPerRequest }] of contenders.entries()) {
-      if (round < WARM_UP_ROUNDS) break
-      // The time includes what a process does between its turns, such as an export of spans.
-      const us = processorUs(server.pid) - (before[at] as number)
-      usPerRequest.push(us / (asks.length + mistakes.length))
-      megabytes.push(await residentMb(server.pid))
+      if (round < WARM_UP_ROUNDS) continue
+      one.usPerRequest.push((processorUs(pid) - beforeUs) / (asks.length + mistakes.length))
+      one.megabytes.push(await residentMb(pid))
     }
     for (const [at, expected] of (answers.get(alone) ?? []).entries()) {
       const answer = answers.get(watched)?.[at]
