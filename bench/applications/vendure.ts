@@ -50,11 +50,11 @@ core
   ready: query('{ productVariant: product(slug: "shelf") { variants { stockLevel } } }'),
   seedRequests: [],
   seedSql: `
-    INSERT INTO product_translation ("languageCode", name, slug, description)
-      SELECT 'en', 'Old ' || n, 'old-' || n, '' FROM generate_series(1, 600000) n;
+    INSERT INTO product_variant_price ("currencyCode", "channelId", price)
+      SELECT 'USD', 1, n FROM generate_series(1, 600000) n;
     DO $$ BEGIN
       EXECUTE format('ALTER INDEX %I RENAME TO searched', (SELECT indexname FROM pg_indexes
-        WHERE tablename = 'product_translation' AND indexdef LIKE '%("baseId")'));
+        WHERE tablename = 'product_variant_price' AND indexdef LIKE '%("variantId")'));
     END $$`,
   traffic: [
     () => query('query BySlug { product(slug: "desk") { id name } }'),
@@ -63,6 +63,6 @@ core
   ],
   mistakes: [query('{ nothing }'), query('{'), query('{ me { id } }'), { path: '/elsewhere' }],
   hookFile: 'shop.cjs',
-  searchedTable: 'product_translation',
+  searchedTable: 'product_variant_price',
   lockedTable: 'facet',
 }

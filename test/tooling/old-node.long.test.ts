@@ -22,7 +22,7 @@ const manifest = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'
 const OLDEST = String(minVersion(manifest.engines.node))
 const TOO_OLD = ['18', '20', '22.17.1']
 const ENTRIES = Object.keys(manifest.exports)
-  .filter((entry) => !entry.endsWith('.json'))
+  .filter((entry) => !entry.endsWith('.json') && entry !== './register')
   .map((entry) => path.posix.join('mpreg', entry))
 /** These are meant for browsers, and so do not check the version of Node.js. */
 const BROWSER_ENTRIES = ['mpreg/lite', 'mpreg/ai/client', 'mpreg/react']
@@ -70,6 +70,15 @@ beforeAll(async () => {
 afterAll(() => {
   packed?.remove()
   rmSync(base, { recursive: true, force: true })
+})
+
+it.each([OLDEST, ...TOO_OLD])('runs an application with mpreg/register on %s', async (version) => {
+  const said = version === OLDEST ? /^mpreg: watching .*\n$/ : /^mpreg: .*needs Node\.js.*\n$/
+  for (const flag of ['--import', '--require'])
+    expect(await nodeOn(version, flag, 'mpreg/register', '--eval', 'console.log(1)')).toEqual({
+      stdout: '1\n',
+      stderr: expect.stringMatching(said),
+    })
 })
 
 describe(`the package on Node.js ${OLDEST}`, () => {

@@ -7,6 +7,7 @@ import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectClient } from '../../../src/client-node.ts'
 import { createNode } from '../../../src/index.ts'
+import { mintCertificate } from '../../core/transport/mint-certificate.ts'
 import { endLeftovers, type Running, startCommand } from '../../support/run-mpreg.ts'
 import { type PackedProject, packCheckout } from '../../tooling/packed.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
@@ -321,8 +322,9 @@ describe.runIf(isPostgresNeeded)('a query that waits for a lock', () => {
     }`
 
   async function blocked(env: Record<string, string>, role = '') {
-    const rules = ['host all shop 127.0.0.1/32 scram-sha-256']
-    const postgres = await createPostgresServer({ rules })
+    const rules = ['hostssl all shop 127.0.0.1/32 scram-sha-256', 'host all shop all reject']
+    const certificate = mintCertificate({ name: 'localhost', dnsNames: ['localhost'] })
+    const postgres = await createPostgresServer({ rules, certificate })
     onTestFinished(() => postgres.dispose())
     await postgres.start()
     const holder = new Client({ connectionString: postgres.url, application_name: 'stock-import' })
@@ -330,8 +332,9 @@ describe.runIf(isPostgresNeeded)('a query that waits for a lock', () => {
     await holder.query(`CREATE USER shop PASSWORD 'secret' ${role};
       CREATE TABLE stock (id int); GRANT SELECT ON stock TO shop`)
     await holder.query('BEGIN; LOCK TABLE stock')
-    const app = new App(code)
-    const DATABASE_URL = postgres.url.replace('mpreg@', 'shop:secret@')
+    const app = new App(code, { 'ca.pem': certificate.certPem })
+    const tls = 'sslmode=verify-full&sslrootcert=ca.pem'
+    const DATABASE_URL = `${postgres.url.replace('mpreg@127.0.0.1', 'shop:secret@localhost')}?${tls}`
     const running = app.start({ ...env, DATABASE_URL })
     fetch(await originOf(running)).catch(() => {})
     const openWork = async () => (await app.mpreg('work open', { DATABASE_URL }).finished).stdout
@@ -363,7 +366,7 @@ describe.runIf(isPostgresNeeded)('a query that waits for a lock', () => {
       'CONNECTION LIMIT 1',
     )
     await vi.waitFor(async () => {
-      expect(await openWork()).toContain('an answer from 127.0.0.1')
+      expect(await openWork()).toContain('an answer from localhost')
       expect(running.stderr).toMatch(/the locks of \S+ cannot be read: .*too many connections/)
     }, PATIENCE)
   })

@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import {
   type AlertBackendName,
@@ -14,6 +14,7 @@ import {
   webhookChannel,
 } from '../../../src/core/telemetry/index.ts'
 import type { Alert } from '../../../src/core/wire/index.ts'
+import { createBackground } from '../../../src/node/preload/background.ts'
 import { Notifier } from '../../../src/observe/diagnosis/alerts/notifier.ts'
 import { createAlertBackends } from '../../../src/observe/diagnosis/channels/index.ts'
 import { mintCertificate } from '../../core/transport/mint-certificate.ts'
@@ -359,6 +360,28 @@ describe('the file channel', () => {
       await rm(folder, { recursive: true })
     }
   })
+})
+
+it('delivers from a node that only watches, through sockets that it has handed over', async () => {
+  await using web = await httpSink()
+  await using mail = await smtpSink()
+  const background = createBackground()
+  const added = vi.spyOn(background, 'addSocket')
+  const configs = {
+    webhook: { webhook_url: web.url },
+    pagerduty: { routing_key: 'key', events_url: web.url },
+    email: {
+      ...{ smtp_server: '127.0.0.1', smtp_port: mail.port, use_tls: false },
+      ...{ sender: 'mpreg@a.test', recipient: 'ops@a.test' },
+    },
+  }
+  for (const [name, config] of Object.entries(configs)) {
+    const backend = backends[name as AlertBackendName]
+    const outcome = await backend.send(plain, config, new AbortController().signal, background)
+    expect(outcome).toMatchObject({ success: true })
+  }
+  expect([web.posted.length, mail.mails.length, added.mock.calls.length]).toEqual([2, 1, 3])
+  expect(JSON.parse(web.posted[0]?.text ?? '')).toMatchObject(alert)
 })
 
 describe('the mail channel', () => {
