@@ -17,7 +17,6 @@ interface Storage {
 }
 
 interface NodeProcess {
-  readonly versions?: { readonly node?: string }
   getBuiltinModule?(name: 'async_hooks'): { AsyncResource: new (type: string) => Resource }
 }
 
@@ -25,7 +24,6 @@ const { process } = globalThis as { process?: NodeProcess }
 const hooks = process?.getBuiltinModule?.('async_hooks')
 /** Node.js 24 keeps all stores in one member of a resource. Earlier versions have one for each. */
 const STORE_KEY = /^(?:context_frame|kResourceStore)$/
-const HAS_FRAMES = /* @__PURE__ */ Number.parseInt(process?.versions?.node ?? '', 10) >= 24
 const EMPTY = /* @__PURE__ */ emptyContext()
 const kept = new Set<Storage>()
 
@@ -33,6 +31,14 @@ const kept = new Set<Storage>()
 export function currentContext(): InContext {
   // `AsyncLocalStorage.snapshot` does the same, but takes several times as long.
   return contextOf(hooks && new hooks.AsyncResource('mpreg'))
+}
+
+/**
+ * Runs the application's code in a copy of the present context. Otherwise a store that it sets with
+ * `enterWith` would reach the next message of the same loop or socket.
+ */
+export function contained<T>(work: () => T): T {
+  return hooks ? new hooks.AsyncResource('mpreg').runInAsyncScope(work) : work()
 }
 
 /**
@@ -73,9 +79,5 @@ function emptyContext(): InContext {
 }
 
 function contextOf(resource: Resource | undefined): InContext {
-  if (hooks === undefined || resource === undefined) return (work) => work()
-  if (HAS_FRAMES) return (work) => resource.runInAsyncScope(work)
-  // Without frames, `enterWith` writes to the resource, and the next work would find that store.
-  return (work) =>
-    resource.runInAsyncScope(() => new hooks.AsyncResource('mpreg').runInAsyncScope(work))
+  return (work) => (resource ? resource.runInAsyncScope(work) : work())
 }

@@ -39,6 +39,7 @@ import type { QueuedMessage } from '../client/queued-message.ts'
 import { SPARE_RECEIVES, type SpareReceives } from '../client/spare-receives.ts'
 import { checkWorkflow } from '../workflows/check-workflow-options.ts'
 import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
+import { RejectionLease } from '../workflows/rejection-lease.ts'
 import type { Definition } from '../workflows/run-driver.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkerLease } from '../workflows/worker-lease.ts'
@@ -53,6 +54,8 @@ const HAND_OVER_MS = 2_000
 
 export abstract class QueueClient extends SendingClient {
   readonly release: string | undefined
+  /** A subclass closes it with the client. */
+  protected readonly rejectionLease: RejectionLease
   readonly #env: Env
   readonly #hookSlot: HookSlot
   readonly #program: ProgramName | undefined
@@ -66,6 +69,7 @@ export abstract class QueueClient extends SendingClient {
     super(env, options)
     const { callGraph = true, program, tracer } = options
     this.#poisonRuns = new PoisonRunDetector(env)
+    this.rejectionLease = new RejectionLease(env, this.flags)
     this.#env = env
     this.#hookSlot = options[HOOK_SLOT] ?? {}
     this.#program = program
@@ -134,7 +138,14 @@ export abstract class QueueClient extends SendingClient {
     checkWorkflow(this.flags, name, define, given)
     const { flags, options: resolved } = resolveWorkflow(options, this.flags)
     const worker = new Worker(
-      { env: this.#env, client: this, flags, workflow: name, poisonRuns: this.#poisonRuns },
+      {
+        env: this.#env,
+        client: this,
+        flags,
+        workflow: name,
+        poisonRuns: this.#poisonRuns,
+        rejectionLease: this.rejectionLease,
+      },
       define as Definition,
       resolved,
     )
@@ -217,13 +228,9 @@ export abstract class QueueClient extends SendingClient {
     }
     const checked = this.checks?.consuming(queue, handle as Handler<unknown>, options)
     const [handler, given] = checked ?? ([handle, options] as const)
-    // Each delivery enters the context anew, because a handler may change it with `enterWith`.
-    const inContext = contextForWork(this.flags)
-    const deliver: Handler<T> = (message) => inContext(() => handler(message))
+    const start = () => new QueueConsumer<T>(deps, queue, handler, given)
     // Its polls go on after the request that may have started it.
-    const consumer = inContext(() =>
-      withoutSpans(() => new QueueConsumer<T>(deps, queue, deliver, given)),
-    )
+    const consumer = contextForWork(this.flags)(() => withoutSpans(start))
     this.#running.add(consumer)
     void consumer.stopped.then(() => {
       this.#running.delete(consumer)

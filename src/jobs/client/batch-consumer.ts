@@ -4,7 +4,7 @@
  * as being handled until its batch has finished.
  */
 
-import type { Env, LogScope } from '../../core/base/index.ts'
+import { contained, type Env, type LogScope } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'
 import type { ConsumeOptions, Consumer } from './consumer-api.ts'
 import { JobMessage } from './job-message.ts'
@@ -176,7 +176,7 @@ export class BatchConsumer<T> implements Consumer {
     const messages = members.map(({ message }) => message)
     const failures = new Map<QueuedMessage, unknown>()
     try {
-      await this.#callHandler(messages, failures)
+      await contained(() => this.#callHandler(messages, failures))
     } catch (error) {
       for (const message of messages) if (!failures.has(message)) failures.set(message, error)
     }

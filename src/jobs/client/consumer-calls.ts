@@ -1,6 +1,7 @@
 /** The calls that one consumer makes to its queue, and how it reports their errors. */
 
 import {
+  contained,
   type DefaultFlags,
   describeThrown,
   type Env,
@@ -102,7 +103,8 @@ export class ConsumerCalls {
     const sent = message && messageWork(this.queue, message.messageId, message.headers, this.env)
     const work = sent && { ...sent, traceKey: RunTrace.of(message)?.key ?? sent.traceKey }
     try {
-      if (onError !== undefined) await loggingFor(work, () => onError(error, message))
+      if (onError !== undefined)
+        await contained(() => loggingFor(work, () => onError(error, message)))
       else if (message !== undefined) loggingFor(work, () => this.#logFailure(error, message))
       // Log only the error's message, because the stack of a remote error shows only this client,
       // and the next attempt may fail in the same way.

@@ -7,7 +7,7 @@
  * message's visibility timeout. The client keeps extending that timeout while the handler runs.
  */
 
-import { backoffMs, isThenable, withTimeLimit } from '../../core/base/index.ts'
+import { backoffMs, contained, isThenable, withTimeLimit } from '../../core/base/index.ts'
 import { checksOwnPayload } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
@@ -267,7 +267,7 @@ export class QueueConsumer<T> implements Consumer {
       const preparing = this.#deps.hookSlot?.hooks?.prepare(this.#forHooks, message, taken)
       if (preparing !== undefined) await preparing
       if (job?.lacksResults === true) await job.prefetchResults()
-      const returned = this.#callHandler(message)
+      const returned = contained(() => this.#callHandler(message))
       // The handler of the next message runs before the await ends, and may change this result.
       const result = await (job && !isThenable(returned) ? job.encoded(returned) : returned)
       work.handled = undefined

@@ -3,7 +3,7 @@
  * stores each failure, and leases it to one consumer at a time until a handler has returned.
  */
 
-import type { Cancel, Env } from '../../core/base/index.ts'
+import { type Cancel, contained, type Env } from '../../core/base/index.ts'
 import { type CodeFlags, RPC_CODES, RpcError, thrownClassOf } from '../../core/wire/browser.ts'
 import { JOB_FAILURE_LEASE_SECONDS, type JobFailure } from '../wire/browser.ts'
 import type { FailedJob } from './job-api.ts'
@@ -53,7 +53,7 @@ export class FailureHandler {
         const answer = await this.#deps.ask('queue_job_take_failure', {})
         const { failure } = answer as { readonly failure: JobFailure<unknown> | null }
         if (failure === null) await this.#pause(PAUSE_MS)
-        else if (!this.#isStopping) await this.#handle(failure)
+        else if (!this.#isStopping) await contained(() => this.#handle(failure))
       } catch (error) {
         // The queue may not have been declared yet. The consumer itself reports that.
         const isEarly = isMissing(error) && ++earlyErrors <= EARLY_ERRORS_MAX

@@ -16,6 +16,7 @@ import { REQUEST_SIGNAL_PREFIX } from '../wire/index.ts'
 import type { AdviceFacts, AdviceTopic } from '../workflows/advice.ts'
 import type { OpenStep } from '../workflows/open-step.ts'
 import { PoisonRunDetector } from '../workflows/poison-run-detector.ts'
+import { RejectionLease } from '../workflows/rejection-lease.ts'
 import { RunDriver } from '../workflows/run-driver.ts'
 import { WaitStep } from '../workflows/wait-step.ts'
 import { ExportedQueue, type LastRequest } from './exported-queue.ts'
@@ -170,13 +171,14 @@ export class Rehearsal {
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
     const { reads } = this
     const watching: typeof define = (run, input) => define(run, reads?.watch(input, undefined))
-    const driver = new RunDriver(
+    return new RunDriver(
       {
         env: ENV,
         workflow: this.#run.workflow,
         client: { ...requests, checks, valueWarnings: undefined },
         flags,
         poisonRuns: new PoisonRunDetector(ENV),
+        rejectionLease: new RejectionLease(ENV, flags),
         report() {},
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {
@@ -189,9 +191,6 @@ export class Rehearsal {
       reads === undefined ? define : watching,
       options,
     )
-    // No consumer holds it, and it must outlast the attempts of steps.
-    driver.lateRejections.hold()
-    return driver
   }
 
   /** Makes something happen for a function that waits. Resolves with false to end the rehearsal. */

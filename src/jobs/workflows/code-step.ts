@@ -268,7 +268,7 @@ export class CodeStep extends OpenStep {
       running: attempt,
       heldLimits: this.#heldLimits,
     })
-    const link = host.rejections.beginAttempt(owner)
+    const link = host.rejections.beginAttempt(owner, attempt)
     const owned = async () =>
       onceResolved(runLinked(link, callStepWork.bind(null, this.#work, step)), (value) =>
         this.#encodeAtOnce(value),
@@ -281,7 +281,6 @@ export class CodeStep extends OpenStep {
     const { promise, reject, resolve } = Promise.withResolvers()
     const ended = () => {
       const place = store.history.length
-      link.isCutOff = attempt.isAborted
       attempt.end()
       host.rejections.endAttempt(() => {
         if (!link.isCutOff) owner.endPlace = place

@@ -1,14 +1,8 @@
 /**
  * Decides about the rejections of callbacks that have outlived their run or step, such as the timer
- * of a client that a step has created. It also holds a worker's share of the patch `rejections`.
+ * of a client that a step has created.
  */
-import {
-  type Cancel,
-  type DefaultFlags,
-  type Env,
-  hasRejectionListener,
-  interceptRejections,
-} from '../../core/base/index.ts'
+import { type DefaultFlags, type Env, hasRejectionListener } from '../../core/base/index.ts'
 
 interface LateRejectionsDeps {
   readonly env: Env
@@ -19,12 +13,8 @@ interface LateRejectionsDeps {
   report(error: unknown, runId: string): void
 }
 
-const leases = /* @__PURE__ */ new FinalizationRegistry<Cancel>((undo) => undo())
-
 export class LateRejections {
   readonly #deps: LateRejectionsDeps
-  #lease: { readonly token: object; readonly undo: Cancel } | undefined
-  #holders = 0
 
   constructor(deps: LateRejectionsDeps) {
     this.#deps = deps
@@ -50,41 +40,5 @@ export class LateRejections {
 
   report(reason: unknown, runId: string): void {
     this.#deps.report(reason, runId)
-  }
-
-  /** Intercepts the rejections of the process, and returns the token that keeps it so. */
-  lease(): object {
-    if (this.#lease === undefined) {
-      const undo = interceptRejections(this.#deps.env.log.scope('client.api'))
-      this.#lease = { token: {}, undo }
-      leases.register(this.#lease.token, undo)
-    }
-    return this.#lease.token
-  }
-
-  /** Each consumer of the worker holds the lease until it has stopped, and each running attempt. */
-  hold(): void {
-    this.#holders++
-  }
-
-  /**
-   * Without the flag, a late rejection must not end the process even after the stop. The patch then
-   * stays until the garbage collector has found that no callback of any run is left.
-   */
-  release(): void {
-    if (--this.#holders > 0) return
-    if (this.#deps.flags.leavesLateRejections) this.#lease?.undo()
-    this.#lease = undefined
-  }
-
-  /** The runtime reports unhandled rejections at the end of a turn. Virtual time has no turns. */
-  releaseAfterTurn(before?: () => void): void {
-    const release = (): void => {
-      before?.()
-      this.release()
-    }
-    const turn = this.#deps.env.timers.nextTurn?.()
-    if (turn === undefined) release()
-    else void turn.then(release)
   }
 }

@@ -11,6 +11,7 @@ import type { Branch, Cancellation, Member } from './branches.ts'
 import type { NamedEvent, SentEvent } from './event-api.ts'
 import type { PlacedRecord } from './history.ts'
 import type { LateRejections } from './late-rejections.ts'
+import type { RejectionLease } from './rejection-lease.ts'
 import type { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
 import type { RunningAttempt, RunningStepAttempts } from './running-attempts.ts'
@@ -56,6 +57,7 @@ export interface RunDeps {
   readonly hasStrictTurns?: boolean | undefined
   readonly attempts: RunningStepAttempts
   readonly lateRejections: LateRejections
+  readonly rejectionLease: RejectionLease
   /** The scope of each delivery, by its message. It is empty if the call graph is off. */
   readonly scopes: WeakMap<object, WorkScope | undefined>
   /** The changes for which the code of this worker has asked in any run. */

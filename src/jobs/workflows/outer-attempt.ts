@@ -42,7 +42,9 @@ export class OuterAttempt implements RejectionOwner {
    */
   unhandled(_: Promise<unknown>, error: unknown): boolean {
     const { deps, store } = this.host
-    if (deps.flags.leavesLateRejections && store.storedLength > this.endPlace) return false
+    const { place = -1 } = this.step.latest ?? {}
+    const isStored = place >= this.endPlace && store.storedLength > place
+    if (deps.flags.leavesLateRejections && isStored) return false
     if (this.#aborted === undefined || error !== this.running.signal.reason)
       deps.report(error, store.message.messageId)
     return true

@@ -32,7 +32,14 @@ import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.t
 export interface DriverDeps
   extends Pick<
     RunDeps,
-    'adviseOnce' | 'client' | 'env' | 'flags' | 'report' | 'triggerWatch' | 'workflow'
+    | 'adviseOnce'
+    | 'client'
+    | 'env'
+    | 'flags'
+    | 'rejectionLease'
+    | 'report'
+    | 'triggerWatch'
+    | 'workflow'
   > {
   readonly poisonRuns: PoisonRunDetector
   /** A replay has its own kind of execution. */
@@ -51,18 +58,18 @@ const KEPT_RUNS_MAX = 100
 const FINAL_ERRORS = [SchemaError, WorkflowCrashError, WorkflowDefinitionError]
 
 export class RunDriver {
-  readonly lateRejections: LateRejections
   readonly #deps: RunDeps & DriverDeps
   readonly #define: Definition
   readonly #options: WorkflowOptions
   /** The suspended executions by the id of their run, oldest first. */
   readonly #kept = new Map<string, Execution>()
+  /** The executions of the delivery that has last used each one. */
+  readonly #usedBy = new WeakMap<Execution, readonly Execution[]>()
 
   constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {
-    this.lateRejections = new LateRejections({ ...deps, hasOnError: options.onError !== undefined })
     this.#deps = {
       ...deps,
-      lateRejections: this.lateRejections,
+      lateRejections: new LateRejections({ ...deps, hasOnError: options.onError !== undefined }),
       defaults: options.steps,
       unwinds: options.cancellation === 'unwind',
       hasExactTypes: Boolean(options.exactTypes),
@@ -93,7 +100,7 @@ export class RunDriver {
     this.#deps.scopes.set(message, currentScope())
     let verdict: Verdict
     try {
-      verdict = await this.#execute(message)
+      verdict = await this.#executeAndDrop(message)
     } catch (error) {
       if (error instanceof DeliveryEndedError) message.seal('withdrawn')
       if (FINAL_ERRORS.some((kind) => error instanceof kind)) message.seal('hopeless')
@@ -114,15 +121,34 @@ export class RunDriver {
     return undefined
   }
 
-  async #execute(message: JobMessage<unknown>): Promise<Verdict> {
+  /** However a delivery ends, the functions that it has run go on only if they are kept. */
+  async #executeAndDrop(message: JobMessage<unknown>): Promise<Verdict> {
+    const used: Execution[] = []
+    try {
+      return await this.#execute(message, used)
+    } finally {
+      const kept = this.#kept.get(message.messageId)
+      // The next delivery may have taken it already.
+      for (const one of used)
+        if (one !== kept && this.#usedBy.get(one) === used) one.rejections.cutOff()
+    }
+  }
+
+  #use(execution: Execution, used: Execution[]): Execution {
+    used.push(execution)
+    this.#usedBy.set(execution, used)
+    return execution
+  }
+
+  async #execute(message: JobMessage<unknown>, used: Execution[]): Promise<Verdict> {
     const { messageId: id } = message
     const hooked = HandledMessage.hooksOf(message)
     // A kept function would go on in the async context of an earlier call of the hooks.
     if (hooked) this.#drop(id)
     const candidate = this.#kept.get(id)
     this.#kept.delete(id)
+    if (candidate !== undefined) this.#use(candidate, used)
     const kept = (await candidate?.store.continueWith(message)) ? candidate : undefined
-    if (kept === undefined) candidate?.rejections.cutOff()
     const store = kept?.store ?? (await this.#load(message))
     const { cancelRequest, length } = store.history
     // The node may cancel a run without records at any moment, which would cut a cleanup short.
@@ -132,12 +158,12 @@ export class RunDriver {
       return { cancelled: cancelRequest.reason }
     }
     const execute = async (): Promise<Verdict> => {
-      const execution = kept ?? (await this.#start(store, { is: 'first' }))
+      const execution = kept ?? this.#use(await this.#start(store, { is: 'first' }), used)
       const end = await execution.proceed()
       if (end === 'suspended') this.#keep(id, execution)
       const misfit = misfitIn(end)
       if (misfit === undefined || misfit.kind === 'blind') return this.#finish(execution, end)
-      return this.#reread(execution, misfit)
+      return this.#reread(execution, misfit, used)
     }
     const trace = RunTrace.of(message)
     const run = () => {
@@ -150,12 +176,12 @@ export class RunDriver {
   }
 
   /** Replays the run with other answers of `patched`, and hands it back if none of them fits. */
-  async #reread(first: Execution, misfit: Misfit): Promise<Verdict> {
+  async #reread(first: Execution, misfit: Misfit, used: Execution[]): Promise<Verdict> {
     const last: Reading[] = misfit.kind === 'reading' ? [{ is: 'final' }] : []
     let execution = first
     for (const reading of [...first.alternativePatchAnswers(), ...last]) {
       execution = await this.#start(await this.#load(first.store.message), reading)
-      const end = await execution.proceed()
+      const end = await this.#use(execution, used).proceed()
       if (reading.is === 'final' || misfitIn(end) === undefined) return this.#finish(execution, end)
     }
     return this.#finish(execution, { handBack: misfit })
@@ -195,8 +221,7 @@ export class RunDriver {
 
   #keep(id: string, execution: Execution): void {
     const { history, message } = execution.store
-    if (history.size < KEPT_STEPS_MIN || HandledMessage.hooksOf(message))
-      return execution.rejections.cutOff()
+    if (history.size < KEPT_STEPS_MIN || HandledMessage.hooksOf(message)) return
     this.#kept.set(id, execution)
     let characters = 0
     for (const [other, { store }] of [...this.#kept].reverse()) {

@@ -2,6 +2,7 @@
  * Keeps the rejections that a workflow's function has not handled, so that no process ends. It also
  * links the async contexts of the function and its steps to their execution, until that is over.
  */
+
 import {
   type Env,
   hasRejectionListener,
@@ -11,6 +12,8 @@ import {
 } from '../../core/base/index.ts'
 import { storedError, storedErrorText } from '../../core/wire/browser.ts'
 import type { LateRejections } from './late-rejections.ts'
+import type { RejectionLease } from './rejection-lease.ts'
+import type { RunningAttempt } from './running-attempts.ts'
 import { isCancellation, StepFailedError } from './workflow-errors.ts'
 
 /** The function of a run, or an attempt of one of its steps. */
@@ -23,6 +26,7 @@ export interface RejectionOwner {
 interface RejectionDeps {
   readonly env: Env
   readonly lateRejections: LateRejections
+  readonly rejectionLease: RejectionLease
 }
 
 /** All that the links of one execution keep once it is over. */
@@ -72,7 +76,7 @@ export class RunRejections implements RejectionOwner {
   constructor(deps: RejectionDeps, runId: string) {
     const late = deps.lateRejections
     this.#deps = deps
-    this.#owners = { byLink: new WeakMap(), runId, late, lease: late.lease() }
+    this.#owners = { byLink: new WeakMap(), runId, late, lease: deps.rejectionLease.take() }
     this.#ofFunction = this.#link(this)
   }
 
@@ -81,15 +85,21 @@ export class RunRejections implements RejectionOwner {
   }
 
   /** Returns the link for an attempt. Call {@link endAttempt} when its work has ended. */
-  beginAttempt(owner: RejectionOwner): RunLink {
+  beginAttempt(owner: RejectionOwner, attempt: RunningAttempt): RunLink {
+    const link = this.#link(owner)
+    const release = this.#deps.rejectionLease.hold()
     this.#holders++
-    this.#owners.late.hold()
-    return this.#link(owner)
+    // Work that has been given up may never end.
+    void attempt.over.then(() => {
+      link.isCutOff = attempt.isAborted
+      this.#afterTurn(release)
+    })
+    return link
   }
 
   /** @param onEnded It is called once the runtime has reported the rejections of the work. */
   endAttempt(onEnded: () => void): void {
-    this.#owners.late.releaseAfterTurn(() => {
+    this.#afterTurn(() => {
       onEnded()
       this.#letGo()
     })
@@ -116,8 +126,7 @@ export class RunRejections implements RejectionOwner {
   cutOff(): void {
     if (this.#isOver) return
     this.#ofFunction.isCutOff = true
-    this.#owners.late.hold()
-    this.#owners.late.releaseAfterTurn()
+    this.#afterTurn(this.#deps.rejectionLease.hold())
     this.#end()
   }
 
@@ -132,6 +141,13 @@ export class RunRejections implements RejectionOwner {
     for (const error of this.#unhandled.values())
       this.#owners.late.report(error, this.#owners.runId)
     return []
+  }
+
+  /** The runtime reports unhandled rejections at the end of a turn. Virtual time has no turns. */
+  #afterTurn(then: () => void): void {
+    const turn = this.#deps.env.timers.nextTurn?.()
+    if (turn === undefined) then()
+    else void turn.then(then)
   }
 
   #link(owner: RejectionOwner): RunLink {

@@ -36,7 +36,8 @@ export interface WorkerClient extends RunClient {
   ): Consumer
 }
 
-export interface WorkerDeps extends Pick<DriverDeps, 'env' | 'flags' | 'poisonRuns' | 'workflow'> {
+export interface WorkerDeps
+  extends Pick<DriverDeps, 'env' | 'flags' | 'poisonRuns' | 'rejectionLease' | 'workflow'> {
   readonly client: WorkerClient
 }
 
@@ -200,10 +201,9 @@ export class Worker implements WorkflowWorker {
       return driver.handle(message)
     }
     const consume = (more: object) => {
-      const late = driver.lateRejections
-      const all = { ...options, ...more, [ON_STOPPED]: () => late.release() }
+      const all = { ...options, ...more, [ON_STOPPED]: () => release() }
       const consumer = client.consume(workflowQueue(workflow), handle, all)
-      late.hold()
+      const release = this.#deps.rejectionLease.hold()
       return consumer
     }
     this.#consumer = consume({})

@@ -8,6 +8,7 @@ import type { ClientCache } from '../../cache/client/cache-api.ts'
 import { createClientCoordination } from '../../coordination/client/coordination.ts'
 import {
   type Coordination,
+  contained,
   contextForWork,
   type Env,
   type InContext,
@@ -63,7 +64,7 @@ export abstract class ClientBase extends QueueClient {
   readonly #env: Env
   readonly #tracer: Tracer | undefined
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
-  /** The context of its connections and subscribers. Any request may cause a dial. */
+  /** The context of its connections, and so of its subscribers. Any request may cause a dial. */
   protected readonly inContext: InContext = contextForWork(this.flags)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
@@ -132,7 +133,7 @@ export abstract class ClientBase extends QueueClient {
     checkOptions('subscribe', options)
     const traced = this.#tracer === undefined ? receive : tracedReceiver(this.#tracer, receive)
     const accept = this.checks?.receiving(traced) ?? traced
-    const checked = (message: Message) => this.inContext(() => accept(message))
+    const checked = (message: Message) => contained(() => accept(message))
     if (options.presence === undefined) return this.addSubscription(patterns, checked, options)
     return subscribeAsMember(this.#env, this.#addSubscription, patterns, checked, options)
   }

@@ -456,6 +456,7 @@ export class NodeClient extends ClientBase {
   #end(cause: Error, closed?: CloseInfo): void {
     this.#publisher.flush()
     this.losses.report()
+    this.rejectionLease.close()
     this.#setState('closed', cause)
     this.#stopHeartbeat()
     this.#cancelResend?.()

@@ -177,6 +177,7 @@ export class InProcessClient extends QueueClient {
     this.#state = 'closed'
     for (const call of this.#open) this.#fail(call, stopped())
     this.#deadlines.close()
+    this.rejectionLease.close()
   }
 
   callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {

@@ -4,8 +4,10 @@
  */
 
 import {
+  type Cancel,
   detachedContext,
   type Env,
+  interceptRejections,
   optionRules as is,
   type OptionRules,
   patchSwitchWarnings,
@@ -72,6 +74,7 @@ export class PostgresWorker extends PostgresClient {
   /** Sessions for declarations run one at a time, to save connections. It never rejects. */
   #declaring: Promise<unknown> = Promise.resolve()
   #settingUp: Promise<void> | undefined
+  #stopIntercepting: Cancel | undefined
   #isClosing = false
 
   constructor(
@@ -156,6 +159,9 @@ export class PostgresWorker extends PostgresClient {
   }
 
   async workWithin(budget: TimeBudget): Promise<WorkResult> {
+    // A suspended run may still await what it has begun in an earlier call.
+    if (this.#workflows.size > 0 && this.flags.leavesLateRejections && !this.#isClosing)
+      this.#stopIntercepting ??= interceptRejections(this.#env.log.scope('client.api'))
     const takeBack = this.#host.lend(this.#env.log.scope('server'))
     // The runs of all users share an invocation, so they must not see the context of one request.
     return detachedContext()(() => this.#host.run(() => this.#work(budget))).finally(takeBack)
@@ -207,6 +213,7 @@ export class PostgresWorker extends PostgresClient {
   async #close(): Promise<void> {
     this.#isClosing = true
     if (this.#invocations.length > 0) await Promise.all(this.#invocations.map((one) => one.stop()))
+    this.#stopIntercepting?.()
     await Promise.all([super.close(), this.#declaring])
   }
 

@@ -31,21 +31,25 @@ async function startNode(settings: SettingsInput) {
   return node
 }
 
-/** Defines work of each kind. A handler also enters a user, as some SDKs do. */
+/** Defines work of each kind. Each also enters its user, as some SDKs do. */
 async function defineWork(settings: SettingsInput) {
   const seen: Sighting[] = []
   const note = (work: string, owner: unknown) => {
     seen.push([work, String(owner), user.getStore()])
-    if (work === 'job') user.enterWith(String(owner))
+    if (work !== 'local call') user.enterWith(String(owner))
   }
   const near = await startNode(settings)
   const far = await startNode({ ...settings, peers: [near.url] })
   near.register('near', (owner) => note('local call', owner))
   far.register('far', (owner) => note('remote call', owner))
   far.subscribe('news', ({ payload }) => note('subscriber', payload))
-  for (const queue of ['mails', 'rows']) await near.declareQueue(queue)
+  for (const queue of ['mails', 'rows', 'broken']) await near.declareQueue(queue, { maxRetries: 0 })
   near.consume('mails', ({ payload }: Owned) => note('job', payload), { concurrency: 8 })
-  near.consumeBatch('rows', (rows) => rows.map(({ payload }) => note('batch', payload)))
+  near.consumeBatch('rows', ([row]) => note('batch', row?.payload), { size: 1 })
+  near.consume('broken', () => Promise.reject(new Error('broken')), {
+    onError: (_, message) => user.enterWith(String(message?.payload)),
+    onFailed: ({ payload }) => note('onFailed', payload),
+  })
   await near.workflow('import', async (run, owner: string) => {
     await run.step('read', () => sleep(1).then(() => note('step', owner)))
   }).ready
@@ -66,6 +70,7 @@ async function defineWork(settings: SettingsInput) {
     (name: string) => near.send('mails', name),
     (name: string) => client.submit('mails', name),
     (name: string) => near.send('rows', name),
+    (name: string) => near.submit('broken', name),
     (name: string) => near.workflows.start('import', name),
   ]
   return { requests, seen }
@@ -90,10 +95,18 @@ describe('the requests of many users', { timeout: 120_000 }, () => {
         await vi.waitUntil(() => seen.length === chosen.length, { ...PATIENCE, interval: 5 })
         expect(strangers(seen)).toEqual([])
       })
-      const examples: [number[]][] = [[[...requests.keys(), 5, 5, 5]]]
+      const examples: [number[]][] = [[[...requests.keys()].flatMap((kind) => [kind, kind, kind])]]
       await fc.assert(property, { numRuns: 15, examples, endOnFailure: true })
     },
   )
+
+  it('lend it to no watcher of the presence that they change', async () => {
+    const node = await startNode({ defaults: '0.8' })
+    const seen: unknown[] = []
+    await node.watchPresence('room', ({ type }) => type === 'join' && seen.push(user.getStore()))
+    user.run('ada', () => node.subscribe('room', () => {}, { presence: { name: 'Ada' } }))
+    await vi.waitFor(() => expect(seen).toEqual([undefined]), PATIENCE)
+  })
 
   it('leave handlers the context of the application that has defined them, with earlier defaults', async () => {
     const { requests, seen } = await user.run('shop', () => defineWork({ defaults: '0.7' }))

@@ -78,6 +78,14 @@ describe('a patch', () => {
     expect(warnings).toHaveLength(1)
   })
 
+  it('also removes the wrapper of an earlier copy that was undone beneath it', () => {
+    const query = () => 'rows'
+    const driver = { query }
+    const copies = [1, 2].map(() => apply((patch) => wrapMethod(patch, driver, 'query', fail)))
+    for (const { undo } of copies) undo()
+    expect(driver.query).toBe(query)
+  })
+
   it("only passes calls on after its undo, beneath another tool's wrapper", () => {
     const driver = { query: () => 'rows' }
     const { undo } = apply((patch) => wrapMethod(patch, driver, 'query', () => 'measured'))

@@ -65,7 +65,7 @@ describe('a rejection in the timer of a step', { timeout: 120_000 }, () => {
       const [fetched, began] = [Promise.withResolvers(), Promise.withResolvers()]
       const failsOn = (promise, message) => promise.then(() => Promise.reject(new Error(message)))
       node.workflow('sloppy', (run) => run.step('save', () => void Promise.reject(new Error('in the last turn'))), { onError })
-      node.workflow('waiting', async (run) => {
+      const worker = node.workflow('waiting', async (run) => {
         const page = failsOn(fetched.promise, 'while suspended')
         await run.sleep('pause', 3_600_000)
         await page
@@ -83,6 +83,7 @@ describe('a rejection in the timer of a step', { timeout: 120_000 }, () => {
       await aborted.cancel()
       await aborted.result().catch(() => {})
       while ((await waiting.status()).state !== 'suspended') await sleep(20)
+      await worker.stop()
       fetched.resolve()
       await sleep(10)
       await node.stop()
@@ -138,3 +139,32 @@ it.for(['0.7', '0.8'])(
     expect(outcome).toEqual({ code: 0, stdout: '5 \n', stderr: '' })
   },
 )
+
+it('a job fails if its timer throws in a process that survives that', {
+  timeout: 120_000,
+}, async () => {
+  const outcome = await run(`
+    process.on('uncaughtException', () => {})
+    const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+    await node.start()
+    await node.declareQueue('scans', { maxRetries: 0 })
+    node.consume('scans', () => new Promise(() => setTimeout(() => { throw new Error('no scanner') })))
+    console.log(await (await node.submit('scans', null)).result().catch(({ reason }) => reason))
+    await node.stop()`)
+  expect(outcome).toEqual({ code: 0, stdout: 'no scanner\n', stderr: '' })
+})
+
+it('a step that hangs keeps no patch in place', { timeout: 120_000 }, async () => {
+  const outcome = await run(`
+    const { emit } = process
+    const node = await createNode({ defaults: '0.8', port: 0, logLevel: 'CRITICAL' })
+    const options = { timeoutMs: 10, retries: 0, abortGraceMs: 10 }
+    node.workflow('stuck', (run) => run.step('hang', () => new Promise(() => {}), options))
+    await node.start()
+    await (await node.workflows.start('stuck', null)).result().catch(() => {})
+    console.log(process.emit === emit)
+    await node.stop()
+    await turn()
+    console.log(process.emit === emit)`)
+  expect(outcome).toEqual({ code: 0, stdout: 'false\ntrue\n', stderr: '' })
+})

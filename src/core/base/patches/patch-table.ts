@@ -153,7 +153,7 @@ export const PATCHES = {
   rejections: {
     group: 'work',
     replaces: ['process.emit'],
-    also: "It lasts from a worker's first run [until its stop](#contexts). Deno gets two listeners on `globalThis` instead.",
+    also: 'It lasts from the first run until its node or client [has stopped](#contexts). Deno gets two listeners on `globalThis` instead.',
     without: 'A rejection that a workflow awaits only later ends the process.',
   },
   'bun-rejections': {

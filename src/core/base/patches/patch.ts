@@ -40,12 +40,13 @@ export class Patch {
     const original = Object.getOwnPropertyDescriptor(owner, key)
     const shadowing = { configurable: true, ...('value' in replacement && { writable: true }) }
     Object.defineProperty(owner, key, { ...(original ? {} : shadowing), ...replacement })
+    const layer: Layer = { patch: this, original }
+    Object.defineProperty(memberIn(replacement), LAYER, { value: layer })
     const restore = (): boolean => {
       const present = Object.getOwnPropertyDescriptor(owner, key)
-      if ((present?.get ?? present?.value) !== (replacement.get ?? replacement.value)) return false
-      return original
-        ? Reflect.defineProperty(owner, key, original)
-        : Reflect.deleteProperty(owner, key)
+      if (memberIn(present) !== memberIn(replacement)) return false
+      const live = beneathUndone(original)
+      return live ? Reflect.defineProperty(owner, key, live) : Reflect.deleteProperty(owner, key)
     }
     this.onUndo(restore)
     return restore
@@ -77,6 +78,27 @@ export class Patch {
 }
 
 type Replacement = Pick<PropertyDescriptor, 'get' | 'value'>
+
+/** What a replacement tells the other copies of this package in the process. */
+interface Layer {
+  readonly patch: Pick<Patch, 'isUndone'>
+  readonly original: PropertyDescriptor | undefined
+}
+
+const LAYER = /* @__PURE__ */ Symbol.for('mpreg.patchLayer')
+
+function memberIn(descriptor: PropertyDescriptor | undefined): object {
+  return Object(descriptor?.get ?? descriptor?.value)
+}
+
+/** Skips the replacements whose patches were undone while a later one lay on top of them. */
+function beneathUndone(descriptor: PropertyDescriptor | undefined): PropertyDescriptor | undefined {
+  const layer: Layer | undefined = Object.getOwnPropertyDescriptor(
+    memberIn(descriptor),
+    LAYER,
+  )?.value
+  return layer?.patch.isUndone ? beneathUndone(layer.original) : descriptor
+}
 
 /** Applies a patch unless it is switched off. If that fails halfway, nothing of it remains. */
 export function applyPatch(name: PatchName, log: PatchLog, apply: (patch: Patch) => void): Cancel {

@@ -4,6 +4,7 @@
  */
 
 import {
+  contained,
   type DeadlineHandle,
   type DeadlineQueue,
   errorFrom,
@@ -319,8 +320,9 @@ export abstract class RequestRun {
     if ('remote' in fn) return fn.call(cmd, args, kwargs, call)
     const { meters } = this.host.deps
     this.begun = fn
-    if (meters === undefined) return this.#invokeHere(fn, args, kwargs, call)
-    return meters.run(fn, call, () => this.#invokeHere(fn, args, kwargs, call))
+    const invoke = () => this.#invokeHere(fn, args, kwargs, call)
+    const measured = meters === undefined ? invoke : () => meters.run(fn, call, invoke)
+    return call.caller.connectionId === '' ? measured() : contained(measured)
   }
 
   #invokeHere(

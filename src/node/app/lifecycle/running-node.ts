@@ -19,12 +19,14 @@ import type { UserOptions } from '../../../cluster/users/index.ts'
 import { Logins, UserAccess } from '../../../cluster/users/index.ts'
 import {
   type Cancel,
+  contained,
   contextForWork,
   type DefaultFlags,
   defaultFlagsOf,
   detachedContext,
   type Env,
   hostForUrl,
+  type InContext,
   type Member,
   OnDemand,
   type PresenceEvent,
@@ -436,8 +438,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   ): () => void {
     const joining = options && joiningOf(this.#env, this.#host.presence, options)
     const checked = this.#client.checks?.receiving(receive) ?? receive
-    const inContext = this.#flags.isolatesWork ? detachedContext() : undefined
-    return subscribeProgram(this.#host, patterns, checked, joining, inContext)
+    return subscribeProgram(this.#host, patterns, checked, joining, this.#contextOfSubscriber())
   }
 
   async presence<T>(topic: string): Promise<readonly Member<T>[]> {
@@ -450,7 +451,16 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     topic: string,
     receive: (event: PresenceEvent<T>) => unknown,
   ): Promise<PresenceWatch<T>> {
-    return watchInProcess(this.#env, this.#host.presence, topic, receive)
+    const inContext = this.#contextOfSubscriber()
+    const told = (event: PresenceEvent<T>) => inContext(() => receive(event))
+    return watchInProcess(this.#env, this.#host.presence, topic, told)
+  }
+
+  /** A publisher or a member in this process calls it directly, in the context of its request. */
+  #contextOfSubscriber(): InContext {
+    if (!this.#flags.isolatesWork) return contained
+    const inContext = detachedContext()
+    return (work) => inContext(() => contained(work))
   }
 
   call<T>(fun: string, ...args: readonly unknown[]): Promise<T> {

@@ -755,6 +755,7 @@ class ClusterNodesClient extends ClientBase {
     )
     if (handingOver !== undefined) await handingOver
     this.#isClosed = true
+    this.rejectionLease.close()
     this.#stopRefreshing?.()
     this.#topics.close(closedError())
     await this.#links.close()

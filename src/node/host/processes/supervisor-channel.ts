@@ -1,5 +1,7 @@
 /** A process's end of the channel to its supervisor. */
+
 import cluster from 'node:cluster'
+import { onProcessEnd } from '../../../core/base/index.ts'
 import { ProcessesError } from './errors.ts'
 import {
   type Assignment,
@@ -42,7 +44,7 @@ export class SupervisorChannel {
       for (const settle of this.#claims.splice(0)) settle(true)
       onStop()
     })
-    process.on('uncaughtExceptionMonitor', (error) => this.failing(error))
+    onProcessEnd('uncaughtExceptionMonitor', (error) => this.failing(error))
   }
 
   /** The latest report from the supervisor. */

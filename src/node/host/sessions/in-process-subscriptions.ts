@@ -3,7 +3,13 @@
  * does not have to keep an id.
  */
 
-import { type Env, type InContext, isThenable, outsideScopes } from '../../../core/base/index.ts'
+import {
+  contained,
+  type Env,
+  type InContext,
+  isThenable,
+  outsideScopes,
+} from '../../../core/base/index.ts'
 import type { Exchange, Subscriber } from '../../../core/pubsub/index.ts'
 import { SubscriptionError } from '../../../core/pubsub/index.ts'
 import type { Settings } from '../../../core/settings/index.ts'
@@ -88,7 +94,7 @@ export function subscribeProgram<T>(
   patterns: string | readonly string[],
   receive: (message: OwnMessage<T>) => unknown,
   joining?: Joining,
-  inContext?: InContext,
+  inContext: InContext = contained,
 ): () => void {
   const list = typeof patterns === 'string' ? [patterns] : patterns
   const meters = deps.publications?.meters
@@ -98,7 +104,7 @@ export function subscribeProgram<T>(
     const handle = () => receive(new ReadMessage<T>(message))
     // A publisher in this process calls its subscribers directly, but their work is not its own.
     const run = () => outsideScopes(scopes && topic ? () => scopes.run(topic, handle) : handle)
-    return inContext ? inContext(run) : run()
+    return inContext(run)
   }
   return subscribeInProcess(deps, list, deliver, joining, (message, error) =>
     meters?.handlerFailed(message, deps.ownOrigin, error),
