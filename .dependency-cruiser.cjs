@@ -228,7 +228,8 @@ module.exports = {
       name: 'no-unresolved',
       comment: 'The import leads nowhere.',
       severity: 'error',
-      from: {},
+      // These programs run among packages that their tests install.
+      from: { pathNot: '^test/observe/open-telemetry/\\w+\\.mjs$' },
       to: { couldNotResolve: true },
     },
     {

@@ -2,7 +2,7 @@
  * A connection that sends each call as an HTTP request of its own, to the routes of
  * `createHandler`. The long polls that follow jobs share their requests.
  */
-import { createLiteEnv, silentLog, withoutSpans } from '../base/index.ts'
+import { createLiteEnv, silentLog } from '../base/index.ts'
 import {
   AccessDeniedError,
   CLOSE_REFUSED,
@@ -229,9 +229,7 @@ class HttpConnection implements Connection {
         ...(token && { Authorization: `Bearer ${token}` }),
       }
       const credentials = this.#credentials
-      return withoutSpans(() =>
-        fetch(this.remote, { method: 'POST', headers, body, credentials, signal }),
-      )
+      return fetch(this.remote, { method: 'POST', headers, body, credentials, signal })
     }
     try {
       let response = await post(false)

@@ -2,8 +2,8 @@
  * Counts the open file descriptors of this process, so that dialling can wait when they run short.
  * This works only on Linux.
  */
-import { withoutSpans } from '../../../core/base/index.ts'
 import { readdirSync, readFileSync } from 'node:fs'
+import { withoutSpans } from '../../../core/base/index.ts'
 
 interface Descriptors {
   readonly used: number
