@@ -1,11 +1,18 @@
 /** The hook on each kind of worker, with real sockets and PostgreSQL. */
+
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
+import { tool } from 'ai'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, connectCluster, type Node } from '../../../src/index.ts'
+import { z } from 'zod'
+import { aroundWork, connect, connectCluster, type Node } from '../../../src/index.ts'
 import { InjectMpreg, MPREG_NODE, MpregConsumer, MpregModule } from '../../../src/nestjs.ts'
 import { createNextNode } from '../../../src/next.ts'
 import * as postgres from '../../../src/postgres.ts'
+import { nodeWithNewDefaults, startSite, textsOf } from '../../integrations/ai/chat-site.ts'
+import { startProvider } from '../../integrations/ai/mock-provider.ts'
+import { APIS, type Api } from '../../integrations/ai/wire-formats.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { newName, startNode, useDatabase } from '../database-client/database.ts'
 import { ACME, failing, forever, QUIET, record } from './hooked-world.ts'
@@ -156,4 +163,24 @@ describe.runIf(isPostgresNeeded)('a hook', () => {
       expect(lines.map((line) => line.endsWith('for good'))).toEqual([false, false, false, true])
     },
   )
+})
+
+it("wraps the steps of a chat, and sees the provider's error as a cause", async () => {
+  const node = await nodeWithNewDefaults()
+  const { errors } = record(node)
+  const steps = new AsyncLocalStorage<string | undefined>()
+  aroundWork(node, (work, next) => steps.run(work.step, next))
+  const replies = [
+    { status: 500 },
+    { blocks: [{ tool: 'find', input: {} }] },
+    { blocks: [{ text: 'Found.' }] },
+  ]
+  const { model } = (await startProvider())(APIS[0] as Api, replies)
+  const seen: unknown[] = []
+  const find = tool({ inputSchema: z.object({}), execute: () => seen.push(steps.getStore()) })
+  const page = await (await startSite({ answer: { model, tools: { find } } }, node)).open()
+  await page.sendMessage({ text: 'Where is it?' })
+  expect(textsOf(page.messages)).toEqual(['Where is it?', 'Found.'])
+  expect(seen).toEqual([expect.stringMatching(/^tool-/)])
+  expect(errors).toMatchObject([{ cause: { statusCode: 500 } }])
 })

@@ -53,12 +53,7 @@ describe('a hook around jobs', () => {
       {},
       'NonRetryableError',
     ],
-    [
-      'a backoff that gives up',
-      failing(new Error('no')),
-      { backoff: giveUp },
-      'Error',
-    ],
+    ['a backoff that gives up', failing(new Error('no')), { backoff: giveUp }, 'Error'],
     ['a result that cannot be stored', () => 'x'.repeat(20e6), {}, 'JobResultError'],
     ['a timeout', forever, { timeoutMs: 50, backoff: giveUp }, 'HandlerTimeoutError'],
   ] as const)('learns that a job has failed for good after %s', async ([, handle, more, name]) => {

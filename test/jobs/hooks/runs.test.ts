@@ -1,7 +1,9 @@
 /** What a hook learns of runs and their steps. */
+
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, it } from 'vitest'
 import { aroundWork, type WorkflowRun } from '../../../src/index.ts'
+import { WorkflowCode } from '../../../src/jobs/replay/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { setUp } from '../workflows/sim-world.ts'
 import { ACME, failing, forever, hookedWorld, QUIET, record, untilAborted } from './hooked-world.ts'
@@ -152,6 +154,11 @@ describe('a hook around runs and steps', () => {
     await fabric.settle(run.cancel())
     await fabric.advance(10_000)
     expect(lines).toEqual(['step charge 1: cancelled', 'run order 1: cancelled'])
+  })
+
+  it('can be added to the placeholder of a node, as in the check before a deploy', () => {
+    const remove = aroundWork(new WorkflowCode().createNode({}) as never, failing(new Error('no')))
+    expect(remove()).toBeUndefined()
   })
 
   it('gives the tenant to scheduled, triggered and child runs, and to resumable steps', async () => {
