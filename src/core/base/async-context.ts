@@ -55,6 +55,11 @@ export function detachedContext(): InContext {
   return EMPTY(enter)
 }
 
+/** Runs work with no store at all, not even one of MPREG itself. */
+export function withoutContext<T>(work: () => T): T {
+  return EMPTY(work)
+}
+
 /** Returns the context for the handlers and subscribers that the calling code defines. */
 export function contextForWork({ isolatesWork }: Partial<DefaultFlags> = {}): InContext {
   return isolatesWork ? detachedContext() : currentContext()

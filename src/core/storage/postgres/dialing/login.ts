@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
-import { markOwnConnection, withoutSpans } from '../../../base/index.ts'
+import { markOwnConnection, withoutContext, withoutSpans } from '../../../base/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 import { DRIVER_TIMEOUTS, type Parameters } from './parameters.ts'
 import { passwordFor } from './password.ts'
@@ -44,7 +44,7 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
   hideFromTracers(client)
   client.on('error', () => {})
   const guard = guardAuthentication(client, socket, parameters)
-  const connected = withoutSpans(() => client.connect())
+  const connected = untraced(() => client.connect())
   const restore = catchParserErrors(socket)
   await connected
   restore()
@@ -58,7 +58,12 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
  */
 function hideFromTracers(client: Client): void {
   client.query = (...args: unknown[]) =>
-    withoutSpans(() => Object.getPrototypeOf(client).query.apply(client, args))
+    untraced(() => Object.getPrototypeOf(client).query.apply(client, args))
+}
+
+/** Sentry has a context of its own, and makes a span for each statement inside another span. */
+function untraced<T>(work: () => T): T {
+  return withoutContext(() => withoutSpans(work))
 }
 
 /** The driver insists on connecting its socket itself. */
