@@ -58,7 +58,11 @@ const telemetry =
   sdk === 'OpenTelemetry' ? startOpenTelemetry() : await startSentry(sdk !== 'Sentry')
 if (first === 'SDK' && storage) node = await startNode()
 const http = require('node:http')
-const pool = new (require('pg').Pool)({ connectionString: databaseUrl, max: 1, idleTimeoutMillis: 0 })
+const pool = new (require('pg').Pool)({
+  connectionString: databaseUrl,
+  max: 1,
+  idleTimeoutMillis: 0,
+})
 
 /** Every part of this span that can hold a value does. */
 function charge(place) {

@@ -43,7 +43,10 @@ describe.runIf(isPostgresNeeded)('a real SDK', { timeout: 240_000 }, () => {
     project = await PageProject.open('docs/build/hooks.md', [])
     for (const scope of ['@opentelemetry', '@sentry'])
       symlinkSync(path.join(installed, scope), path.join(project.folder, 'node_modules', scope))
-    copyFileSync(path.join(import.meta.dirname, 'sdk-shop.mjs'), path.join(project.folder, 'shop.mjs'))
+    copyFileSync(
+      path.join(import.meta.dirname, 'sdk-shop.mjs'),
+      path.join(project.folder, 'shop.mjs'),
+    )
     return () => project.close()
   }, 300_000)
 
