@@ -104,14 +104,14 @@ async function askAll(server: Server, asks: readonly Ask[]): Promise<string[]> {
   return answers
 }
 
-/** New rows have their own ids and times, and so have the headers that are derived from them. */
+/** New rows and some errors have their own ids and times, and so have the derived headers. */
 function comparable({ body, headers, status }: Answer): string {
-  const isCreated = status === 201
-  const varying = ['date', ...(isCreated ? ['etag', 'location', 'content-length'] : [])]
+  const isUnique = status === 201 || body.includes('"timestamp":')
+  const varying = ['date', ...(isUnique ? ['etag', 'location', 'content-length'] : [])]
   const shown = Object.entries(headers).map(([key, text]) =>
     varying.includes(key) ? key : [key, text],
   )
-  const text = isCreated ? body.replace(/"(id|\w+Id|\w+At)":[^,}]+/g, '$1') : body
+  const text = isUnique ? body.replace(/"(id|timestamp|\w+Id|\w+At)":[^,}]+/g, '$1') : body
   return JSON.stringify([status, shown, text])
 }
 
