@@ -27,6 +27,7 @@ import {
   workflowQueue,
 } from '../../core/wire/browser.ts'
 import type { AttemptEnding, HookedAttempt } from '../client/hooks/hooked-attempt.ts'
+import { markErrorOfStep } from '../client/hooks/step-errors.ts'
 import { JobCancelledError, WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
 import { HandledMessage } from '../client/queued-message.ts'
@@ -153,6 +154,10 @@ export class CodeStep extends OpenStep {
       : client.checks.decodeFor(workflowQueue(workflow), result)
   }
 
+  protected override failureOf(error: StoredError): Error {
+    return markErrorOfStep(super.failureOf(error))
+  }
+
   /** Whether the latest attempt has stored something that the next one need not do again. */
   protected get hasProgressed(): boolean {
     return this.host.store.history.records
@@ -222,7 +227,7 @@ export class CodeStep extends OpenStep {
     }
     const nested_ms = scope?.close(true)
     hooked?.end('error' in encoded ? { ...encoded, isFinal: true } : { status: 'completed' })
-    if ('error' in encoded) throw encoded.error
+    if ('error' in encoded) throw markErrorOfStep(encoded.error)
     const { result } = encoded
     const change: StepChange = {
       state: 'completed',

@@ -241,10 +241,13 @@ export abstract class OpenStep implements Member {
     const { reject, resolve } = this.#settled
     if (this.cancellation !== undefined) reject(this.cancellation.error)
     else if (record.is_cancelled === true) this.#forgottenPlace = place
-    else if (record.error !== undefined)
-      reject(new StepFailedError(this.name, record.error, this.host.deps.flags))
+    else if (record.error !== undefined) reject(this.failureOf(record.error))
     else resolve(await this.host.resultOf(this, record))
     return this.#forgottenPlace !== place
+  }
+
+  protected failureOf(error: NonNullable<StepRecord['error']>): Error {
+    return new StepFailedError(this.name, error, this.host.deps.flags)
   }
 
   /** Rejects the promise of a step that will get no outcome. */

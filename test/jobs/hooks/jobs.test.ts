@@ -23,7 +23,14 @@ describe('a hook around jobs', () => {
     expect(lines).toEqual(['job mails 1: completed', 'message mails 1: completed'])
     expect(works[0]).toEqual({
       ...{ kind: 'job', name: 'mails', queue: 'mails', id: job.id, attempt: 1, ...ACME },
-      ...{ isLastAttempt: false, isReplay: false, headers, traceId, members: [] },
+      ...{
+        isLastAttempt: false,
+        isErrorOfStep: false,
+        isReplay: false,
+        headers,
+        traceId,
+        members: [],
+      },
     })
   })
 

@@ -8,6 +8,9 @@ import { createTestFabric } from '../../../src/testing.ts'
 import { setUp } from '../workflows/sim-world.ts'
 import { ACME, failing, forever, hookedWorld, QUIET, record, untilAborted } from './hooked-world.ts'
 
+const CIRCLE: unknown[] = []
+CIRCLE.push(CIRCLE)
+
 describe('a hook around runs and steps', () => {
   it('knows a replay, and is not called for a step whose result is stored', async () => {
     const { fabric, lines, node, tenant, works } = await hookedWorld()
@@ -27,6 +30,36 @@ describe('a hook around runs and steps', () => {
     ])
     const shared = { id: run.id, workflow: 'order', queue: run.queue, traceId: works[0]?.traceId }
     expect(works).toMatchObject(Array(5).fill(shared))
+  })
+
+  it.for<[string, string[], (run: WorkflowRun) => Promise<unknown>]>([
+    ['a step', ['step'], (run) => run.step('charge', failing(new Error('no')), { retries: 0 })],
+    [
+      'an inner step',
+      ['step'],
+      (run) => {
+        const once = { retries: 0 }
+        return run.step('ship', () => run.step('label', failing(new Error('no')), once), once)
+      },
+    ],
+    ['a result that cannot be stored', ['step'], (run) => run.step('count', () => CIRCLE)],
+    [
+      'a job, which may have run without hooks',
+      ['job', 'run'],
+      (run) => run.job('mail', 'mails', null),
+    ],
+  ])('can report each failure once: %s', async ([, kinds, define]) => {
+    const { fabric, node, start } = await setUp({ defaults: '0.8' })
+    const reported: string[] = []
+    aroundWork(node, (work, next) =>
+      next().catch(() => work.isLastAttempt && !work.isErrorOfStep && reported.push(work.kind)),
+    )
+    await fabric.settle(node.declareQueue('mails', { maxRetries: 0 }))
+    node.consume('mails', failing(new Error('no')), QUIET)
+    node.workflow('order', define, QUIET)
+    const ending = (await start('order')).result().catch(({ name }) => name)
+    expect(await fabric.settle(ending)).toBe('JobFailedError')
+    expect(reported).toEqual(kinds)
   })
 
   it('gives a long run the context of its present call after each wait', async () => {

@@ -34,6 +34,11 @@ export interface WorkInfo {
    * failed for good, which also depends on the error.
    */
   readonly isLastAttempt: boolean
+  /**
+   * When `next` has rejected, it says whether a run or an outer step has only passed on the failure
+   * of a step, for which the hooks were called too. The failure of a child job or run is not one.
+   */
+  readonly isErrorOfStep: boolean
   /** Whether the function of a run will be given stored steps. It is false for all other kinds. */
   readonly isReplay: boolean
   /** A batch has the tags that all its members share. The same holds for `headers` and `user`. */

@@ -5,8 +5,10 @@
  * itself returns, so no hook can lose or change a result. The hooks get what the engine makes of
  * the attempt, so they see a timeout as an error, and the abort of a cancelled step as none.
  */
+
 import { type Env, withTimeLimit } from '../../../core/base/index.ts'
 import { type WorkHook, WorkHookError, type WorkInfo, type WorkOutcome } from './hook-api.ts'
+import { isErrorOfStep } from './step-errors.ts'
 
 /** How long a stopping consumer waits for a hook whose work has ended. */
 const FINISHING_MS_MAX = 5_000
@@ -66,6 +68,7 @@ export class HookedAttempt {
     this.#ending.resolve(ending)
     if ('error' in ending) {
       this.info.isLastAttempt = ending.isFinal
+      this.info.isErrorOfStep = isErrorOfStep(ending.error)
       // An attempt can fail before its handler is called, as with an invalid payload.
       this.#finishing ??= this.#enter(0, () => {})
     }

@@ -19,6 +19,7 @@ export function infoOf(facts: Facts): OpenInfo {
     workflow,
     step: undefined,
     isReplay: false,
+    isErrorOfStep: false,
     tags: applicationTags(tagsIn(headers)),
     headers: Object.fromEntries(others),
     user: ownerOfJob(id),
