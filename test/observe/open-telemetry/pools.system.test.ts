@@ -59,3 +59,10 @@ describe.skipIf(!isPostgresNeeded)('the pool of a library', { timeout: 240_000 }
     },
   )
 })
+
+it('leaves the rejection of a wait handled or unhandled', { timeout: 300_000 }, async (context) => {
+  type Counts = Record<string, number>
+  const { first } = await launch<{ alone: Counts; beside: Counts }>(context, 'rejections.mjs')
+  context.expect(new Set(Object.values(first.alone))).toEqual(new Set([0, 1]))
+  context.expect(first).toEqual({ alone: first.alone, areWrapped: true, beside: first.alone })
+})

@@ -14,6 +14,7 @@ type Slots = readonly { readonly resource: object }[]
 interface TarnPool {
   readonly used: Slots
   readonly free: Slots
+  readonly pendingValidations?: readonly object[]
   numPendingCreates(): number
 }
 
@@ -32,7 +33,11 @@ export function wrapTarn(watch: DriverWatch, prototype: object, patch: Patch): v
     const opening = pool.numPendingCreates()
     const pending = acquire.apply(pool, args) as { promise: unknown }
     const isOpening = pool.numPendingCreates() > opening
-    pending.promise = pools.wait(pool, pending.promise, pool.used[0] ?? pool.free[0], isOpening)
+    const promise = pools.wait(pool, pending.promise, pool.used[0] ?? pool.free[0], isOpening)
+    // tarn handles the rejection of a wait for which it has found a free resource. If it finds one
+    // only later, it does that to the new promise.
+    if (pool.pendingValidations?.includes(pending)) (promise as Promise<unknown>).catch(() => {})
+    pending.promise = promise
     return pending
   })
   pools.endHoldsIn(patch, prototype, 'release')
