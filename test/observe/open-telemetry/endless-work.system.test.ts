@@ -98,6 +98,27 @@ describe('without OpenTelemetry', () => {
     expect((await shop.lengths(await throughCalls(shop, 510), 510))[0]).toBe(501)
   })
 
+  it('does not take two calls that send in turn for a loop', async () => {
+    const { ids, lengths, node, round } = await startShop()
+    const sends = 260
+    let waiting: (() => void) | undefined
+    /** Lets the other call go on, and waits for it. */
+    const yieldTurn = () =>
+      new Promise<void>((resolve) => {
+        waiting?.()
+        waiting = resolve
+      })
+    node.consume('again', () => void round())
+    node.register('spread', async () => {
+      for (let n = 0; n < sends; n++) await yieldTurn().then(() => node.send('again', null))
+      waiting?.()
+    })
+    await node.declareQueue('start')
+    node.consume('start', () => Promise.all([node.call('spread'), node.call('spread')]))
+    await lengths(() => node.send('start', null), 2 * sends)
+    expect(new Set(ids).size).toBe(1)
+  })
+
   it("keeps a generation's spans under the id that its steps have seen", async () => {
     const shop = await startShop()
     await shop.lengths(await continuing(shop), 5)

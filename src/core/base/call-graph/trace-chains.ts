@@ -15,8 +15,9 @@ const DEPTH_MEMBER = /^\s*mpreg-depth=(\d{1,4})\s*$/
 const SENDING_CALLS_MAX = 500
 const TRACES_MAX = 1_000
 
-/** The calls that have sent messages in each trace, as far as this process knows. */
-const sendingCalls = /* @__PURE__ */ new Map<string, { count: number; latest: unknown }>()
+/** How many calls have sent messages in each trace, as far as this process knows. */
+const sendingCalls = /* @__PURE__ */ new Map<string, number>()
+const counted = /* @__PURE__ */ new WeakSet<WorkScope>()
 
 /** Returns undefined if the depth is not stated. That of a chain's first message is 1. */
 export function depthIn(tracestate: string | undefined): number | undefined {
@@ -48,15 +49,15 @@ export function traceKeyOfGeneration(queue: string, id: string, generation: numb
 /**
  * A call or an HTTP request carries no depth, so a loop through one is known by its many rounds.
  */
-function isInLoop({ requestId, traceKey }: WorkScope): boolean {
+function isInLoop(scope: WorkScope): boolean {
+  const { traceKey } = scope
   if (traceKey === undefined || !isTraceId(traceKey)) return false
-  const calls = sendingCalls.get(traceKey) ?? { count: 0, latest: undefined }
+  const calls = (sendingCalls.get(traceKey) ?? 0) + (counted.has(scope) ? 0 : 1)
+  counted.add(scope)
   // The least recently used trace is forgotten first.
   sendingCalls.delete(traceKey)
   sendingCalls.set(traceKey, calls)
   if (sendingCalls.size > TRACES_MAX)
     sendingCalls.delete(sendingCalls.keys().next().value as string)
-  if (calls.latest !== requestId) calls.count++
-  calls.latest = requestId
-  return calls.count > SENDING_CALLS_MAX
+  return calls > SENDING_CALLS_MAX
 }
