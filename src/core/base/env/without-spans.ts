@@ -35,6 +35,13 @@ export function withoutSpans<T>(work: () => T): T {
   }
 }
 
+/** Runs code that may call the application, even if MPREG's own work is the caller. */
+export function withSpans(work: () => void): void {
+  const manager = registeredContextManager()
+  if (manager === undefined) work()
+  else manager.with(withSpansAllowed(manager.active() as unknown as Context), work)
+}
+
 /** Returns a context for work of the application that MPREG's own work has set off. */
 export function withSpansAllowed<C extends Context>(context: C): C {
   return context.getValue(MUTE_KEY) === undefined ? context : (context.deleteValue(MUTE_KEY) as C)

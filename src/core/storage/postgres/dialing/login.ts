@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
-import { markOwnConnection, withoutContext, withoutSpans } from '../../../base/index.ts'
+import { markOwnConnection, untraced } from '../../../base/index.ts'
 import { ConnectError } from '../postgres-error.ts'
 import { DRIVER_TIMEOUTS, type Parameters } from './parameters.ts'
 import { passwordFor } from './password.ts'
@@ -59,11 +59,6 @@ export async function logIn(socket: Socket, login: Login): Promise<Client> {
 function hideFromTracers(client: Client): void {
   client.query = (...args: unknown[]) =>
     untraced(() => Object.getPrototypeOf(client).query.apply(client, args))
-}
-
-/** Sentry has a context of its own, and makes a span for each statement inside another span. */
-function untraced<T>(work: () => T): T {
-  return withoutContext(() => withoutSpans(work))
 }
 
 /** The driver insists on connecting its socket itself. */

@@ -2,7 +2,7 @@
  * Borrows a connection from the application's pool for each statement. The statement runs in a
  * transaction with its own settings, so the application gets the connection back unchanged.
  */
-import { withoutSpans } from '../../../../core/base/index.ts'
+import { untraced, withoutSpans, withSpans } from '../../../../core/base/index.ts'
 import { StorageError } from '../../../../core/storage/errors.ts'
 import { ANSWER_MS, BEGIN, TYPES } from '../../../../core/storage/postgres/connection.ts'
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
@@ -38,19 +38,15 @@ export class BorrowedConnection implements Connector {
     this.#pool = pool
   }
 
-  next(): Promise<Query> {
-    return withoutSpans(() => this.#begin())
-  }
-
   /** `BEGIN` tests the connection. All idle ones may have died while the process was frozen. */
-  async #begin(): Promise<Query> {
+  async next(): Promise<Query> {
     const testMs = testLimitMs(ageMs(this.#used))
     for (let suspects = this.#pool.idleCount; ; suspects--) {
       const client = await this.#borrow()
       try {
-        await client.query({ text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
+        await run(client, { text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
         this.#used = now()
-        return (text, values = []) => withoutSpans(() => finish(client, text, values))
+        return (text, values = []) => finish(client, text, values)
       } catch (error) {
         giveBack(client, { isBroken: true })
         if (suspects === 0) throw error
@@ -63,7 +59,8 @@ export class BorrowedConnection implements Connector {
 
   /** By default, a pool lets its callers wait for ever. */
   async #borrow(): Promise<PooledClient> {
-    const borrowing = this.#pool.connect() as Promise<PooledClient>
+    // The context stays, because the pool may need a credential of the present request.
+    const borrowing = withoutSpans(() => this.#pool.connect()) as Promise<PooledClient>
     const late = Promise.withResolvers<undefined>()
     const timer = setTimeout(() => late.resolve(undefined), WAIT_MS)
     const client = await Promise.race([borrowing, late.promise]).finally(() => clearTimeout(timer))
@@ -71,7 +68,7 @@ export class BorrowedConnection implements Connector {
       client.on('error', ignore)
       return client
     }
-    borrowing.then((unwanted) => unwanted.release(false), ignore)
+    borrowing.then((unwanted) => giveBack(unwanted, { isBroken: false }), ignore)
     throw new StorageError(
       'storage_unavailable',
       `the pool gave no connection within ${WAIT_MS / 1000} seconds. If your own transaction holds its connections, pass that as the option transaction, or make this call after the commit. Otherwise check that PostgreSQL is running, or enlarge the pool`,
@@ -86,13 +83,13 @@ async function finish<Row>(
 ): Promise<Row[]> {
   let isBroken = true
   try {
-    const { rows } = await client.query({ text, values, types: TYPES, query_timeout: ANSWER_MS })
-    await client.query({ text: 'COMMIT', query_timeout: ANSWER_MS })
+    const { rows } = await run(client, { text, values, types: TYPES, query_timeout: ANSWER_MS })
+    await run(client, { text: 'COMMIT', query_timeout: ANSWER_MS })
     isBroken = false
     return rows as Row[]
   } catch (error) {
     if (leavesConnectionUsable(error))
-      isBroken = await client.query({ text: 'ROLLBACK', query_timeout: ANSWER_MS }).then(
+      isBroken = await run(client, { text: 'ROLLBACK', query_timeout: ANSWER_MS }).then(
         () => false,
         () => true,
       )
@@ -102,7 +99,12 @@ async function finish<Row>(
   }
 }
 
+function run(client: PooledClient, statement: object): ReturnType<PooledClient['query']> {
+  return untraced(() => client.query(statement))
+}
+
+/** The pool begins the application's next query within this call. */
 function giveBack(client: PooledClient, { isBroken }: { readonly isBroken: boolean }): void {
-  client.release(isBroken)
+  withSpans(() => client.release(isBroken))
   if (!isBroken) client.off('error', ignore)
 }
