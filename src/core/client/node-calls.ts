@@ -15,7 +15,7 @@ import {
   copyValue,
   encodeRpcRequest,
   followedFrame,
-  isTracedCall,
+  isUpkeepCall,
   type WaitFor,
   type WaitTarget,
   withCaller,
@@ -92,7 +92,7 @@ export class NodeCalls {
     args: readonly unknown[],
   ): Promise<T> {
     const { tracer } = this.#options
-    if (tracer === undefined || !isTracedCall(fun, args))
+    if (tracer === undefined || isUpkeepCall(fun))
       return this.#send(kind, options, fun, args, undefined)
     const span = clientSpan(tracer, 'call', fun)
     return endedWith(span, this.#send(kind, options, fun, args, span?.context))
@@ -134,7 +134,7 @@ export class NodeCalls {
     args: readonly unknown[],
     receiver: PartReceiver,
   ): Promise<unknown> {
-    const span = isTracedCall(fun, args) ? clientSpan(this.#options.tracer, 'call', fun) : undefined
+    const span = clientSpan(this.#options.tracer, 'call', fun)
     return endedWith(span, this.#follow('value', options, fun, args, span?.context, receiver))
   }
 

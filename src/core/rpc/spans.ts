@@ -19,7 +19,7 @@ import {
   type FabricHeaders,
   type FabricRpcRequest,
   type FunctionEntry,
-  isTracedBuiltin,
+  isUpkeepCall,
   type RpcRequest,
 } from '../wire/index.ts'
 
@@ -48,7 +48,7 @@ export function nestedSpan(parent: TraceSpan, request: RpcRequest): TraceSpan {
 
 /** Starts the span for a call that a process makes to one of its own systems. */
 export function directSpan(tracer: Tracer, u: string, fun: string): TraceSpan | undefined {
-  if (!tracer.begins() || !isTracedBuiltin(fun)) return undefined
+  if (!tracer.begins() || isUpkeepCall(fun)) return undefined
   return tracer.start(undefined, requestInit({ cmds: [{ fun }], u }))
 }
 

@@ -33,7 +33,6 @@ interface ActiveSpan {
     traceFlags: number
     traceState?: { serialize(): string }
   }
-  isRecording(): boolean
 }
 
 interface ContextManager {
@@ -64,9 +63,4 @@ export function activeTraceContext(): TraceContext | undefined {
   if (activeTraceId() === undefined) return undefined
   const traceparent = `00-${traceId}-${spanId}-0${Number(traceFlags) & 1}`
   return { traceparent, tracestate: traceState?.serialize(), hops: undefined }
-}
-
-/** Whether the active span is sampled and has not ended. */
-export function isInOpenSpan(): boolean {
-  return activeSpan()?.isRecording() === true
 }

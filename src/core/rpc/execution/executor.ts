@@ -14,7 +14,7 @@ import {
   CALLER_DISCONNECTED,
   type Command,
   encodeRpcError,
-  isTracedBuiltin,
+  isUpkeepCall,
   messageWithCause,
   RETRY_AFTER_TEXT,
   RPC_CODES,
@@ -42,7 +42,6 @@ const OWN_LIMIT_MS_MAX = 24 * 86_400_000
 export interface ExecutorDeps extends RunDeps {
   readonly registry: Registry
   readonly tracer?: Tracer | undefined
-  readonly isBuiltin?: (fun: string) => boolean
   /** The rights of callers, or undefined if no caller is restricted. */
   readonly rights?: CallRights | undefined
 }
@@ -255,10 +254,10 @@ export class Executor {
   }
 
   #spanOf(request: RpcRequest, { traceKey }: RequestSource): TraceSpan | undefined {
-    const { isBuiltin, tracer } = this.#deps
+    const { tracer } = this.#deps
     if (tracer === undefined || (request.trace === undefined && !tracer.begins())) return undefined
     const fun = request.cmds[0]?.fun ?? ''
-    if (request.trace === undefined && isBuiltin?.(fun) && !isTracedBuiltin(fun)) return undefined
+    if (request.trace === undefined && isUpkeepCall(fun)) return undefined
     return requestSpan(tracer, request, traceKey)
   }
 

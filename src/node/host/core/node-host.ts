@@ -351,7 +351,6 @@ export class NodeHost {
         middleware: this.callMiddleware,
         remote: this.placement,
         tracer: this.tracer,
-        isBuiltin: this.declarations.builtins.isBuiltin,
         errors: this.errorAnswers,
         publishIntermediate: (requestId, topic, messageId, payloadText, caller) =>
           publications.record(requestId, topic, messageId, payloadText, caller),
