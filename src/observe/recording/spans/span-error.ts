@@ -1,13 +1,14 @@
 /**
  * Rebuilds the error of a span from its exception event, so that it can take the same forms as a
  * thrown one. The event lacks the members by which the errors of databases and validators are
- * known, and an application's own classes often quote the request. So only the built-in classes
- * keep their message. The message of a span's status is never read.
+ * known, and an application's own classes often quote the request. So only `TypeError` and its like
+ * keep their message. `Error` does not, because a subclass without a name looks the same. The
+ * message of a span's status is never read.
  */
 import { isErrorCode } from '../routes/refused-error.ts'
 import { ERROR_STATUS, type SdkSpan } from './sdk-spans.ts'
 
-const BUILT_IN = /^(?:Type|Range|Reference|Syntax|URI|Eval)?Error$/
+const BUILT_IN = /^(?:Type|Range|Reference|Syntax|URI|Eval)Error$/
 const CLASS = /^\w{0,48}(?:Error|Exception)(?=[:\n ])/
 const FRAMES = /^(?:\n {4}at .*)+/
 const IN_PG = /node_modules[\\/]pg/
