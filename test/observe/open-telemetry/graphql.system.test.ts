@@ -15,6 +15,8 @@ const MARKER = 'Zebulon'
 const { remedy } = uncheckedRouteText({ name: '', protocol: 'GraphQL', reason: 'not_instrumented' })
 const ADVISED = /otel\.cjs is: "(.*?)"\./.exec(remedy)?.[1] as string
 const INSTRUMENT = "new (require('@opentelemetry/instrumentation-graphql').GraphQLInstrumentation)"
+const CONTEXT_MANAGER =
+  "require('@opentelemetry/api').context.setGlobalContextManager(new (require('@opentelemetry/context-async-hooks').AsyncLocalStorageContextManager)().enable())"
 const sdkWith = (options: string) =>
   `const sdk = require('@opentelemetry/sdk-trace'); require('@opentelemetry/api').trace.setGlobalTracerProvider(new sdk.TracerProvider(${options}));`
 const CHECKOUT = `query Checkout { ${MARKER}: price(customer: "${MARKER}") }`
@@ -161,6 +163,68 @@ describe.concurrent('requests whose status hides their errors', { timeout: 240_0
       await shop.cli('investigate', route),
     ]
     expect(JSON.stringify(outputs).match(new RegExp(`.{0,200}${MARKER}`))?.[0]).toBeUndefined()
+  })
+
+  it("keeps neither the message of an application's error nor a value in a code", async (context) => {
+    const { expect } = context
+    const shop = await startShop(context, ADVISED)
+    await shop.open('/direct')
+    await shop.query('/direct', `query Account { account(customer: "${MARKER}") }`)
+    await shop.query('/direct', `query Order { order(customer: "${MARKER}") }`)
+    const routes = await shop.routes()
+    expect(routes['POST /direct query Order']).toMatchObject({ losses: { refused: 4 } })
+    expect
+      .soft(errorsOf(routes['POST /direct query Account']))
+      .toEqual(['GraphQL error in Query.account: Error'])
+    const kept = JSON.stringify([routes, await shop.get('traces?outcome=refused')])
+    expect(kept).toContain('GraphQL refusal')
+    expect(kept).not.toContain(`${MARKER}_`)
+  })
+
+  it('blames a failure on no resolver that has only refused', async (context) => {
+    const { expect } = context
+    const shop = await startShop(context, ADVISED)
+    await shop.open('/direct', '/zipped')
+    await shop.query('/direct', 'query Both { login cost: price }')
+    await shop.query('/direct', 'query Total { login total }')
+    await shop.query('/zipped', 'query Both { secret login price }')
+    await shop.query('/zipped', 'query Secret { secret }')
+    const routes = await shop.routes()
+    for (const path of ['/direct', '/zipped'])
+      expect
+        .soft(errorsOf(routes[`POST ${path} query Both`]))
+        .toEqual([`GraphQL error in Query.price: ${THROWN}`])
+    expect.soft(errorsOf(routes['POST /direct query Total'])).toEqual(['GraphQL error'])
+    expect(routes['POST /zipped query Secret']).toMatchObject({
+      failures: 0,
+      answers: [{ kind: 'outcome unknown', count: 4 }],
+    })
+  })
+
+  it.for([
+    ['without', '/direct', ADVISED],
+    ['with', '/zipped', `${ADVISED}; ${CONTEXT_MANAGER}`],
+  ] as const)(
+    'takes the operation of a resolver for no batch, %s a context manager',
+    async ([, path, preload], context) => {
+      const shop = await startShop(context, preload)
+      await shop.open(path)
+      await shop.query(path, 'query Outer { nested }')
+      await shop.post('/apollo', [{ query: MENU }, { query: MENU }])
+      const routes = await shop.routes()
+      context.expect(routes[`POST ${path} query Outer`]).toMatchObject({ count: 4 })
+      context.expect(routes['POST /apollo (batch)']).toMatchObject({ count: 4 })
+    },
+  )
+
+  it('does not take a route for a protocol because of its request alone', async (context) => {
+    const shop = await startShop(context)
+    for (const path of ['/tags/graphql/follow', '/tags/graphql']) await shop.post(path, {})
+    await shop.send('/health', { headers: { 'trpc-accept': 'application/jsonl' } }, 6)
+    await shop.send('/health', { method: 'POST', headers: { accept: 'graphql-response' } }, 6)
+    const routes = await shop.routes()
+    context.expect(routes['GET /health']).toMatchObject({ failed_percent: 0 })
+    context.expect(JSON.stringify(routes)).not.toContain('outcome unknown')
   })
 
   it.for([

@@ -46,6 +46,8 @@ class StockError extends Error {
   name = 'StockError'
 }
 
+class AccountError extends Error {}
+
 const Query = {
   name: () => 'tea',
   async price(_, { contract, customer }) {
@@ -59,9 +61,19 @@ const Query = {
     throw new GraphQLError('log in first', { extensions: { code: 'FORBIDDEN' } })
   },
   total: () => null,
+  account(_, { customer }) {
+    throw new AccountError(`no account for ${customer}`)
+  },
+  order(_, { customer }) {
+    throw new GraphQLError('no order', { extensions: { code: `${customer}_NOT_FOUND` } })
+  },
+  login() {
+    throw Object.assign(new Error('wrong password'), { extensions: { code: 'UNAUTHENTICATED' } })
+  },
+  nested: async () => (await graphql({ schema, source: 'query Inner { name }' })).data.name,
 }
 const typeDefs =
-  'type Query { name: String, price(customer: String): Int, stock(customer: String): Int, secret: Int, total: Int! }'
+  'type Query { name: String, price(customer: String): Int, stock(customer: String): Int, secret: Int, total: Int!, account(customer: String): Int, order(customer: String): Int, login: Int, nested: String }'
 const schema = createSchema({ typeDefs, resolvers: { Query } })
 const apollo = new ApolloServer({ schema, allowBatchedHttpRequests: true })
 await apollo.start()
@@ -102,6 +114,8 @@ const handlers = {
     const body = await json(request)
     response.end(JSON.stringify(Array.isArray(body) ? body.map(answer) : answer(body)))
   },
+  tags: (_, response) => response.end('{"ok":true}'),
+  health: (_, response) => response.end('ok'),
   trpc: createHTTPHandler({ router, basePath: '/trpc/' }),
 }
 const server = createServer((request, response) =>

@@ -4,23 +4,28 @@ import type { OperationNames } from './operation-names.ts'
 
 const OPERATION_TYPES: readonly unknown[] = ['query', 'mutation', 'subscription']
 const BATCH = '(batch)'
+const FAILURES_MAX = 10
 
 export interface ResolverFailure {
   readonly error: Error
   /** The type and the field, such as `Query.price`. */
   readonly field: string | undefined
+  /** Its place in the answer, such as `orders.0.price`. Clients choose it, so it is never shown. */
+  readonly path: unknown
 }
 
 export class GraphqlRequest {
-  /** The first error of a resolver or of the operation. */
-  failure: ResolverFailure | undefined = undefined
+  /** The first error of each class in each field, and that of the operation. */
+  readonly failures: ResolverFailure[] = []
   /** It stays false if the instrumentation was told to ignore resolvers. */
   hasResolvers = false
   readonly #names: OperationNames
   readonly #startedMs: number
   /** An operation gets its attributes just after its start, so they are read at the next event. */
   #latest: SdkSpan | undefined
-  #name: string | undefined
+  #first: { readonly name: string; readonly parentId: string | undefined } | undefined
+  /** The operations of a batch are beside the first, and those of a resolver are below it. */
+  #others: 'none' | 'below' | 'beside' = 'none'
 
   constructor(names: OperationNames, startedMs: number) {
     this.#startedMs = startedMs
@@ -33,23 +38,40 @@ export class GraphqlRequest {
     else this.#latest = span
   }
 
-  failed(error: Error, field: string | undefined): void {
-    this.failure ??= { error, field }
+  failed(failure: ResolverFailure): void {
+    const isAlike = ({ error, field }: ResolverFailure) =>
+      field === failure.field && error.name === failure.error.name
+    if (this.failures.length < FAILURES_MAX && !this.failures.some(isAlike))
+      this.failures.push(failure)
+  }
+
+  /**
+   * Without a context manager, no operation has a parent. Then only the answer tells a batch.
+   * @param head The first characters of the answer.
+   */
+  answering(head: string): void {
+    this.#readLatest()
+    if (this.#others === 'none') return
+    if (head.startsWith('{')) this.#others = 'below'
+    else if (head.startsWith('[')) this.#others = 'beside'
   }
 
   /** The operation, such as `query Checkout`. It is undefined if none has been executed. */
   get name(): string | undefined {
     this.#readLatest()
-    return this.#name
+    return this.#others === 'beside' ? BATCH : this.#first?.name
   }
 
   #readLatest(): void {
-    const attributes = this.#latest?.attributes
-    const type = attributes?.['graphql.operation.type']
-    if (!OPERATION_TYPES.includes(type)) return
+    const span = this.#latest
+    const type = span?.attributes['graphql.operation.type']
+    if (span === undefined || !OPERATION_TYPES.includes(type)) return
     this.#latest = undefined
-    const name = attributes?.['graphql.operation.name']
-    this.#name =
-      this.#name === undefined ? this.#names.of(type as string, name, this.#startedMs) : BATCH
+    const parentId = span.parentSpanContext?.spanId ?? span.parentSpanId
+    if (this.#first === undefined) {
+      const given = span.attributes['graphql.operation.name']
+      this.#first = { name: this.#names.of(type as string, given, this.#startedMs), parentId }
+    } else if (this.#others !== 'beside')
+      this.#others = parentId === this.#first.parentId ? 'beside' : 'below'
   }
 }

@@ -186,7 +186,7 @@ function wrapSending(
     express.findIn(Reflect.get(response, 'app'))
     const { req: request, statusCode: status } = response
     if (served.recorder.readsSpans && served.isOfApplication)
-      served.sending({ request, status, chunk: args[0], isWhole: method === 'end' })
+      served.sending({ request, response, status, chunk: args[0], isWhole: method === 'end' })
     answered(served, status)
     return result
   })

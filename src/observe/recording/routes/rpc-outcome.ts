@@ -1,6 +1,6 @@
 /** Decides whether a request of GraphQL, JSON-RPC or tRPC has failed despite its status. */
-import type { IncomingMessage } from 'node:http'
-import type { GraphqlRequest } from './graphql-request.ts'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { GraphqlRequest, ResolverFailure } from './graphql-request.ts'
 import { GRAPHQL, RPC_PROTOCOLS, type RpcErrorCode, type RpcProtocol } from './rpc-protocols.ts'
 import { thrownText } from './thrown-text.ts'
 
@@ -12,6 +12,7 @@ export type RpcOutcome =
 /** The first bytes that the application has sent. */
 export interface FirstChunk {
   readonly request: IncomingMessage
+  readonly response: ServerResponse
   readonly status: number
   readonly chunk: unknown
   readonly isWhole: boolean
@@ -22,6 +23,9 @@ const HEAD_CHARACTERS = 512
 const PARSED_BYTES_MAX = 256_000
 const JSON_START = /^\s*[[{]/
 const MARKUP_START = /^\s*</
+const COMPRESSED = /^content-encoding: *(?!identity)\w/im
+/** Resolvers refuse a request with these classes, and their spans lack the code that says so. */
+const MAY_REFUSE = /^(?:GraphQL|Apollo|Authentication|Forbidden|UserInput)Error$/
 
 /** Returns undefined if the request has succeeded, or if its status says how it has ended. */
 export function rpcOutcome(
@@ -31,18 +35,20 @@ export function rpcOutcome(
   const { request, status } = sent
   if (status !== 200 && status !== 207) return undefined
   const body = bodyIn(sent.chunk)
-  const head = typeof body === 'string' ? body.slice(0, HEAD_CHARACTERS) : headOf(body)
+  const head = headOf(body)
   const isNamed = graphql?.name !== undefined
-  const protocol = isNamed
-    ? GRAPHQL
-    : RPC_PROTOCOLS.find((one) => one.isUsed(request, status, head))
+  // Any client can make its request look like a protocol, so the answer must agree.
+  const isSpoken = (one: RpcProtocol) =>
+    one.isUsed(request, status, head) && (one.answerStart.test(head) || isCompressed(sent.response))
+  const protocol = isNamed ? GRAPHQL : RPC_PROTOCOLS.find(isSpoken)
   if (protocol === undefined || MARKUP_START.test(head)) return undefined
   const errors = JSON_START.test(head) ? errorsIn(body, sent.isWhole, protocol) : undefined
-  if (errors !== undefined && errors.length > 0) return outcomeOf(protocol, errors, graphql)
+  const failures = graphql?.failures ?? []
+  if (errors !== undefined && errors.length > 0) return outcomeOf(protocol, errors, failures)
   // Without the names, one operation that always fails would hide among all the others.
   if (errors !== undefined && (protocol !== GRAPHQL || isNamed)) return undefined
-  if (errors === undefined && graphql?.failure !== undefined) return failure(protocol, graphql)
-  if (errors === undefined && head.startsWith('{"errors":')) return failure(protocol, graphql)
+  if (errors === undefined && failures.length > 0) return outcomeOfSpans(protocol, failures)
+  if (errors === undefined && head.startsWith('{"errors":')) return failure(protocol)
   return isNamed && graphql?.hasResolvers ? undefined : { is: 'unknown', protocol: protocol.name }
 }
 
@@ -68,17 +74,39 @@ function errorsIn(
 function outcomeOf(
   protocol: RpcProtocol,
   errors: readonly RpcErrorCode[],
-  graphql: GraphqlRequest | undefined,
+  failures: readonly ResolverFailure[],
 ): RpcOutcome {
-  const failed = errors.find(({ isRefusal }) => !isRefusal)
-  return failed === undefined
-    ? { is: 'refused', text: `${protocol.name} refusal ${errors[0]?.code ?? ''}`.trim() }
-    : failure(protocol, graphql, failed.code)
+  const failed = errors.filter(({ isRefusal }) => !isRefusal)
+  if (failed.length === 0)
+    return { is: 'refused', text: `${protocol.name} refusal ${errors[0]?.code ?? ''}`.trim() }
+  const paths = new Set<unknown>(failed.flatMap(pathsOf))
+  // A server may remove the paths from its errors.
+  const cause =
+    paths.size > 0 ? failures.find(({ path }) => paths.has(path)) : likeliestCause(failures)
+  return failure(protocol, cause, failed[0]?.code)
 }
 
-function failure(protocol: RpcProtocol, graphql?: GraphqlRequest, code?: string): RpcOutcome {
-  if (graphql?.failure === undefined) return { is: 'failed', text: errorText(protocol, code) }
-  const { error, field } = graphql.failure
+/** With the option `mergeItems`, a span has a star in place of each index. */
+function pathsOf({ path }: RpcErrorCode): string[] {
+  if (path === undefined) return []
+  const keys = path.filter((key) => typeof key !== 'object')
+  return [keys.join('.'), keys.map((key) => (typeof key === 'number' ? '*' : key)).join('.')]
+}
+
+function outcomeOfSpans(protocol: RpcProtocol, failures: readonly ResolverFailure[]): RpcOutcome {
+  const cause = likeliestCause(failures)
+  return cause === undefined ? { is: 'unknown', protocol: protocol.name } : failure(protocol, cause)
+}
+
+/** Only a code or the message of a class like `TypeError` is kept, and both point to a fault. */
+function likeliestCause(failures: readonly ResolverFailure[]): ResolverFailure | undefined {
+  const faults = failures.filter(({ error }) => !MAY_REFUSE.test(error.name))
+  return faults.find(({ error }) => error.message !== '') ?? faults[0]
+}
+
+function failure(protocol: RpcProtocol, cause?: ResolverFailure, code?: string): RpcOutcome {
+  if (cause === undefined) return { is: 'failed', text: errorText(protocol, code) }
+  const { error, field } = cause
   const place = field === undefined ? '' : ` in ${field}`
   const thrown = error.message === '' ? error.name : thrownText(error)
   return { is: 'failed', text: `${errorText(protocol)}${place}: ${thrown}`, error }
@@ -95,6 +123,16 @@ function bodyIn(chunk: unknown): string | Buffer {
     : ''
 }
 
-function headOf(body: Buffer): string {
-  return body.toString('latin1', 0, HEAD_CHARACTERS)
+/** Returns the first characters of a chunk. */
+export function headOf(chunk: unknown): string {
+  const body = bodyIn(chunk)
+  return typeof body === 'string'
+    ? body.slice(0, HEAD_CHARACTERS)
+    : body.toString('latin1', 0, HEAD_CHARACTERS)
+}
+
+/** `getHeader` does not know the headers that were passed to `writeHead`. */
+function isCompressed(response: ServerResponse): boolean {
+  const sent: unknown = Reflect.get(response, '_header')
+  return typeof sent === 'string' ? COMPRESSED.test(sent) : response.hasHeader('content-encoding')
 }

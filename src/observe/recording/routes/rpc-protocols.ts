@@ -11,6 +11,8 @@ export interface RpcProtocol {
   readonly marker: string
   /** @param head The first characters of the answer. */
   isUsed(request: IncomingMessage, status: number, head: string): boolean
+  /** How an answer begins, whether it is whole or streamed. */
+  readonly answerStart: RegExp
   /** Returns the errors of one answer, which may be a member of a batch. */
   errorsIn(answer: Members): RpcErrorCode[]
 }
@@ -19,18 +21,20 @@ export interface RpcErrorCode {
   readonly code: string | undefined
   /** Whether it corresponds to a status from 400 to 499. */
   readonly isRefusal: boolean
+  /** The field of GraphQL that has failed. */
+  readonly path?: readonly unknown[] | undefined
 }
 
 type Members = Readonly<Record<string, unknown>>
 
-const GRAPHQL_PATH = /^[^?]*\b(?:graphql|gql)\b/i
+const GRAPHQL_PATH = /^[^?]*\b(?:graphql|gql)\/?(?:\?|$)/i
 const GRAPHQL_IN_QUERY = /[?&](?:query|extensions)=/
 const GRAPHQL_DOCUMENT = /^\s*(?:(?:query|mutation|fragment)\b[^{]{0,2000})?\{\s*[A-Za-z_]/
 /** The specification gives each error a message, and those of a field a location. */
 const GRAPHQL_ERRORS = /^\[?\{"errors":\[\{"message":.*"locations":\[\{"line":/s
 /** These are the codes of Apollo Server, and the usual ones of applications. */
 const GRAPHQL_REFUSAL =
-  /^(?:BAD_USER_INPUT|USER_INPUT_ERROR|BAD_REQUEST|UNAUTHENTICATED|UNAUTHORIZED|FORBIDDEN|(?:\w+_)?NOT_FOUND|TOO_MANY_REQUESTS)$/
+  /^(?:BAD_USER_INPUT|USER_INPUT_ERROR|BAD_REQUEST|UNAUTHENTICATED|UNAUTHORIZED|FORBIDDEN|NOT_FOUND|TOO_MANY_REQUESTS)$/
 const JSON_RPC_VERSION = /"jsonrpc": ?"2\.0"/
 /** Section 5.1 of JSON-RPC 2.0 has these codes for requests that are wrong. */
 const JSON_RPC_REFUSALS: readonly unknown[] = [-32700, -32600, -32601, -32602]
@@ -40,6 +44,8 @@ const MULTI_STATUS = 207
 export const GRAPHQL: RpcProtocol = {
   name: 'GraphQL',
   marker: '"errors"',
+  // A stream consists of the parts of a multipart body, or of server-sent events.
+  answerStart: /^\s*(?:(?:\[\s*)?\{\s*"(?:data|errors|extensions)"|--|:|event:)/,
   isUsed(request, _status, head) {
     if (!mayCarryOperation(request)) return false
     const { query } = bodyOf(request)
@@ -52,15 +58,19 @@ export const GRAPHQL: RpcProtocol = {
   },
   errorsIn: (answer) =>
     (Array.isArray(answer.errors) ? answer.errors : []).map((error) => {
-      const code = codeIn(error?.extensions?.code)
+      const given = error?.extensions?.code
+      const code = codeIn(given)
       // Without `data`, the request was rejected before its execution (section 7.1 of GraphQL).
       const isRejected = !('data' in answer) && code !== 'INTERNAL_SERVER_ERROR'
-      return { code, isRefusal: isRejected || GRAPHQL_REFUSAL.test(code ?? '') }
+      const isMissing = typeof given === 'string' && given.endsWith('_NOT_FOUND')
+      const path = Array.isArray(error?.path) ? error.path : undefined
+      return { code, isRefusal: isRejected || isMissing || GRAPHQL_REFUSAL.test(code ?? ''), path }
     }),
 }
 
 const JSON_RPC: RpcProtocol = {
   name: 'JSON-RPC',
+  answerStart: /^\s*(?:(?:\[\s*)?\{\s*"(?:jsonrpc|id|result|error)"|event:|data:)|"jsonrpc"/,
   marker: '"error"',
   isUsed: (request, _status, head) =>
     request.method === 'POST' && (JSON_RPC_VERSION.test(head) || bodyOf(request).jsonrpc === '2.0'),
@@ -77,6 +87,8 @@ const JSON_RPC: RpcProtocol = {
 
 const TRPC: RpcProtocol = {
   name: 'tRPC',
+  // A stream begins with the numbers of its calls, or in version 10 with a brace alone.
+  answerStart: /^(?:\[?\{"(?:result|error|json|\d+)":|\{\s*$)/,
   marker: '"error"',
   // Any other answer of tRPC has the status of its errors.
   isUsed: (request, status, head) =>

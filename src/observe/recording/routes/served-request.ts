@@ -17,7 +17,7 @@ import {
 import { GraphqlRequest } from './graphql-request.ts'
 import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
-import { type FirstChunk, type RpcOutcome, rpcOutcome } from './rpc-outcome.ts'
+import { type FirstChunk, headOf, type RpcOutcome, rpcOutcome } from './rpc-outcome.ts'
 import { mayCarryOperation } from './rpc-protocols.ts'
 
 /** Finds a request by its `IncomingMessage`. */
@@ -159,6 +159,7 @@ export class ServedRequest implements WorkScope {
 
   /** Call this with the first bytes of the answer. */
   sending(chunk: FirstChunk): void {
+    this.#graphql?.answering(headOf(chunk.chunk))
     this.outcome = rpcOutcome(chunk, this.#graphql)
   }
 

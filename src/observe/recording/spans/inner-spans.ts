@@ -53,7 +53,8 @@ export class InnerSpans implements SpanReader {
     const tracer = tracerOf(span)
     const summary = spanSummary(span)
     if (scope instanceof ServedRequest && GRAPHQL_TRACER.test(tracer)) {
-      if (error !== undefined) scope.graphql()?.failed(error, summary)
+      const path = span.attributes['graphql.field.path']
+      if (error !== undefined) scope.graphql()?.failed({ error, field: summary, path })
       // The route itself stands for the operation.
       if ('graphql.operation.type' in span.attributes) return
     }
