@@ -2,6 +2,7 @@
  * Says who holds the locks for which the application's queries wait, in PostgreSQL servers that are
  * not the node's own. It logs in as the waiting client of `pg` has done, and only while one waits.
  */
+import { Socket } from 'node:net'
 import type { Env } from '../../core/base/index.ts'
 import type { ClientLogin, LockQueues } from '../../core/storage/index.ts'
 import type { WaitReport } from '../../core/telemetry/index.ts'
@@ -10,8 +11,13 @@ import { reportSessions } from './database-waits.ts'
 import type { OpenRequest } from './open-requests.ts'
 
 interface PgClient extends ClientLogin {
-  readonly connection?: { readonly stream?: { readonly remotePort?: number } }
+  readonly connection?: { readonly stream?: Stream }
 }
+
+/**
+ * Node.js keeps the socket below TLS in `_parent`, and the name that it has looked up in `_host`.
+ */
+type Stream = Socket & { readonly _parent?: Stream | null; readonly _host?: string | null }
 
 interface Look {
   /** Until then, further reports use this look, so that the server gets few connections. */
@@ -24,6 +30,8 @@ const REUSED_MS = 3_000
 /** Repeated failures of a login could lock the application's account. */
 const PAUSE_AFTER_FAILURE_MS = 60_000
 const SERVERS_MAX = 4
+/** This is the SQLSTATE of a login that a limit of connections has refused. */
+const TOO_MANY_CONNECTIONS = '53300'
 
 export class ApplicationLocks {
   readonly #env: Env
@@ -66,7 +74,10 @@ export class ApplicationLocks {
         },
         (error: unknown) => {
           look.untilMs = clock.monotonic() + PAUSE_AFTER_FAILURE_MS
-          const advice = 'Allow its user one more connection, or turn inspect_locks off'
+          const advice =
+            Object(error).code === TOO_MANY_CONNECTIONS
+              ? 'Allow its user one more connection, or turn inspect_locks off'
+              : 'To stop these attempts, turn inspect_locks off'
           log
             .scope('fabric.monitoring')
             .warn(`the locks of ${server} cannot be read: ${errorLine(error)}. ${advice}`)
@@ -79,7 +90,15 @@ export class ApplicationLocks {
   }
 }
 
-/** The login of a client behind a tunnel or a connector must not be sent to its nominal address. */
-function isDirect({ connection, host, port }: PgClient & object): boolean {
-  return host?.startsWith('/') === true || connection?.stream?.remotePort === Number(port)
+/**
+ * The login of a client behind a tunnel or a connector must not be sent to its nominal address.
+ * `pg` does not remember whether it was given a `stream`, so the socket itself must show that it is
+ * a plain one, that `pg` has dialled with it, and that any TLS is that of `pg`.
+ */
+function isDirect({ connection, host, port, ssl }: PgClient & object): boolean {
+  const socket = ssl ? connection?.stream?._parent : connection?.stream
+  if (!socket || !host || Object.getPrototypeOf(socket) !== Socket.prototype) return false
+  if (Object.hasOwn(socket, 'connect')) return false
+  if (host.startsWith('/')) return socket.remoteAddress === undefined
+  return (socket._host ?? socket.remoteAddress) === host && socket.remotePort === Number(port)
 }

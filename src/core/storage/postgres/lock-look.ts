@@ -9,10 +9,13 @@ import { TYPES } from './connection.ts'
 import { LockQueues, READ_QUEUES } from './lock-queues.ts'
 
 /** The members in which a client of `pg` keeps its login. */
-export type ClientLogin = Pick<
-  ClientConfig,
-  'database' | 'host' | 'password' | 'port' | 'ssl' | 'user'
->
+export interface ClientLogin
+  extends Pick<ClientConfig, 'database' | 'host' | 'password' | 'port' | 'ssl' | 'user'> {
+  readonly enableChannelBinding?: boolean
+  readonly sslNegotiation?: string
+  /** A hosted server may choose the database by the startup options. */
+  readonly connectionParameters?: { readonly options?: string }
+}
 
 const APPLICATION_NAME = 'mpreg lock inspection'
 const LOOK_MS_MAX = 5_000
@@ -28,9 +31,13 @@ const LOOK = `
 export async function lookAtLocks(env: Env, login: ClientLogin): Promise<LockQueues> {
   const socket = ownSocket(() => new Socket())
   env.background?.addSocket(socket)
-  const { database, host, password, port, ssl, user } = login
+  const { database, enableChannelBinding, host, password, port, ssl, user } = login
   const client = new Client({
-    ...({ database, host, password, port, ssl, user } as ClientLogin),
+    ...({
+      ...{ database, enableChannelBinding, host, password, port, ssl, user },
+      sslnegotiation: login.sslNegotiation ?? 'postgres',
+      options: login.connectionParameters?.options,
+    } as ClientConfig),
     application_name: APPLICATION_NAME,
     stream: () => socket,
     types: TYPES,
