@@ -2,12 +2,12 @@
  * The notes with which processes under `mpreg/register` tell the command line where their
  * dashboards are. Each user has a folder of them among the temporary files.
  */
-import { lstatSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { Cancel } from '../base/index.ts'
 import { readTextFileSync } from './read-text-file.ts'
-import { isProcessRunning } from './running-process.ts'
+import { isProcessRunning, startOfProcess } from './running-process.ts'
 
 export interface WatchNote {
   readonly pid: number
@@ -16,6 +16,8 @@ export interface WatchNote {
   readonly folder: string
   /** The URL of its monitoring service. */
   readonly url: string
+  /** Whether the application has opened a server. */
+  readonly listens: boolean
   /** The token that the node has made up, if its settings have none. */
   readonly token?: string | undefined
 }
@@ -28,7 +30,11 @@ export function leaveWatchNote(note: WatchNote): Cancel {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     // A process that a signal has ended could not remove its note.
     for (const pid of notedPids(folder)) if (!isProcessRunning(pid)) remove(pid)
-    writeFileSync(path.join(folder, String(note.pid)), JSON.stringify(note), { mode: 0o600 })
+    const text = JSON.stringify({ ...note, start: startOfProcess(note.pid) })
+    const file = path.join(folder, String(note.pid))
+    // A command may be reading the note that this one replaces.
+    writeFileSync(`${file}.new`, text, { mode: 0o600 })
+    renameSync(`${file}.new`, file)
   })
   return () => remove(note.pid)
 }
@@ -38,13 +44,14 @@ export function watchNotes(): WatchNote[] {
   const folder = notesFolder()
   const read = (pid: number) => {
     const file = path.join(folder, String(pid))
-    return { note: JSON.parse(readTextFileSync(file)) as WatchNote, ms: lstatSync(file).mtimeMs }
+    const note = JSON.parse(readTextFileSync(file)) as WatchNote & { readonly start: string }
+    // The pid of a process that has left its note behind may be in use again.
+    return note.start === startOfProcess(pid) ? { note, ms: lstatSync(file).mtimeMs } : undefined
   }
   return (quietly(() => notedPids(folder)) ?? [])
-    .filter(isProcessRunning)
     .flatMap((pid) => quietly(() => read(pid)) ?? [])
     .filter(({ note }) =>
-      [note?.folder, note?.program, note?.url].every((one) => typeof one === 'string'),
+      [note.folder, note.program, note.url].every((one) => typeof one === 'string'),
     )
     .sort((a, b) => b.ms - a.ms)
     .map(({ note }) => note)

@@ -4,6 +4,7 @@
  */
 import type { Server, Socket } from 'node:net'
 import type { Background } from '../../core/base/index.ts'
+import type { ApplicationServers } from './application-servers.ts'
 import { writeLine } from './say.ts'
 
 /** A socket is closed if it has made no progress in this many checks. */
@@ -15,7 +16,7 @@ interface Progress {
   stalledChecks: number
 }
 
-export function createBackground(): Background {
+export function createBackground(servers: ApplicationServers): Background {
   const sockets = new Map<Socket, Progress>()
   let timer: NodeJS.Timeout | undefined
 
@@ -46,6 +47,9 @@ export function createBackground(): Background {
   return {
     addSocket,
     print: writeLine,
-    addServer: (server: Server) => void server.unref().on('connection', addSocket),
+    addServer(server: Server): void {
+      servers.ignore(server)
+      server.unref().on('connection', addSocket)
+    },
   }
 }

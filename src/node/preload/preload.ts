@@ -4,14 +4,14 @@
  * Node.js that is too old for the rest of the package.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
+import { ApplicationServers } from './application-servers.ts'
 import { say } from './say.ts'
 
 /** The variable has the id of the nearest process that has loaded the preload. */
 const PRELOADED_IN = 'MPREG_PRELOADED_IN'
-const NO_APPLICATION = /^(?:npm|npx|pnpm|pnpx|yarn|yarnpkg|corepack|mpreg)(?:-cli|-\d[\d.]*)?$/
-const LISTENED = 'tracing:net.server.listen:asyncEnd'
+const NO_APPLICATION =
+  /(?:^|\/)(?:(?:npm|npx|pnpm|pnpx|yarn|yarnpkg|corepack|mpreg|nodemon|tsx)(?:-cli|-\d[\d.]*)?|tsx\/dist\/cli)(?:\.[cm]?js)?$/
 const CONNECTING = 'net.client.socket'
 /** The application's own nodes announce their start on this channel. See running-node.ts. */
 const NODE_STARTS = 'mpreg.node.starts'
@@ -29,12 +29,13 @@ export async function preload(): Promise<void> {
   const { argv, env, pid } = process
   const inheritedFrom = env[PRELOADED_IN]
   if (!isMainThread || inheritedFrom === String(pid)) return
-  if (NO_APPLICATION.test(path.basename(argv[1] ?? '').replace(/\.[cm]?js$/, ''))) return
+  if (NO_APPLICATION.test((argv[1] ?? '').replaceAll('\\', '/'))) return
   env[PRELOADED_IN] = String(pid)
   const isChild = inheritedFrom !== undefined
+  const servers = new ApplicationServers()
   let starting: Promise<Watch | undefined> | undefined
   const start = () => {
-    starting ??= watch(isChild)
+    starting ??= watch(isChild, servers)
     return starting
   }
   // A node of the application measures the same work, and may need the same ports.
@@ -44,16 +45,16 @@ export async function preload(): Promise<void> {
     awaited.push(keptAlive(starting.then((running) => running?.stop())))
   }
   subscribe(NODE_STARTS, makeWay)
-  if (isChild) whenServing(start)
+  if (isChild) whenServing(servers, start)
   else await keptAlive(start())
 }
 
-async function watch(isChild: boolean): Promise<Watch | undefined> {
+async function watch(isChild: boolean, servers: ApplicationServers): Promise<Watch | undefined> {
   try {
     const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
     if (major < 24 && !(major === 22 && minor >= 18))
       throw new Error(`it needs Node.js 22.18 or a later 22, or 24, and this is ${process.version}`)
-    return await (await import('./watching-node.ts')).startWatchingNode({ isChild })
+    return await (await import('./watching-node.ts')).startWatchingNode({ isChild, servers })
   } catch (error) {
     say(`the application runs without being watched: ${Object(error).message}`)
     return undefined
@@ -61,19 +62,12 @@ async function watch(isChild: boolean): Promise<Watch | undefined> {
 }
 
 /** Most child processes are short helpers, whose parent may read their output. */
-function whenServing(start: () => unknown): void {
-  function serving(): void {
-    unsubscribe(LISTENED, listened)
-    start()
-  }
-  function listened(): void {
-    queueMicrotask(serving)
-  }
+function whenServing(servers: ApplicationServers, start: () => unknown): void {
   function connecting(): void {
     unsubscribe(CONNECTING, connecting)
-    setTimeout(serving, WORKER_AFTER_MS).unref()
+    setTimeout(start, WORKER_AFTER_MS).unref()
   }
-  subscribe(LISTENED, listened)
+  void servers.first.then(start)
   subscribe(CONNECTING, connecting)
 }
 

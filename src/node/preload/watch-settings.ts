@@ -46,7 +46,7 @@ export function watchSettings(
   )
   const hasToken = used.some((name) => keyOf(name) === 'NODE_MONITORING_TOKEN')
   const token = hasToken ? undefined : randomBytes(32).toString('hex')
-  const environment = {
+  const environment: Record<string, string | undefined> = {
     MPREG_DEFAULTS__NODE_MONITORING_TOKEN: token,
     MPREG_DEFAULTS__DEFAULTS: '0.8',
     MPREG_DEFAULTS__NAME: program,
@@ -56,6 +56,9 @@ export function watchSettings(
     // The action `restart` would end the process with an exit code of its own.
     MPREG_SUPERVISED: 'false',
   }
+  // The processes of an application may form a cluster, in which each node needs its own name.
+  if (isChild)
+    environment.MPREG_NAME = `${environment.MPREG_NAME ?? environment.MPREG_DEFAULTS__NAME}-${process.pid}`
   const unknown = givenByEnvironment(environment).warnings
   return {
     environment,

@@ -3,26 +3,30 @@ import { onProcessEnd } from '../../core/base/index.ts'
 import { leaveWatchNote } from '../../core/files/index.ts'
 import { ownProgram } from '../../core/platform/program-name.ts'
 import { createOperatedNode } from '../app/index.ts'
+import type { ApplicationServers } from './application-servers.ts'
 import { createBackground } from './background.ts'
 import { say, writeLine } from './say.ts'
 import { watchSettings } from './watch-settings.ts'
 
+interface Watched {
+  readonly isChild: boolean
+  readonly servers: ApplicationServers
+}
+
 /** @throws {Error} If a setting is invalid or a port is taken. Nothing is left running then. */
-export async function startWatchingNode({ isChild }: { readonly isChild: boolean }) {
+export async function startWatchingNode({ isChild, servers }: Watched) {
   const program = ownProgram().program ?? 'node'
   const { environment, isLogged, remarks, token } = watchSettings(process.env, { isChild, program })
   const node = await createOperatedNode(
     { environment },
-    { background: createBackground(), logSink: isLogged ? writeLine : () => true },
+    { background: createBackground(servers), logSink: isLogged ? writeLine : () => true },
   )
   await node.start()
   const url = node.monitoringUrl as string
-  const removeNote = leaveWatchNote({
-    pid: process.pid,
-    program,
-    folder: process.cwd(),
-    url,
-    token,
+  const note = { pid: process.pid, program, folder: process.cwd(), url, token }
+  const removeNote = leaveWatchNote({ ...note, listens: false })
+  void servers.first.then(() => {
+    if (node.state === 'running') leaveWatchNote({ ...note, listens: true })
   })
   const stopListening = onProcessEnd('exit', removeNote)
   const watching = `watching ${program} (pid ${process.pid}). The dashboard is at ${url}/ui/`

@@ -1,15 +1,17 @@
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import path from 'node:path'
 import { Client } from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectClient } from '../../../src/client-node.ts'
+import { DEVELOPMENT_URL_FILE } from '../../../src/core/files/index.ts'
 import { createNode } from '../../../src/index.ts'
 import { mintCertificate } from '../../core/transport/mint-certificate.ts'
 import { endLeftovers, type Running, startCommand } from '../../support/run-mpreg.ts'
 import { type PackedProject, packCheckout } from '../../tooling/packed.ts'
+import { installCached } from '../../tooling/tools/installed-tools.ts'
 import { createPostgresServer, isPostgresNeeded } from '../storage/postgres-server.ts'
 
 const IMPORT = ['--import', 'mpreg/register']
@@ -26,6 +28,14 @@ function handle(request, response) {
   response.statusCode = request.url === '/broken' ? 500 : 200
   response.setHeader('connection', 'close').end('hello')
 }`
+const CLUSTER = `
+const cluster = require('node:cluster')
+if (cluster.isPrimary) {
+  cluster.fork()
+  cluster.fork()
+  process.on('SIGTERM', () => cluster.disconnect())
+} else { ${SERVER} }`
+const LAUNCHERS = { nodemon: '3.1.15', tsx: '4.23.18' }
 
 let project: PackedProject
 let folders = 0
@@ -47,17 +57,22 @@ class App {
       writeFileSync(path.join(this.folder, name), text)
   }
 
+  /** The file in which a watched process leaves its address. */
+  noteOf(pid: number | undefined): string {
+    return path.join(this.#env.TMPDIR, `mpreg-watched-${process.geteuid?.()}`, String(pid))
+  }
+
   start(env: Record<string, string> = {}, flags = IMPORT): Running {
     return this.run(process.execPath, [...flags, 'app.cjs'], env)
   }
 
-  run(command: string, args: string[], env: Record<string, string> = {}): Running {
-    return startCommand(command, args, { cwd: this.folder, env: { ...this.#env, ...env } })
+  run(command: string, args: string[], env: Record<string, string> = {}, cwd = this.folder) {
+    return startCommand(command, args, { cwd, env: { ...this.#env, ...env } })
   }
 
-  mpreg(args: string, env: Record<string, string> = {}): Running {
+  mpreg(args: string, env: Record<string, string> = {}, cwd = this.folder): Running {
     const command = path.join(project.folder, 'node_modules', 'mpreg', 'bin', 'mpreg')
-    return this.run(process.execPath, [command, ...args.split(' ')], env)
+    return this.run(process.execPath, [command, ...args.split(' ')], env, cwd)
   }
 }
 
@@ -198,6 +213,112 @@ it('shows the logged stack of a failed request to its user, and to no other loca
   expect((await stranger.finished).stdout).toMatch(/^(?!.*app\.cjs).*HTTP 500/s)
 })
 
+describe('a command without an address', () => {
+  async function watched() {
+    const app = new App(SERVER)
+    const running = app.start()
+    const [dashboard = ''] = await dashboardsOf(running)
+    const note = () => JSON.parse(readFileSync(app.noteOf(running.process.pid), 'utf8'))
+    await vi.waitFor(() => expect(note().listens).toBe(true), PATIENCE)
+    return { app, dashboard, running, chosen: `This is app (pid ${running.process.pid})` }
+  }
+
+  it('says which process it asks, also if the database has no node', async () => {
+    const { app, chosen } = await watched()
+    const DATABASE_URL = `postgres://nobody@127.0.0.1:${await freePort()}/none`
+    for (const env of [{ DATABASE_URL: '' }, { DATABASE_URL }]) {
+      const { code, stderr } = await app.mpreg('work list', env).finished
+      expect(stderr).toContain(chosen)
+      expect(code).toBe(0)
+    }
+  })
+
+  it('does not wait for a full database if a process is watched', async () => {
+    const { app, chosen } = await watched()
+    const fields = 'SFATAL\0C53300\0Mtoo many clients already\0\0'
+    const refusal = `E\0\0\0${String.fromCharCode(fields.length + 4)}${fields}`
+    let logins = 0
+    const full = createServer((socket) => {
+      logins++
+      socket.on('error', () => {}).once('data', () => socket.end(refusal))
+    })
+    const DATABASE_URL = `postgres://shop@127.0.0.1:${await listening(full)}/shop?sslmode=disable`
+    const { stderr } = await app.mpreg('work list', { DATABASE_URL }).finished
+    expect(stderr).toContain('The nodes cannot be found through DATABASE_URL')
+    expect(stderr).toContain(chosen)
+    expect(logins).toBe(1)
+  })
+
+  it('prefers the development server to a watched process', async () => {
+    const { app } = await watched()
+    const node = await createNode({ port: 0, logLevel: 'CRITICAL', name: 'developed' })
+    await node.start()
+    onTestFinished(() => node.stop())
+    mkdirSync(path.dirname(path.join(app.folder, DEVELOPMENT_URL_FILE)), { recursive: true })
+    writeFileSync(path.join(app.folder, DEVELOPMENT_URL_FILE), `${process.pid} ${node.url}`)
+    expect((await app.mpreg('node settings --json').finished).stdout).toContain('developed')
+  })
+
+  it.runIf(isPostgresNeeded)('prefers the nodes of DATABASE_URL to a watched process', async () => {
+    const postgres = await createPostgresServer()
+    onTestFinished(() => postgres.dispose())
+    await postgres.start()
+    const settings = { port: 0, name: 'replica', databaseUrl: postgres.url }
+    const node = await createNode({ ...settings, host: '127.0.0.1', logLevel: 'CRITICAL' })
+    await node.start()
+    onTestFinished(() => node.stop())
+    const { app } = await watched()
+    const { stdout } = await app.mpreg('node settings --json', { DATABASE_URL: postgres.url })
+      .finished
+    expect(stdout).toContain('"replica"')
+  })
+
+  it('only names the process of another folder', async () => {
+    const { app, dashboard } = await watched()
+    const { code, stderr } = await app.mpreg('work list', {}, new App('').folder).finished
+    expect(stderr).toContain(`--url ${dashboard}`)
+    expect(code).toBe(2)
+  })
+
+  it('prefers a process that listens to a newer one that does not', async () => {
+    const { app, chosen } = await watched()
+    await dashboardsOf(app.run(process.execPath, [...IMPORT, '-e', 'setInterval(() => {}, 99)']))
+    expect((await app.mpreg('work list').finished).stderr).toContain(chosen)
+  })
+
+  it("sends the user's token only to an address that the user names", async () => {
+    const { app, running } = await watched()
+    const tokens = new Set<string | undefined>()
+    const recorder = createHttpServer((request, response) => {
+      tokens.add(request.headers.authorization)
+      response.writeHead(404, { connection: 'close' }).end()
+    })
+    const url = `http://127.0.0.1:${await listening(recorder)}`
+    const file = app.noteOf(running.process.pid)
+    const note = JSON.parse(readFileSync(file, 'utf8'))
+    async function sent(token: string | undefined, command: string, own = 'mine') {
+      tokens.clear()
+      writeFileSync(file, JSON.stringify({ ...note, url, token }))
+      await app.mpreg(command, { MPREG_MONITORING_TOKEN: own }).finished
+      return [...tokens]
+    }
+    for (const command of ['doctor', 'logs', 'work list --token mine'])
+      expect(await sent(undefined, command), command).toEqual([undefined])
+    expect(await sent('noted', 'work list')).toEqual(['Bearer noted'])
+    expect(await sent('noted', `work list --url ${url}`)).toEqual(['Bearer mine'])
+    expect(await sent('noted', `work list --url ${url}`, '')).toEqual(['Bearer noted'])
+  })
+
+  it('ignores the note of an ended process whose pid is in use again', async () => {
+    const { app, running } = await watched()
+    running.process.kill('SIGKILL')
+    await running.finished
+    const note = JSON.parse(readFileSync(app.noteOf(running.process.pid), 'utf8'))
+    writeFileSync(app.noteOf(process.pid), JSON.stringify({ ...note, pid: process.pid }))
+    expect((await app.mpreg('work list').finished).stderr).toMatch(/^(?!.*pid).*Provide --url/s)
+  })
+})
+
 describe('the settings', () => {
   it('open only the port of the dashboard by default', async () => {
     const app = new App(`
@@ -270,14 +391,67 @@ describe('an inherited preload', () => {
     expect(stderr).toContain(port)
   })
 
+  it.each([
+    ['nodemon', ['nodemon/bin/nodemon.js', '--no-update-notifier']],
+    ['tsx watch', ['tsx/dist/cli.mjs', 'watch']],
+    ['node --watch', ['--watch']],
+  ])('leaves the ports to the program that %s starts', async (_, [first = '', ...rest]) => {
+    const launchers = installCached('mpreg-test-launchers', LAUNCHERS)
+    const launcher = first.startsWith('-') ? first : path.join(launchers, 'node_modules', first)
+    const port = String(await freePort())
+    const env = { NODE_OPTIONS: IMPORT.join(' '), MPREG_MONITORING_PORT: port }
+    const running = new App(SERVER).run(process.execPath, [launcher, ...rest, 'app.cjs'], env)
+    try {
+      await originOf(running)
+      await vi.waitFor(() => expect(running.stderr).toContain('watching app'), PATIENCE)
+      expect(running.stderr.match(/watching \w+|\d+(?=\/ui)/g)).toEqual(['watching app', port])
+    } finally {
+      running.process.kill('SIGTERM')
+    }
+  })
+
+  it('watches a child process that only connects, and lets it end', async () => {
+    const port = await listening(createServer((socket) => socket.on('error', () => {}).resume()))
+    const worker = `const socket = require('node:net').connect(${port}, '127.0.0.1')
+      process.on('disconnect', () => socket.end())`
+    const parent = `const child = require('node:child_process').fork('worker.cjs')
+      process.on('SIGTERM', () => child.disconnect())
+      child.on('exit', (code) => console.log('ended', code))`
+    const app = new App(parent, { 'worker.cjs': worker })
+    const running = app.start()
+    await dashboardsOf(running, 2)
+    expect((await app.mpreg('work list').finished).stderr).toContain('This is worker')
+    running.process.kill('SIGTERM')
+    expect(await endingOf(running)).toEqual({ code: 0, signal: null, stdout: 'ended 0\n' })
+  })
+
+  it('shows all workers of a cluster in one dashboard with MPREG_PEERS', async () => {
+    const app = new App(CLUSTER)
+    const port = await freePort()
+    const running = app.start({
+      MPREG_PORT: String(port),
+      MPREG_PEERS: `ws://127.0.0.1:${port}`,
+      MPREG_NODE_MONITORING_TOKEN: 'one-token-for-all-the-workers',
+    })
+    const [first] = await dashboardsOf(running, 3)
+    const origin = await originOf(running)
+    for (let sent = 0; sent < 6; sent++) await fetch(origin)
+    const env = { MPREG_MONITORING_TOKEN: 'one-token-for-all-the-workers' }
+    await vi.waitFor(async () => {
+      const { stdout } = await app.mpreg(`work list --kind route --json --url ${first}`, env)
+        .finished
+      const { work } = JSON.parse(stdout) as { work: { count: number }[] }
+      expect(work.map(({ count }) => count)).toEqual([6])
+    }, PATIENCE)
+    const { stderr, stdout } = await app.mpreg(`doctor --url ${first}`, env).finished
+    expect(stdout).not.toContain('name_shared')
+    expect(stderr).toContain('Nodes examined: 3')
+    running.process.kill('SIGTERM')
+    expect((await running.finished).code).toBe(0)
+  })
+
   it('gives each worker of a cluster a dashboard, and lets all of them end', async () => {
-    const app = new App(`
-      const cluster = require('node:cluster')
-      if (cluster.isPrimary) {
-        cluster.fork()
-        cluster.fork()
-        process.on('SIGTERM', () => cluster.disconnect())
-      } else { ${SERVER} }`)
+    const app = new App(CLUSTER)
     const running = app.start({ MPREG_MONITORING_PORT: String(await freePort()) })
     const dashboards = await dashboardsOf(running, 3)
     const origin = await originOf(running)
@@ -312,6 +486,64 @@ it.each(['--import', '--require'])(
     expect((await running.finished).code).toBe(0)
   },
 )
+
+describe('the login of an inspection', () => {
+  /** Starts a server that asks for a password, and then answers no query. */
+  async function startDatabase(...address: [path: string] | [port: number, host: string]) {
+    const logins: string[] = []
+    const asksPassword = Buffer.from('520000000800000003', 'hex')
+    const admits = Buffer.from('5200000008000000004b0000000c0000004d000000015a0000000549', 'hex')
+    const server = createServer((socket) => {
+      socket.on('error', () => {})
+      socket.once('data', (startup) => {
+        logins.push(String(startup))
+        socket.once('data', () => socket.write(admits)).write(asksPassword)
+      })
+    })
+    await once(server.listen(...(address as [string])), 'listening')
+    onTestFinished(() => void server.close())
+    return { logins, port: (server.address() as AddressInfo).port }
+  }
+
+  /** Returns after a command has asked about a query that has waited long enough. */
+  async function askAbout(config: string): Promise<Running> {
+    const app = new App(`const net = require('node:net')
+      const client = new (require('pg').Client)({ user: 'shop', password: 'secret', ${config} })
+      client.connect().then(() => client.query('SELECT 1'))`)
+    const running = app.start({ MPREG_LOG_LEVEL: 'WARNING' })
+    await dashboardsOf(running)
+    await vi.waitFor(async () => {
+      expect((await app.mpreg('work open').finished).stdout).toMatch(/\b(?:[3-9]|\d\d)(?:\.\d+)? s/)
+    }, PATIENCE)
+    return running
+  }
+
+  it.each(['127.0.0.1', 'localhost', 'a folder'])(
+    'is not sent to %s if a custom stream leads elsewhere',
+    async (name) => {
+      const { port } = await startDatabase(0, '127.0.0.2')
+      const host = name === 'a folder' ? project.folder : name
+      const nominal = await (host === name
+        ? startDatabase(port, '127.0.0.1')
+        : startDatabase(`${host}/.s.PGSQL.${port}`))
+      await askAbout(`host: '${host}', port: ${port}, stream: () => Object.assign(new net.Socket(), {
+        connect() { return net.Socket.prototype.connect.call(this, ${port}, '127.0.0.2') } })`)
+      expect(nominal.logins).toEqual([])
+    },
+  )
+
+  it.each(['127.0.0.1', 'a folder'])('has the options of the client at %s', async (name) => {
+    const host = name === 'a folder' ? project.folder : name
+    const { logins, port = 5432 } = await (host === name
+      ? startDatabase(0, host)
+      : startDatabase(`${host}/.s.PGSQL.5432`))
+    const running = await askAbout(`host: '${host}', port: ${port}, options: 'endpoint=shop'`)
+    expect(logins).toHaveLength(2)
+    expect(logins[1]).toMatch(/mpreg lock inspection.*endpoint=shop/)
+    await vi.waitFor(() => expect(running.stderr).toContain('cannot be read'), PATIENCE)
+    expect(running.stderr).not.toContain('one more connection')
+  })
+})
 
 describe.runIf(isPostgresNeeded)('a query that waits for a lock', () => {
   const code = `${SERVE}
@@ -367,7 +599,9 @@ describe.runIf(isPostgresNeeded)('a query that waits for a lock', () => {
     )
     await vi.waitFor(async () => {
       expect(await openWork()).toContain('an answer from localhost')
-      expect(running.stderr).toMatch(/the locks of \S+ cannot be read: .*too many connections/)
+      expect(running.stderr).toMatch(
+        /the locks of \S+ cannot be read: .*too many connections.*one more connection/,
+      )
     }, PATIENCE)
   })
 })

@@ -14,6 +14,7 @@ import {
   webhookChannel,
 } from '../../../src/core/telemetry/index.ts'
 import type { Alert } from '../../../src/core/wire/index.ts'
+import { ApplicationServers } from '../../../src/node/preload/application-servers.ts'
 import { createBackground } from '../../../src/node/preload/background.ts'
 import { Notifier } from '../../../src/observe/diagnosis/alerts/notifier.ts'
 import { createAlertBackends } from '../../../src/observe/diagnosis/channels/index.ts'
@@ -365,7 +366,7 @@ describe('the file channel', () => {
 it('delivers from a node that only watches, through sockets that it has handed over', async () => {
   await using web = await httpSink()
   await using mail = await smtpSink()
-  const background = createBackground()
+  const background = createBackground(new ApplicationServers())
   const added = vi.spyOn(background, 'addSocket')
   const configs = {
     webhook: { webhook_url: web.url },

@@ -83,9 +83,12 @@ export class Database {
     return connectionBudget(this.#latest, this.nodes)
   }
 
-  /** Connects. It resolves once the node has both its reserved connection and one for its work. */
-  async open(): Promise<void> {
-    for (const endMs = performance.now() + START_MS; ; await sleep(START_PAUSE_MS)) {
+  /**
+   * Connects. It resolves once the node has both its reserved connection and one for its work.
+   * @param waitMs How long it keeps trying while the server admits no more connections.
+   */
+  async open(waitMs = START_MS): Promise<void> {
+    for (const endMs = performance.now() + waitMs; ; await sleep(START_PAUSE_MS)) {
       try {
         if (this.#current === undefined) this.#use(...(await this.#choose()))
         return await this.withConnection(async () => {})

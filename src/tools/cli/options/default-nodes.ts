@@ -2,11 +2,12 @@
 import { networkInterfaces } from 'node:os'
 import { hostForUrl } from '../../../core/base/index.ts'
 import { readEnvFiles } from '../../../core/env-files/index.ts'
-import { developmentUrl, FileError } from '../../../core/files/index.ts'
+import { developmentUrl, FileError, type WatchNote } from '../../../core/files/index.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
 import { environmentText } from './option-values.ts'
+import { chooseWatchedProcess, isProjectWatched } from './watched-processes.ts'
 
 export interface DefaultNodes {
   /** One URL, or several with commas. */
@@ -29,14 +30,33 @@ const NODES_MAX = 5
 /**
  * Takes the first of these that is set: `MPREG_URL`, `MPREG_DATABASE_URL`, the node that runs in
  * development in the working directory, `DATABASE_URL`, and a database in the `.env` files.
+ * @param waitMs How long it keeps trying while the database admits no more connections.
  * @throws {CommandFailure} If a `.env` file or the database cannot be read, or no node runs on it.
  * @throws {UsageError} If several clusters run on it, and the environment names none, or if a
  *   `.env` file cannot be read.
  */
-export async function defaultNodes(): Promise<DefaultNodes | undefined> {
+export async function defaultNodes(waitMs?: number): Promise<DefaultNodes | undefined> {
   const target = defaultTarget()
   if (target === undefined || 'urls' in target) return target
-  return { urls: await replicasAt(target), source: target.source }
+  return { urls: await replicasAt(target, waitMs), source: target.source }
+}
+
+/**
+ * Like {@link defaultNodes}, for a command that needs only a monitoring service. If that finds no
+ * node, it takes a process under `mpreg/register`, unless MPREG_DATABASE_URL asks for a database.
+ */
+export async function defaultNodesOrWatched(): Promise<DefaultNodes | WatchNote | undefined> {
+  if (POSTGRES_URL.test(urlIn('MPREG_DATABASE_URL'))) return defaultNodes()
+  try {
+    // A full database may be the very fault that the user wants to ask the process about.
+    return (await defaultNodes(isProjectWatched() ? 0 : undefined)) ?? chooseWatchedProcess()
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error
+    // The database of a watched application has no nodes, but one that is down may have some.
+    const watched = chooseWatchedProcess(error.cause === undefined ? undefined : error.lines[0])
+    if (watched === undefined) throw error
+    return watched
+  }
 }
 
 /** Like {@link defaultNodes}, but returns a database without looking for its nodes. */
@@ -87,14 +107,13 @@ function envFiles(): ReturnType<typeof readEnvFiles> {
   }
 }
 
-async function replicasAt({
-  cluster: wanted,
-  source,
-  url: databaseUrl,
-}: Database): Promise<string> {
+async function replicasAt(
+  { cluster: wanted, source, url: databaseUrl }: Database,
+  waitMs: number | undefined,
+): Promise<string> {
   const { loadLiveReplicas } = await import('../../../node/storage/index.ts')
   const { liveReplicas } = await loadLiveReplicas()
-  const all = await liveReplicas(databaseUrl).catch((cause: Error) => {
+  const all = await liveReplicas(databaseUrl, waitMs).catch((cause: Error) => {
     const text = `The nodes cannot be found through ${source}: ${cause.message}`
     throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
   })

@@ -3,17 +3,17 @@ import type { Command } from 'commander'
 import { MonitorClient } from '../monitoring/client.ts'
 import type { GivenOptions } from '../output/next-commands.ts'
 import { UsageError } from '../output/outcome.ts'
-import { defaultNodes } from './default-nodes.ts'
+import { defaultNodesOrWatched } from './default-nodes.ts'
 import { firstNode, thoseThatAnswer } from './first-node.ts'
 import { textOfGivenFile } from './given-file.ts'
 import { isHttpUrl } from './http-url.ts'
 import { collect, environmentText, positiveSeconds } from './option-values.ts'
-import { watchedService, watchedToken } from './watched-processes.ts'
+import { watchedToken } from './watched-processes.ts'
 
 export interface MonitoringFlags {
   readonly url?: string
   readonly token?: string
-  readonly tokenFile?: string
+  readonly tokenFile?: string | undefined
   readonly timeout: number
 }
 
@@ -21,6 +21,9 @@ export interface MonitoringFlags {
 export interface SeveralMonitoringFlags extends Omit<MonitoringFlags, 'url'> {
   readonly url?: readonly string[]
 }
+
+/** These replace the flags that the user has given. */
+type FoundService = { readonly url: string } & Pick<MonitoringFlags, 'token' | 'tokenFile'>
 
 const TIMEOUT_SECONDS = 30
 
@@ -76,7 +79,7 @@ export function monitoringUrls({ url = [] }: SeveralMonitoringFlags): readonly s
 }
 
 /**
- * Returns the token from the command line, a file, a watched process or the environment.
+ * Returns the token from the command line, a file, the environment or a watched process.
  * @throws {UsageError} If both token options are given, the file is unreadable, or the token is
  *   malformed.
  */
@@ -92,9 +95,9 @@ export function tokenOf({
   const given =
     tokenFile === undefined
       ? (token ??
-        watchedToken(url) ??
         environmentText('MPREG_MONITORING_TOKEN') ??
         environmentText('MPREG_TOKEN') ??
+        watchedToken(url ?? environmentText('MPREG_MONITORING_URL')) ??
         '')
       : textOfGivenFile(tokenFile, 'Token file')
   const trimmed = given.trim()
@@ -154,10 +157,9 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
   }
   const found = (await isRegistryMeant(acting)) ? undefined : await serviceOfDefaultNode(timeoutMs)
   if (found === undefined) return
-  acting.setOptionValue(
-    'url',
-    acting.options.find(({ long }) => long === '--url')?.parseArg === undefined ? found : [found],
-  )
+  const isList = acting.options.find(({ long }) => long === '--url')?.parseArg !== undefined
+  for (const [name, value] of Object.entries({ ...found, url: isList ? [found.url] : found.url }))
+    acting.setOptionValue(name, value)
 }
 
 /**
@@ -167,10 +169,11 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
  */
 export async function findMonitorClient(flags: MonitoringFlags): Promise<MonitorClient> {
   const timeoutMs = flags.timeout * 1000
-  const url = await (flags.url === undefined
-    ? serviceOfDefaultNode(timeoutMs)
-    : namedService(flags.url, timeoutMs))
-  return monitorClient(url === undefined ? flags : { ...flags, url })
+  const found =
+    flags.url === undefined
+      ? await serviceOfDefaultNode(timeoutMs)
+      : { url: await namedService(flags.url, timeoutMs) }
+  return monitorClient({ ...flags, ...found })
 }
 
 async function isRegistryMeant(acting: Command): Promise<boolean> {
@@ -187,15 +190,13 @@ async function namedService(url: string, timeoutMs: number): Promise<string> {
 }
 
 /** Returns undefined if there is no default node, or if MPREG_MONITORING_URL names the service. */
-async function serviceOfDefaultNode(timeoutMs: number): Promise<string | undefined> {
-  if (isMonitoringNamed({})) return undefined
-  // The DATABASE_URL of a watched application has no nodes.
-  const isNamed = ['MPREG_URL', 'MPREG_DATABASE_URL'].some((name) => environmentText(name))
-  const watched = isNamed ? undefined : watchedService('project')
-  if (watched !== undefined) return watched
-  const nodes = await defaultNodes()
-  if (nodes === undefined) return watchedService('machine')
-  return serviceOfNodes(nodes.urls, timeoutMs, `${nodes.source}, `)
+async function serviceOfDefaultNode(timeoutMs: number): Promise<FoundService | undefined> {
+  const found = isMonitoringNamed({}) ? undefined : await defaultNodesOrWatched()
+  if (found === undefined) return undefined
+  if ('urls' in found)
+    return { url: await serviceOfNodes(found.urls, timeoutMs, `${found.source}, `) }
+  // An address that only a note names gets no token but that of the note.
+  return { url: found.url, token: found.token ?? '', tokenFile: undefined }
 }
 
 async function serviceOfNodes(urls: string, timeoutMs: number, source?: string): Promise<string> {

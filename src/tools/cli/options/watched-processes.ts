@@ -7,17 +7,32 @@ import { notice } from '../output/remark.ts'
 const LISTED_MAX = 8
 
 /**
- * Returns the monitoring URL of the newest such process. A launcher is older than its application.
- * @param place With `project`, only processes that run in the working directory or above it count.
+ * Chooses among the processes that run in the working directory or above it: the newest that
+ * listens, or else the newest. It tells the user its choice, and how to ask the other processes.
+ * @param remark It is printed first if a process is chosen.
  */
-export function watchedService(place: 'project' | 'machine'): string | undefined {
+export function chooseWatchedProcess(remark?: string): WatchNote | undefined {
   const notes = watchNotes()
-  const chosen = notes.find((note) => place === 'machine' || isInProject(note))
-  if (chosen === undefined) return undefined
-  const others = notes.filter((note) => note !== chosen).slice(0, LISTED_MAX)
-  const listed = others.map((note) => `${nameOf(note)} with --url ${printable(note.url)}`)
-  if (others.length > 0) notice(`This is ${nameOf(chosen)}. Ask ${listed.join(', or ')}.`)
-  return chosen.url
+  const own = notes.filter(isInProject)
+  const chosen = own.find(({ listens }) => listens) ?? own[0]
+  const listed = notes
+    .filter((note) => note !== chosen)
+    .slice(0, LISTED_MAX)
+    .map((note) => `${nameOf(note)} with --url ${printable(note.url)}`)
+  const others = listed.length === 0 ? '' : ` Ask ${listed.join(', or ')}.`
+  if (chosen === undefined) {
+    if (others !== '') notice(`No process of this folder is watched.${others}`)
+    return undefined
+  }
+  if (remark !== undefined) notice(remark)
+  notice(`This is ${nameOf(chosen)}.${others}`)
+  if (chosen.token === undefined)
+    notice(`It has a token of yours, which is sent only with --url ${printable(chosen.url)}.`)
+  return chosen
+}
+
+export function isProjectWatched(): boolean {
+  return watchNotes().some(isInProject)
 }
 
 /** Returns the token that a watched process has left for its user. It is only for that address. */
