@@ -4,13 +4,13 @@
  */
 import { Socket } from 'node:net'
 import type { Env } from '../../core/base/index.ts'
-import type { ClientLogin, LockQueues } from '../../core/storage/index.ts'
+import type { DriverLogin, LockQueues } from '../../core/storage/index.ts'
 import type { WaitReport } from '../../core/telemetry/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 import { reportSessions } from './database-waits.ts'
 import type { OpenRequest } from './open-requests.ts'
 
-interface PgClient extends ClientLogin {
+interface PgClient extends DriverLogin {
   readonly connection?: { readonly stream?: Stream }
 }
 
@@ -42,9 +42,9 @@ export class ApplicationLocks {
   }
 
   /** Returns the oldest long query of each server that can be inspected, by the server's name. */
-  waitingIn(open: readonly OpenRequest[], ownServers: readonly string[]): Map<string, ClientLogin> {
+  waitingIn(open: readonly OpenRequest[], ownServers: readonly string[]): Map<string, DriverLogin> {
     const nowMs = this.#env.clock.monotonic()
-    const logins = new Map<string, ClientLogin>()
+    const logins = new Map<string, DriverLogin>()
     for (const { connection, name, operation, sinceMs } of open) {
       if (operation !== 'request' || nowMs - sinceMs < WAITED_MS_MIN) continue
       if (logins.size >= SERVERS_MAX || logins.has(name) || ownServers.includes(name)) continue
@@ -53,17 +53,17 @@ export class ApplicationLocks {
     return logins
   }
 
-  async report(report: WaitReport, logins: ReadonlyMap<string, ClientLogin>): Promise<void> {
+  async report(report: WaitReport, logins: ReadonlyMap<string, DriverLogin>): Promise<void> {
     for (const [server, { untilMs }] of this.#looks)
       if (untilMs <= report.nowMs) this.#looks.delete(server)
-    const reportServer = async ([server, login]: [string, ClientLogin]): Promise<void> => {
+    const reportServer = async ([server, login]: [string, DriverLogin]): Promise<void> => {
       const seen = await (this.#looks.get(server) ?? this.#look(server, login)).result
       if (seen !== undefined) reportSessions(report, seen.queues, seen.at, server)
     }
     await Promise.all([...logins].map(reportServer))
   }
 
-  #look(server: string, login: ClientLogin): Look {
+  #look(server: string, login: DriverLogin): Look {
     const { clock, log } = this.#env
     const result = import('../../core/storage/postgres/lock-look.ts')
       .then(({ lookAtLocks }) => lookAtLocks(this.#env, login))

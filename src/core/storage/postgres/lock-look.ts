@@ -9,7 +9,7 @@ import { TYPES } from './connection.ts'
 import { LockQueues, READ_QUEUES } from './lock-queues.ts'
 
 /** The members in which a client of `pg` keeps its login. */
-export interface ClientLogin
+export interface DriverLogin
   extends Pick<ClientConfig, 'database' | 'host' | 'password' | 'port' | 'ssl' | 'user'> {
   readonly enableChannelBinding?: boolean
   readonly sslNegotiation?: string
@@ -28,7 +28,7 @@ const LOOK = `
   COMMIT`
 
 /** Rejects with the driver's error if the login or the statement fails, or takes too long. */
-export async function lookAtLocks(env: Env, login: ClientLogin): Promise<LockQueues> {
+export async function lookAtLocks(env: Env, login: DriverLogin): Promise<LockQueues> {
   const socket = ownSocket(() => new Socket())
   env.background?.addSocket(socket)
   const { database, enableChannelBinding, host, password, port, ssl, user } = login
