@@ -130,8 +130,8 @@ export function createPersistence({
       if (config === null) return
       void measure()
       cancels.push(
-        timers.every(SAVE_MS, () => void save()),
-        timers.every(MEASURE_MS, () => void measure()),
+        timers.every(SAVE_MS, () => save()),
+        timers.every(MEASURE_MS, () => measure()),
       )
     },
     // Saves the catalog while it still contains the other nodes.

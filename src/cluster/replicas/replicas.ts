@@ -86,7 +86,7 @@ export class Replicas implements Registry {
   async start(): Promise<void> {
     const { env, nodeId, settings } = this.#host
     this.#urls = [nodeId(), ...settings.advertisedUrls]
-    this.#cancelPoll = env.timers.every(POLL_MS, () => void this.#refresh())
+    this.#cancelPoll = env.timers.every(POLL_MS, () => this.#refresh())
     await this.#refresh()
   }
 

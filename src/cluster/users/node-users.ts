@@ -346,7 +346,7 @@ export class NodeUsers implements Users {
     })
     this.#exchange = exchange
     if (this.#isReplica)
-      this.#stopRereading = this.#env.timers.every(REREAD_MS, () => void this.#reread())
+      this.#stopRereading = this.#env.timers.every(REREAD_MS, () => this.#reread())
     return {
       frames: {
         'fabric-users': (from, { payload }) => {

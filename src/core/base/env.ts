@@ -27,7 +27,7 @@ export interface Timers {
   /**
    * Runs `fn` every `ms` milliseconds until cancelled, even if it throws. In production, callbacks
    * with a period of half a second or longer share their wake-ups, so a run may be up to a second
-   * late.
+   * late. They make no spans, and if `fn` returns its promise, that holds until its work has ended.
    */
   every(ms: number, fn: () => void): Cancel
   /**

@@ -152,7 +152,7 @@ function withSharedTicks(
   return {
     ...timers,
     every(ms, periodic) {
-      const run = (): void => withoutSpans(() => void periodic())
+      const run = (): void => withoutSpans(periodic)
       return ms >= TICK_MS ? sharedTick(ms, bind(logged(log, run))) : timers.every(ms, run)
     },
     get wakeUpLateMs() {

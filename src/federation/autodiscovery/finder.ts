@@ -11,6 +11,7 @@ import {
   hash64,
   type LogScope,
   printable,
+  withoutSpans,
 } from '../../core/base/index.ts'
 import type { FoundCluster, Source, SourceAnswer } from './source.ts'
 
@@ -126,7 +127,7 @@ export class Finder {
   async #poll(one: Watched): Promise<void> {
     let pauseSeconds: number
     try {
-      const answer = await one.source.ask(this.#stopping.signal, one.since)
+      const answer = await withoutSpans(() => one.source.ask(this.#stopping.signal, one.since))
       if (this.#stopping.signal.aborted) return
       this.#applyAnswer(one, answer)
       const usual = answer.since === undefined ? one.source.intervalSeconds : CHANGE_PAUSE_SECONDS

@@ -2,7 +2,13 @@
  * Keeps this node registered as its cluster's entry point, in each source that is configured for
  * registration.
  */
-import { type Cancel, describeThrown, type Env, printable } from '../../core/base/index.ts'
+import {
+  type Cancel,
+  describeThrown,
+  type Env,
+  printable,
+  withoutSpans,
+} from '../../core/base/index.ts'
 import type { Registration } from './source.ts'
 
 export interface Registrar {
@@ -78,7 +84,7 @@ export function createRegistrar(
 
   function begin(entry: Entry, work: (entry: Entry) => Promise<void>): void {
     entry.cancel()
-    entry.last = entry.last.then(() => work(entry))
+    entry.last = entry.last.then(() => withoutSpans(() => work(entry)))
   }
 
   return {

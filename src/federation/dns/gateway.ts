@@ -46,7 +46,7 @@ export async function openGateway(deps: GatewayDeps) {
     { host, reply: (message, address) => responder.reply(message, address, 'udp') },
     { udp: dnsUdpPort ?? 0, tcp: dnsTcpPort ?? 0 },
   )
-  const stopRefreshing = env.timers.every(REFRESH_MS, () => void datagrams.refresh())
+  const stopRefreshing = env.timers.every(REFRESH_MS, () => datagrams.refresh())
   return {
     udpPort: datagrams.port,
     tcpPort: (server.address() as { readonly port: number }).port,

@@ -120,7 +120,7 @@ export function createNodeServices(
       if (reason === undefined || failures >= FAILURES_MAX) report(reason)
     }
     void look()
-    return timers.every(everySeconds * 1000, () => void look())
+    return timers.every(everySeconds * 1000, () => look())
   }
 
   return {

@@ -73,7 +73,7 @@ export class FailureHandler {
     const settle = (isHandled: boolean) =>
       ask('queue_job_settle_failure', { job_id: id, receipt, is_handled: isHandled })
     const error = jobErrorOf(queue, failure, this.#deps.flags)
-    const stopRenewing = env.timers.every(RENEWAL_MS, () => void settle(false).catch(() => {}))
+    const stopRenewing = env.timers.every(RENEWAL_MS, () => settle(false).catch(() => {}))
     this.isBusy = true
     try {
       const handle = () => onFailed({ queue, id, payload, attempts, error }, failure)

@@ -20,6 +20,7 @@ import {
   type Cancel,
   type LogScope,
   type Timers,
+  withoutSpans,
 } from '../../core/base/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
 
@@ -173,7 +174,7 @@ export class WebServer {
 
   /** Creates the app on first use. If that fails, it logs the error and resolves with undefined. */
   #loadApp(): Promise<FastifyInstance | undefined> {
-    this.#app ??= this.#init.createApp().catch((error: unknown) => {
+    this.#app ??= withoutSpans(() => this.#init.createApp()).catch((error: unknown) => {
       this.#app = undefined
       this.#init.log.error(`the monitoring service cannot answer: ${errorLine(error)}`, error)
       return undefined

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, it } from 'vitest'
+import { CertificateDirectory, mintCertificate } from '../../core/transport/mint-certificate.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -32,6 +33,23 @@ for (const Instrumentation of classes) new Instrumentation()
 for (const name of ['pg', 'net', 'dns', 'http', 'https', 'fs', 'fs/promises']) require(name)
 require('node:module').syncBuiltinESMExports()
 `
+
+it('makes no spans when a node loads code or files late', { timeout: 300_000 }, async (context) => {
+  using folder = new CertificateDirectory()
+  function write(suffix: string) {
+    const { certPem, keyPem } = mintCertificate({ name: 'node' })
+    return {
+      tlsCertFile: folder.write(`cert${suffix}`, certPem),
+      tlsKeyFile: folder.write(`key${suffix}`, keyPem),
+    }
+  }
+  write('.new')
+  const { first } = await launch<Span[]>(context, 'late-work.mjs', {
+    preload: EVERY_INSTRUMENTATION,
+    options: { files: write('') },
+  })
+  context.expect([...new Set(first.map((span) => JSON.stringify(span)))]).toEqual([])
+})
 
 describe.skipIf(!isPostgresNeeded)("MPREG's own work", { timeout: 240_000 }, () => {
   let server: PostgresServer

@@ -173,9 +173,7 @@ class AccessList implements Access {
       this.#apiKeys.length > 0 ||
       tokenFile !== undefined
     this.#stopWatching =
-      tokenFile === undefined
-        ? () => {}
-        : env.timers.every(TOKEN_FILE_POLL_MS, () => void this.reload())
+      tokenFile === undefined ? () => {} : env.timers.every(TOKEN_FILE_POLL_MS, () => this.reload())
   }
 
   check(request: AccessRequest): RemoteIdentity | AccessRefused {

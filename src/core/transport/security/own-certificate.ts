@@ -3,7 +3,7 @@
  * new certificate as soon as that is in use.
  */
 import { X509Certificate } from 'node:crypto'
-import type { Cancel, Env } from '../../base/index.ts'
+import { type Cancel, type Env, withoutSpans } from '../../base/index.ts'
 import type { TlsOptions } from '../transport.ts'
 import { readTlsFiles } from './certificate-files.ts'
 import { CERTIFICATE_POLL_MS, fingerprint } from './tls.ts'
@@ -23,8 +23,8 @@ export class OwnCertificate {
     this.file = options.certFile
     this.#options = options
     this.#files = [options.certFile, ...(options.keyFile === undefined ? [] : [options.keyFile])]
-    void this.#refresh()
-    this.#cancel = timers.every(CERTIFICATE_POLL_MS, () => void this.#refresh())
+    void withoutSpans(() => this.#refresh())
+    this.#cancel = timers.every(CERTIFICATE_POLL_MS, () => this.#refresh())
   }
 
   /**

@@ -18,7 +18,7 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from 'node:tls'
-import type { Cancel } from '../../base/index.ts'
+import { type Cancel, withoutSpans } from '../../base/index.ts'
 import type { TransportContext } from '../context.ts'
 import { CertificateError, firstLine, TransportConnectionError } from '../errors.ts'
 import type { TlsOptions } from '../transport.ts'
@@ -284,8 +284,8 @@ export function watchCertificates(
     return turn
   }
 
-  void check(false)
-  const cancel: Cancel = context.env.timers.every(pollMs, () => void check(false))
+  void withoutSpans(() => check(false))
+  const cancel: Cancel = context.env.timers.every(pollMs, () => check(false))
   return { reload: () => check(true), stop: cancel }
 }
 

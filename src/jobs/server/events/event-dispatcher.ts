@@ -196,7 +196,7 @@ export class EventDispatcher {
     const everyMs = (1000 * message.options.visibility_timeout_seconds) / EXTENSIONS_PER_TIMEOUT
     const extend = async () =>
       signal.aborted ? stopExtending() : queue.extend(id, consumer, { attempt, token })
-    const stopExtending = this.#deps.env.timers.every(everyMs, () => void extend().catch(() => {}))
+    const stopExtending = this.#deps.env.timers.every(everyMs, () => extend().catch(() => {}))
     const handling = this.#handleInOrder(job).then(
       () => true,
       async (error: unknown) => reject(await this.#rejectionOf(job, error)),

@@ -223,9 +223,9 @@ export class PostgresCatalog implements QueueCatalog {
     shared.onReplaced((replaced) => {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
-    this.#cancels.add(env.timers.every(SERVED_MS, () => void this.#reportDeliveries()))
-    this.#cancels.add(env.timers.every(PRUNE_MS, () => void shared.prune().catch(() => {})))
-    this.#cancels.add(env.timers.every(PRUNE_MS, () => void this.#reviewJobs()))
+    this.#cancels.add(env.timers.every(SERVED_MS, () => this.#reportDeliveries()))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => shared.prune().catch(() => {})))
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => this.#reviewJobs()))
     void this.#reviewJobs()
     void this.#poll()
     void this.#advanceCursors()

@@ -241,9 +241,8 @@ class ClusterNodesClient extends ClientBase {
     }
     await this.#refreshQuietly()
     if (!this.#isClosed)
-      this.#stopRefreshing = this.#env.timers.every(
-        this.#refreshIntervalMs,
-        () => void this.#refreshQuietly(),
+      this.#stopRefreshing = this.#env.timers.every(this.#refreshIntervalMs, () =>
+        this.#refreshQuietly(),
       )
   }
 

@@ -52,7 +52,7 @@ export async function keepProblems(
     Promise.all(book.present().slice(0, CONFIRMED_MAX).map(store))
   const stops: readonly Cancel[] = [
     book.observe((problem) => void store(problem)),
-    timers.every(CONFIRM_MS, () => void confirm()),
+    timers.every(CONFIRM_MS, () => confirm()),
   ]
   return async () => {
     for (const stop of stops) stop()

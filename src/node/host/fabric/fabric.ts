@@ -248,7 +248,7 @@ export class Fabric {
     this.hubs?.start()
     const pruningSeconds = Math.max(1, settings.fabricCatalogTtlSeconds / PRUNINGS_PER_TTL)
     this.#cancels.push(
-      env.timers.every(pruningSeconds * 1000, () => void catalog.prune(env.clock.wall())),
+      env.timers.every(pruningSeconds * 1000, () => catalog.prune(env.clock.wall())),
       env.timers.every(settings.gossipInterval * 1000, () => {
         gossip.sendNodeSnapshots(peers.views.targetHint() - 1, peers.directory.size - 1)
       }),

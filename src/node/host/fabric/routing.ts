@@ -302,7 +302,7 @@ export class Routing {
     this.#trust.start()
     if (this.#deps.keyStore !== null) {
       const { timers } = this.#deps.host.env
-      this.#cancelSaves = timers.every(KEYS_SAVED_MS, () => void this.#trust.save())
+      this.#cancelSaves = timers.every(KEYS_SAVED_MS, () => this.#trust.save())
     }
     this.routes.start()
     this.#linkState?.start()

@@ -12,6 +12,7 @@ import {
   type Cancel,
   defaultFlagsOf,
   type OnDemand,
+  withoutSpans,
   withTimeLimit,
 } from '../../../core/base/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
@@ -112,7 +113,7 @@ export class MonitoringLoader {
 
   /** Resolves when the second stage runs. If its code cannot be read, the next call tries again. */
   load(): Promise<NodeMonitoring> {
-    this.#loading ??= this.#load().catch((error: unknown) => {
+    this.#loading ??= withoutSpans(() => this.#load()).catch((error: unknown) => {
       if (this.#loaded === undefined) this.#loading = undefined
       throw error
     })

@@ -102,7 +102,7 @@ export class Backlog implements Parking {
     this.#cancelSweeps?.()
     if (ttl === null) return
     const intervalMs = Math.max(SWEEP_MS_MIN, (ttl * 1000) / SWEEPS)
-    this.#cancelSweeps = env.timers.every(intervalMs, () => void this.#removeExpired(ttl))
+    this.#cancelSweeps = env.timers.every(intervalMs, () => this.#removeExpired(ttl))
   }
 
   /** The number of messages that are only in the store. */
