@@ -9,9 +9,7 @@ import { createClientCoordination } from '../../coordination/client/coordination
 import {
   type Coordination,
   contained,
-  contextForWork,
   type Env,
-  type InContext,
   type Member,
   type PresenceEvent,
   type PresenceWatch,
@@ -64,8 +62,6 @@ export abstract class ClientBase extends QueueClient {
   readonly #env: Env
   readonly #tracer: Tracer | undefined
   readonly #addSubscription = (...given: SubscribeArguments) => this.addSubscription(...given)
-  /** The context of its connections, and so of its subscribers. Any request may cause a dial. */
-  protected readonly inContext: InContext = contextForWork(this.flags)
   #cache: ClientCache | undefined
   #coordination: Coordination | undefined
 

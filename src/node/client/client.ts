@@ -8,6 +8,7 @@ import type { CacheOptions } from '../../cache/client/cache-api.ts'
 import {
   type Cancel,
   consoleLogWith,
+  contextForWork,
   createRealEnv,
   DeadlineQueue,
   type Env,
@@ -191,6 +192,8 @@ export class NodeClient extends ClientBase {
     const { apiKey, connectTimeoutMs, release, tls } = options
     const program = options.program && { ...options.program, release }
     const dialOptions: DialOptions = { apiKey, connectTimeoutMs, program, tls }
+    // Subscribers run in the context of the connection, and any request may cause a dial.
+    const inContext = contextForWork(this.flags)
     const shared = {
       send: (text: string) => this.#sendUntracked(text),
       callbacks: this.#callbacks,
@@ -218,7 +221,7 @@ export class NodeClient extends ClientBase {
       {
         env,
         dial: (signal) =>
-          this.inContext(() => this.#login.dial(dial, options.url, { ...dialOptions, signal })),
+          inContext(() => this.#login.dial(dial, options.url, { ...dialOptions, signal })),
       },
       {
         handlers: (connection) => this.#connected(connection),

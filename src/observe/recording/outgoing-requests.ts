@@ -14,6 +14,7 @@ import {
   type Env,
   hostForUrl,
   isOwnRequest,
+  type PatchLog,
   sharedPatch,
   type WorkScope,
 } from '../../core/base/index.ts'
@@ -117,12 +118,12 @@ const LISTENERS = Object.entries({
   'http.client.request.error': httpFailed,
 })
 
-const usePatch = sharedPatch('http-client', (patch) => {
+const usePatch = sharedPatch<PatchLog>('http-client', (patch) => {
   for (const [name, listener] of LISTENERS) listenTo<never>(patch, name, listener)
 })
 
 export function watchOutgoingRequests(recorder: RequestRecorder): Cancel {
-  const release = usePatch(recorder.env.log.scope('server'))
+  const release = usePatch(() => recorders[0]?.env.log)
   recorders = [...recorders, recorder]
   return () => {
     recorders = recorders.filter((other) => other !== recorder)

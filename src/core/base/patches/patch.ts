@@ -7,7 +7,8 @@ import type { PatchName } from './patch-table.ts'
 
 export const PATCH_SWITCH = 'MPREG_DISABLED_PATCHES'
 
-type PatchLog = LogScope | (() => LogScope | undefined)
+/** A function lets a patch outlive the node that has applied it. */
+export type PatchLog = LogScope | (() => LogScope | undefined)
 
 /** A patch that has been applied. */
 export class Patch {
@@ -113,10 +114,10 @@ export function applyPatch(name: PatchName, log: PatchLog, apply: (patch: Patch)
 }
 
 /** Returns a function that applies a patch for its first user. The last user undoes it. */
-export function sharedPatch(
+export function sharedPatch<Log extends PatchLog = LogScope>(
   name: PatchName,
-  apply: (patch: Patch, log: LogScope) => void,
-): (log: LogScope) => Cancel {
+  apply: (patch: Patch, log: Log) => void,
+): (log: Log) => Cancel {
   const users = new Set<Cancel>()
   let undo: Cancel
   return (log) => {

@@ -7,6 +7,7 @@ import type { CacheOptions } from '../../../cache/client/cache-api.ts'
 import {
   type CallEnding,
   consoleLogWith,
+  contextForWork,
   createRealEnv,
   describeThrown,
   type Env,
@@ -203,9 +204,11 @@ class ClusterNodesClient extends ClientBase {
       preferredRegion: options.preferredRegion,
       preferredUrls: options.preferredUrls ?? [],
     })
+    // Subscribers run in the context of a connection, and any request may cause a dial.
+    const inContext = contextForWork(this.flags)
     this.#links = createClusterLinks({
       clock: env.clock,
-      dial: (...given) => this.inContext(() => dial(...given)),
+      dial: (...given) => inContext(() => dial(...given)),
       login: new ClientLogin(env, options),
       options: {
         env,
