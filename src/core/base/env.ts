@@ -143,7 +143,7 @@ export interface UncaughtErrors {
   /** Runs `work`, and calls `onError` for each uncaught error of the callbacks that it starts. */
   trace<T>(work: () => T, onError: (error: unknown) => void): T
   /** Says that the work of this listener has ended. It gets no further errors. */
-  end?(onError: (error: unknown) => void): void
+  readonly end?: ((onError: (error: unknown) => void) => void) | undefined
 }
 
 /** The randomness that a page in a browser needs, for ids and for the jitter of its retries. */
