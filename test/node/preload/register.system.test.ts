@@ -407,6 +407,8 @@ describe('an inherited preload', () => {
       expect(running.stderr.match(/watching \w+|\d+(?=\/ui)/g)).toEqual(['watching app', port])
     } finally {
       running.process.kill('SIGTERM')
+      // The launcher must live until it has passed the signal on.
+      await running.finished
     }
   })
 
