@@ -60,7 +60,7 @@ export const STATEMENT_CHARACTERS_MAX = 2_000
 export const STEPS_MAX = 50
 /** The last of this many groups of unlisted requests takes all further kinds. */
 export const UNLISTED_MAX = 20
-/** Of more parts, those that have failed or are slowest are kept. */
+/** If work has more parts than this, the failed ones and the slowest ones are kept. */
 const PARTS_MAX = 10
 
 export class NestedWork {
