@@ -1,6 +1,6 @@
 /**
- * A client's share of the patch `rejections`, which begins with its first run. The client holds it
- * until it closes, each consumer of runs until it has stopped, and each attempt until it is over.
+ * A client's share of the patch `rejections`, which begins with its first run. It lasts until the
+ * client has closed, its consumers of runs have stopped, and all attempts of steps are over.
  */
 import {
   type Cancel,
