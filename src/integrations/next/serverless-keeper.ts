@@ -83,7 +83,7 @@ class ServerlessKeeper {
     const folder = (this.#options.path ?? '/mpreg').replace(/\/$/, '').split('/').at(-1)
     const isWork = new URL(request.url).pathname.replace(/\/$/, '').endsWith(`/${folder}/work`)
     if (isWork && !this.#isScheduler(request)) return this.#refusal()
-    const budget = this.#newBudget()
+    const budget = this.#newBudget({ scheduled: isWork })
     try {
       const { handle, worker } = await this.#open()
       if (!isWork) return this.#requestBudget.run(budget, () => handle(request))
@@ -115,9 +115,9 @@ class ServerlessKeeper {
     return Response.json({ error }, { status: 401, headers: { 'www-authenticate': 'Bearer' } })
   }
 
-  #newBudget(): TimeBudget {
+  #newBudget({ scheduled } = { scheduled: false }): TimeBudget {
     const { forMs, stepMs } = this.#options.serverless
-    return new TimeBudget(realClock, { forMs, stepMs })
+    return new TimeBudget(realClock, { forMs, scheduled, stepMs })
   }
 
   async #work(worker: PostgresWorker, budget: TimeBudget): Promise<WorkResult> {

@@ -38,6 +38,8 @@ export interface WorkOptions {
    * fifth of `forMs`.
    */
   readonly stepMs?: number | undefined
+  /** Set it in the call that your host's scheduler makes, and in no other. */
+  readonly scheduled?: boolean | undefined
 }
 
 export interface WorkResult {

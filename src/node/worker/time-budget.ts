@@ -1,4 +1,9 @@
-import { type Clock, type OptionRules, optionProblem } from '../../core/base/index.ts'
+import {
+  type Clock,
+  optionRules as is,
+  type OptionRules,
+  optionProblem,
+} from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import type { WorkOptions } from './api.ts'
 
@@ -18,6 +23,7 @@ const RULES: OptionRules<WorkOptions> = {
     holds: (ms) => typeof ms === 'number' && ms >= 0,
     wanted: 'a number of milliseconds, 0 or more',
   },
+  scheduled: is.flag,
 }
 
 /**
@@ -28,6 +34,8 @@ const RULES: OptionRules<WorkOptions> = {
 export class TimeBudget {
   readonly forMs: number
   readonly closingMs: number
+  /** Whether the host's scheduler has made the call. */
+  readonly isScheduled: boolean
   /** The part of the time that a new process has needed to load the worker's code. */
   loadingMs = 0
   readonly #clock: Clock
@@ -45,6 +53,7 @@ export class TimeBudget {
       )
     this.forMs = forMs ?? Number.POSITIVE_INFINITY
     this.closingMs = Math.min(CLOSING.msMax, CLOSING.share * this.forMs)
+    this.isScheduled = options.scheduled === true
     this.#clock = clock
     this.#endMs = clock.monotonic() + this.forMs
     this.#stepMs = stepMs
