@@ -52,7 +52,6 @@ async function startNode() {
   return created
 }
 
-if (first === 'pg') require('pg')
 let node = first === 'node' ? await startNode() : undefined
 const telemetry =
   sdk === 'OpenTelemetry' ? startOpenTelemetry() : await startSentry(sdk !== 'Sentry')

@@ -24,7 +24,7 @@ const PATIENTLY = { timeout: 60_000, interval: 500 }
 type Sdk = 'Sentry' | 'Sentry on OpenTelemetry' | 'OpenTelemetry'
 
 interface Loading {
-  readonly first: 'SDK' | 'node' | 'pg'
+  readonly first: 'SDK' | 'node'
   /** Where the node keeps its queues. Without it, there is no node. */
   readonly storage?: 'PostgreSQL' | 'memory'
 }
@@ -99,16 +99,14 @@ describe.runIf(isPostgresNeeded)('a real SDK', { timeout: 240_000 }, () => {
 
   describe.for<Sdk>(['Sentry', 'Sentry on OpenTelemetry', 'OpenTelemetry'])('%s', (sdk) => {
     it.for(LOADINGS)('loses and doubles nothing: $first first, in $storage', async (loading) => {
-      // A node on PostgreSQL loads pg, and no SDK can instrument all of a library that came first.
-      const loadsPg = loading.first === 'node' && loading.storage === 'PostgreSQL'
       const [alone, beside] = await Promise.all([
-        runShop(sdk, { first: loadsPg ? 'pg' : 'SDK' }),
+        runShop(sdk, { first: 'SDK' }),
         runShop(sdk, loading),
       ])
       const charges = PLACES.length * ROUNDS + 1
       expect(countsOf(alone.spans)[`charge ${MARKER}`]).toBe(charges)
       const queries = Object.entries(countsOf(alone.spans)).find(([name]) => /SELECT/.test(name))
-      if (!loadsPg) expect(queries?.[1]).toBe(charges)
+      expect(queries?.[1]).toBe(charges)
       expect([beside.statuses, beside.exitCode]).toEqual([alone.statuses, 1])
       expect(new Set(beside.spans.map(({ id }) => id)).size).toBe(beside.spans.length)
       expect.soft(countsOf(beside.spans)).toEqual(countsOf(alone.spans))

@@ -3,9 +3,16 @@
  * own, because those of the application may all be blocked, and closes it after one statement.
  */
 import { Socket } from 'node:net'
-import { Client, type ClientConfig } from 'pg'
-import { type Env, markOwnConnection, outsideScopes, ownSocket } from '../../base/index.ts'
+import type { ClientConfig } from 'pg'
+import {
+  type Env,
+  markOwnConnection,
+  outsideScopes,
+  ownSocket,
+  untraced,
+} from '../../base/index.ts'
 import { TYPES } from './connection.ts'
+import { driverClass } from './dialing/driver-class.ts'
 import { LockQueues, READ_QUEUES } from './lock-queues.ts'
 
 /** The members in which a client of `pg` keeps its login. */
@@ -29,6 +36,7 @@ const LOOK = `
 
 /** Rejects with the driver's error if the login or the statement fails, or takes too long. */
 export async function lookAtLocks(env: Env, login: DriverLogin): Promise<LockQueues> {
+  const Client = await driverClass()
   const socket = ownSocket(() => new Socket())
   env.background?.addSocket(socket)
   const { database, enableChannelBinding, host, password, port, ssl, user } = login
@@ -46,8 +54,8 @@ export async function lookAtLocks(env: Env, login: DriverLogin): Promise<LockQue
   client.on('error', () => {})
   const cancel = env.timers.after(LOOK_MS_MAX, () => socket.destroy(new Error('it timed out')))
   try {
-    await outsideScopes(() => client.connect())
-    const results = [await client.query<{ sessions: string }>(LOOK)].flat()
+    await outsideScopes(() => untraced(() => client.connect()))
+    const results = [await untraced(() => client.query<{ sessions: string }>(LOOK))].flat()
     const [row] = results.flatMap(({ rows }) => rows)
     return new LockQueues(JSON.parse(row?.sessions ?? '[]'))
   } finally {

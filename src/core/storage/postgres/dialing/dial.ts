@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Client, ClientConfig } from 'pg'
 import { ConnectError, isFull, sqlStateOf, URL_SETTING } from '../postgres-error.ts'
+import { driverClass } from './driver-class.ts'
 import { type Encryption, encryptionOf, namesTlsFile } from './encryption.ts'
 import { type Login, logIn } from './login.ts'
 import type { Parameters } from './parameters.ts'
@@ -28,7 +29,7 @@ export async function dial(
   driver: ClientConfig,
 ): Promise<Dialled> {
   const encryption = encryptionOf(parameters, isUnixSocket(address))
-  const login = { Client: (await import('pg')).Client, driver, parameters, address }
+  const login = { Client: await driverClass(), driver, parameters, address }
   const { use } = encryption
   const first = new Attempt(login, encryption, use === 'allow' ? 'never' : use)
   try {
