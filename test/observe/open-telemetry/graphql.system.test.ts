@@ -170,15 +170,34 @@ describe.concurrent('requests whose status hides their errors', { timeout: 240_0
     const shop = await startShop(context, ADVISED)
     await shop.open('/direct')
     await shop.query('/direct', `query Account { account(customer: "${MARKER}") }`)
+    await shop.query('/direct', `query Greeting { greeting(customer: "${MARKER}") }`)
     await shop.query('/direct', `query Order { order(customer: "${MARKER}") }`)
     const routes = await shop.routes()
     expect(routes['POST /direct query Order']).toMatchObject({ losses: { refused: 4 } })
     expect
       .soft(errorsOf(routes['POST /direct query Account']))
       .toEqual(['GraphQL error in Query.account: Error'])
+    expect
+      .soft(errorsOf(routes['POST /direct query Greeting']))
+      .toEqual(['GraphQL error in Query.greeting: TypeError'])
     const kept = JSON.stringify([routes, await shop.get('traces?outcome=refused')])
     expect(kept).toContain('GraphQL refusal')
     expect(kept).not.toContain(`${MARKER}_`)
+  })
+
+  it('judges a route that only uses GraphQL by its status', async (context) => {
+    const shop = await startShop(context, ADVISED)
+    await shop.post('/checkout', {}, 8)
+    context.expect((await shop.routes())['POST /checkout']).toMatchObject({ count: 6, failures: 0 })
+  })
+
+  it('keeps the field and the class of an error whose message is withheld', async (context) => {
+    const shop = await startShop(context, ADVISED, { settings: { withholdErrorMessages: true } })
+    await shop.open('/direct')
+    await shop.query('/direct', CHECKOUT)
+    context
+      .expect(errorsOf((await shop.routes())['POST /direct query Checkout']))
+      .toEqual(['GraphQL error in Query.price: TypeError (message withheld)'])
   })
 
   it('blames a failure on no resolver that has only refused', async (context) => {
@@ -222,6 +241,8 @@ describe.concurrent('requests whose status hides their errors', { timeout: 240_0
     for (const path of ['/tags/graphql/follow', '/tags/graphql']) await shop.post(path, {})
     await shop.send('/health', { headers: { 'trpc-accept': 'application/jsonl' } }, 6)
     await shop.send('/health', { method: 'POST', headers: { accept: 'graphql-response' } }, 6)
+    await shop.send('/catalog', { headers: { 'trpc-accept': 'application/jsonl' } }, 6)
+    await shop.send('/home', { method: 'POST', headers: { accept: 'graphql-response' } }, 6)
     const routes = await shop.routes()
     context.expect(routes['GET /health']).toMatchObject({ failed_percent: 0 })
     context.expect(JSON.stringify(routes)).not.toContain('outcome unknown')

@@ -14,11 +14,12 @@ import { createHTTPHandler } from '@trpc/server/adapters/standalone'
 import { execute, GraphQLError, graphql } from 'graphql'
 import { createSchema, createYoga } from 'graphql-yoga'
 
-const { defaults = '0.8', sources, token } = JSON.parse(process.argv[2])
+const { defaults = '0.8', settings, sources, token } = JSON.parse(process.argv[2])
 const { createNode } = await import(`${sources}index.ts`)
 const node = await createNode({
   ...{ defaults, host: '127.0.0.1', port: 0 },
   ...{ logLevel: 'WARNING', monitoringToken: token },
+  ...settings,
 })
 await node.start()
 
@@ -70,10 +71,13 @@ const Query = {
   login() {
     throw Object.assign(new Error('wrong password'), { extensions: { code: 'UNAUTHENTICATED' } })
   },
+  greeting(_, { customer }) {
+    throw new TypeError(`Invalid name ${customer}`)
+  },
   nested: async () => (await graphql({ schema, source: 'query Inner { name }' })).data.name,
 }
 const typeDefs =
-  'type Query { name: String, price(customer: String): Int, stock(customer: String): Int, secret: Int, total: Int!, account(customer: String): Int, order(customer: String): Int, login: Int, nested: String }'
+  'type Query { name: String, price(customer: String): Int, stock(customer: String): Int, secret: Int, total: Int!, account(customer: String): Int, order(customer: String): Int, login: Int, nested: String, greeting(customer: String): String }'
 const schema = createSchema({ typeDefs, resolvers: { Query } })
 const apollo = new ApolloServer({ schema, allowBatchedHttpRequests: true })
 await apollo.start()
@@ -114,6 +118,18 @@ const handlers = {
     const body = await json(request)
     response.end(JSON.stringify(Array.isArray(body) ? body.map(answer) : answer(body)))
   },
+  async checkout(_, response) {
+    await graphql({ schema, source: 'query Discount { price }' })
+    response.end('OK')
+  },
+  catalog: (_, response) =>
+    response
+      .writeHead(200, { 'content-encoding': 'gzip', 'content-type': 'application/json' })
+      .end(gzipSync('[]')),
+  home: (_, response) =>
+    response
+      .writeHead(200, { 'content-encoding': 'gzip', 'content-type': 'text/html' })
+      .end(gzipSync('<p>')),
   tags: (_, response) => response.end('{"ok":true}'),
   health: (_, response) => response.end('ok'),
   trpc: createHTTPHandler({ router, basePath: '/trpc/' }),

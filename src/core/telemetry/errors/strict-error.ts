@@ -53,6 +53,10 @@ const OWN_TEXTS: ReadonlySet<string> = new Set([
 export const FAILED_HOOK = /^the hook for run \S{1,128} has failed, and is called again: /
 const OTHER_PLACE =
   /^(?:HTTP \d{3}(?:: |, after it logged |$)|RPC execution failed: |(?:it waited for )?job \S{1,128} of queue \S{1,256} (?:which )?(?:failed|was cancelled|expired): )/
+/** The code is a constant or a number, and the field is one of the application's schema. */
+const PROTOCOL_PLACE =
+  /^(?:GraphQL|JSON-RPC|tRPC) (?:error|refusal)(?: [A-Z_]{3,48}| -?\d{1,5}| P\d{4}| in [\w.:]{1,130})?(?:: |$)/
+const PLACES = [FAILED_STEP, FAILED_HOOK, OTHER_PLACE, PROTOCOL_PLACE]
 /** Any other first word may be a value, as in "Ada: no such customer". */
 const CLASS = /^(?:(?:[A-Z]\w{0,60})?(?:Error|Exception)|error)(?=: |$| [A-Z\d_]{1,64}$)/
 const IDENTIFIER = /^[\w$.-]{1,64}$/
@@ -101,8 +105,7 @@ export function splitPlace(text: string): [place: string, rest: string] {
   let end = 0
   for (let left = PLACES_MAX; left > 0; left--) {
     const rest = text.slice(end)
-    end +=
-      (FAILED_STEP.exec(rest) ?? FAILED_HOOK.exec(rest) ?? OTHER_PLACE.exec(rest))?.[0].length ?? 0
+    end += PLACES.find((place) => place.test(rest))?.exec(rest)?.[0].length ?? 0
   }
   return [text.slice(0, end), text.slice(end)]
 }

@@ -70,7 +70,7 @@ function innermostLines(thrown: unknown): string[] {
 }
 
 /** A message can have lines that look like frames, so its end must be found first. */
-function framesOf({ message, stack = '' }: Error): string[] {
+export function framesOf({ message, stack = '' }: Pick<Error, 'message' | 'stack'>): string[] {
   const messageAt = stack.indexOf(message + FRAME_START)
   // If the message was blanked or shortened later, the stack still has lines of the original.
   if (messageAt === -1 || !STACK_HEAD.test(stack.slice(0, messageAt))) return []

@@ -5,7 +5,13 @@ import { GRAPHQL, RPC_PROTOCOLS, type RpcErrorCode, type RpcProtocol } from './r
 import { thrownText } from './thrown-text.ts'
 
 export type RpcOutcome =
-  | { readonly is: 'failed'; readonly text: string; readonly error?: Error }
+  | {
+      readonly is: 'failed'
+      readonly text: string
+      readonly error?: Error
+      /** Whether the answer also has a refusal, whose error the application may have logged. */
+      readonly hasRefusal?: boolean
+    }
   | { readonly is: 'refused'; readonly text: string }
   | { readonly is: 'unknown'; readonly protocol: RpcProtocol['name'] }
 
@@ -22,8 +28,8 @@ const HEAD_CHARACTERS = 512
 /** A larger answer with an error would block the event loop for too long. */
 const PARSED_BYTES_MAX = 256_000
 const JSON_START = /^\s*[[{]/
-const MARKUP_START = /^\s*</
 const COMPRESSED = /^content-encoding: *(?!identity)\w/im
+const OTHER_CONTENT = /^content-type: *(?![^\r\n]*(?:json|multipart|event-stream))\w/im
 /** Resolvers refuse a request with these classes, and their spans lack the code that says so. */
 const MAY_REFUSE = /^(?:GraphQL|Apollo|Authentication|Forbidden|UserInput)Error$/
 
@@ -39,9 +45,9 @@ export function rpcOutcome(
   const isNamed = graphql?.name !== undefined
   // Any client can make its request look like a protocol, so the answer must agree.
   const isSpoken = (one: RpcProtocol) =>
-    one.isUsed(request, status, head) && (one.answerStart.test(head) || isCompressed(sent.response))
+    one.isUsed(request, status, head) && mayBeAnswerOf(one, head, sent.response)
   const protocol = isNamed ? GRAPHQL : RPC_PROTOCOLS.find(isSpoken)
-  if (protocol === undefined || MARKUP_START.test(head)) return undefined
+  if (protocol === undefined) return undefined
   const errors = JSON_START.test(head) ? errorsIn(body, sent.isWhole, protocol) : undefined
   const failures = graphql?.failures ?? []
   if (errors !== undefined && errors.length > 0) return outcomeOf(protocol, errors, failures)
@@ -83,7 +89,7 @@ function outcomeOf(
   // A server may remove the paths from its errors.
   const cause =
     paths.size > 0 ? failures.find(({ path }) => paths.has(path)) : likeliestCause(failures)
-  return failure(protocol, cause, failed[0]?.code)
+  return { ...failure(protocol, cause, failed[0]?.code), hasRefusal: failed.length < errors.length }
 }
 
 /** With the option `mergeItems`, a span has a star in place of each index. */
@@ -98,13 +104,17 @@ function outcomeOfSpans(protocol: RpcProtocol, failures: readonly ResolverFailur
   return cause === undefined ? { is: 'unknown', protocol: protocol.name } : failure(protocol, cause)
 }
 
-/** Only a code or the message of a class like `TypeError` is kept, and both point to a fault. */
+/** The error of a span has a message only if it is a system's or the engine's, and so a fault. */
 function likeliestCause(failures: readonly ResolverFailure[]): ResolverFailure | undefined {
   const faults = failures.filter(({ error }) => !MAY_REFUSE.test(error.name))
   return faults.find(({ error }) => error.message !== '') ?? faults[0]
 }
 
-function failure(protocol: RpcProtocol, cause?: ResolverFailure, code?: string): RpcOutcome {
+function failure(
+  protocol: RpcProtocol,
+  cause?: ResolverFailure,
+  code?: string,
+): Extract<RpcOutcome, { is: 'failed' }> {
   if (cause === undefined) return { is: 'failed', text: errorText(protocol, code) }
   const { error, field } = cause
   const place = field === undefined ? '' : ` in ${field}`
@@ -131,8 +141,26 @@ export function headOf(chunk: unknown): string {
     : body.toString('latin1', 0, HEAD_CHARACTERS)
 }
 
-/** `getHeader` does not know the headers that were passed to `writeHead`. */
-function isCompressed(response: ServerResponse): boolean {
+/**
+ * A compressed answer is judged by its headers.
+ * @param head The first characters of the answer.
+ */
+export function mayBeAnswerOf(
+  protocol: RpcProtocol,
+  head: string,
+  response: ServerResponse,
+): boolean {
+  if (protocol.answerStart.test(head)) return true
+  const headers = headerText(response)
+  if (!COMPRESSED.test(headers) || OTHER_CONTENT.test(headers)) return false
+  return protocol.answerHeader?.test(headers) ?? true
+}
+
+/** `getHeaders` does not know the headers that were passed to `writeHead`. */
+function headerText(response: ServerResponse): string {
   const sent: unknown = Reflect.get(response, '_header')
-  return typeof sent === 'string' ? COMPRESSED.test(sent) : response.hasHeader('content-encoding')
+  if (typeof sent === 'string') return sent
+  return Object.entries(response.getHeaders())
+    .map(([name, value]) => `${name}: ${value}`)
+    .join('\r\n')
 }

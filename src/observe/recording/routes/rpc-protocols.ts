@@ -13,6 +13,8 @@ export interface RpcProtocol {
   isUsed(request: IncomingMessage, status: number, head: string): boolean
   /** How an answer begins, whether it is whole or streamed. */
   readonly answerStart: RegExp
+  /** A line that the head of each answer has. */
+  readonly answerHeader?: RegExp
   /** Returns the errors of one answer, which may be a member of a batch. */
   errorsIn(answer: Members): RpcErrorCode[]
 }
@@ -89,6 +91,7 @@ const TRPC: RpcProtocol = {
   name: 'tRPC',
   // A stream begins with the numbers of its calls, or in version 10 with a brace alone.
   answerStart: /^(?:\[?\{"(?:result|error|json|\d+)":|\{\s*$)/,
+  answerHeader: /^(?:vary:.*\btrpc-|HTTP\S* 207)/im,
   marker: '"error"',
   // Any other answer of tRPC has the status of its errors.
   isUsed: (request, status, head) =>

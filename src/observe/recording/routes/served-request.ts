@@ -17,8 +17,14 @@ import {
 import { GraphqlRequest } from './graphql-request.ts'
 import { mountedRoute, routeOnRequest } from './request-patterns.ts'
 import { OTHER_PATHS, type RouteNames } from './route-names.ts'
-import { type FirstChunk, headOf, type RpcOutcome, rpcOutcome } from './rpc-outcome.ts'
-import { mayCarryOperation } from './rpc-protocols.ts'
+import {
+  type FirstChunk,
+  headOf,
+  mayBeAnswerOf,
+  type RpcOutcome,
+  rpcOutcome,
+} from './rpc-outcome.ts'
+import { GRAPHQL, mayCarryOperation } from './rpc-protocols.ts'
 
 /** Finds a request by its `IncomingMessage`. */
 export type ServedRequests = Pick<ReadonlyMap<unknown, ServedRequest>, 'get'>
@@ -28,7 +34,7 @@ export interface RouteRecorder {
   readonly env: Env
   /** Whether the work that requests start is linked to them. */
   readonly callGraph: boolean
-  /** The flag of this name. */
+  /** Whether spans and the bodies of answers count towards the outcome of a request. */
   readonly readsSpans: boolean
   siteOf(name: string): WorkSite
   /** @param status It is undefined if the client has left before any answer. */
@@ -144,7 +150,7 @@ export class ServedRequest implements WorkScope {
     return this.#name && this.#withOperation(this.#name)
   }
 
-  /** Returns the record of the request's GraphQL, unless it only uses that to make its answer. */
+  /** Returns the record of the request's GraphQL, if the request can carry an operation. */
   graphql(): GraphqlRequest | undefined {
     if (this.#graphql !== undefined || this.state !== 'waiting') return this.#graphql
     if (this.#request === undefined || !mayCarryOperation(this.#request)) return undefined
@@ -159,8 +165,20 @@ export class ServedRequest implements WorkScope {
 
   /** Call this with the first bytes of the answer. */
   sending(chunk: FirstChunk): void {
-    this.#graphql?.answering(headOf(chunk.chunk))
-    this.outcome = rpcOutcome(chunk, this.#graphql)
+    if (this.#graphql !== undefined) this.#checkGraphqlAnswer(chunk)
+    const outcome = rpcOutcome(chunk, this.#graphql)
+    this.outcome = outcome
+    // The latest error of the log may be that of a field that has only refused.
+    if (outcome?.is === 'refused' || (outcome?.is === 'failed' && outcome.hasRefusal))
+      this.logged = undefined
+  }
+
+  /** A route that answers in another form has only used GraphQL to make its answer. */
+  #checkGraphqlAnswer({ chunk, isWhole, response, status }: FirstChunk): void {
+    const head = headOf(chunk)
+    const isTelling = status < 400 && (isWhole || head !== '')
+    if (isTelling && !mayBeAnswerOf(GRAPHQL, head, response)) this.#graphql = undefined
+    else this.#graphql?.answering(head)
   }
 
   #withOperation(route: string): string {

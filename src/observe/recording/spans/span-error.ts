@@ -1,18 +1,18 @@
 /**
  * Rebuilds the error of a span from its exception event, so that it can take the same forms as a
  * thrown one. The event lacks the members by which the errors of databases and validators are
- * known, and an application's own classes often quote the request. So only `TypeError` and its like
- * keep their message. `Error` does not, because a subclass without a name looks the same. The
- * message of a span's status is never read.
+ * known, and an application's own classes often quote the request. So only the messages that
+ * the JavaScript engine writes are kept. The message of a span's status is never read.
  */
-import { isErrorCode } from '../routes/refused-error.ts'
+import { framesOf, isErrorCode } from '../routes/refused-error.ts'
 import { ERROR_STATUS, type SdkSpan } from './sdk-spans.ts'
 
-const BUILT_IN = /^(?:Type|Range|Reference|Syntax|URI|Eval)Error$/
+const BUILT_IN = /^(?:Type|Range|Reference|URI)Error$/
+/** These messages of V8 quote code, and never a value. */
+const OF_ENGINE =
+  /^(?:Cannot (?:read|set) properties of (?:undefined|null) \(\w+ '[\w$]*'\)|Cannot destructure property '[\w$]+' of '\S+' as it is (?:undefined|null)\.|Cannot access '[\w$]+' before initialization|[\w$.?()[\]]+ is not (?:a function|a constructor|iterable|defined)|Assignment to constant variable\.|Cannot convert undefined or null to object|Maximum call stack size exceeded|Invalid (?:array length|time value|URL)|URI malformed)$/
 const CLASS = /^\w{0,48}(?:Error|Exception)(?=[:\n ])/
-const FRAMES = /^(?:\n {4}at .*)+/
 const IN_PG = /node_modules[\\/]pg/
-const STACK_CHARACTERS_MAX = 4_000
 
 /** Returns undefined if the span has not failed. */
 export function spanError({ events, status }: SdkSpan): Error | undefined {
@@ -22,22 +22,16 @@ export function spanError({ events, status }: SdkSpan): Error | undefined {
     const value = event[`exception.${member}`]
     return typeof value === 'string' ? value : ''
   }) as [string, string, string]
-  const frames = framesAfter(message, stack)
+  const frames = framesOf({ message, stack })
+    .map((line) => `\n${line}`)
+    .join('')
   const named = CLASS.exec(stack)?.[0]
   // The SDK records the code of an error as its type, if it has one.
   const code = isErrorCode(type, IN_PG.test(frames)) ? type : undefined
-  const keepsMessage = BUILT_IN.test(named ?? '') && frames !== ''
-  const shown = keepsMessage ? (message.split('\n', 1)[0] as string) : (code ?? '')
+  const keepsMessage = BUILT_IN.test(named ?? '') && OF_ENGINE.test(message)
+  const shown = keepsMessage ? message : (code ?? '')
   const name = named ?? 'Error'
   const head = shown === '' ? name : `${name}: ${shown}`
   const members = { name, message: shown, code, stack: head + frames }
   return Object.assign(Object.create(Error.prototype), members)
-}
-
-/** A message can have lines that look like frames, so its end must be found first. */
-function framesAfter(message: string, stack: string): string {
-  const messageAt = stack.indexOf(`${message}\n    at `)
-  if (messageAt === -1 || stack.slice(0, messageAt).includes('\n')) return ''
-  const start = messageAt + message.length
-  return FRAMES.exec(stack.slice(start, start + STACK_CHARACTERS_MAX))?.[0] ?? ''
 }
