@@ -141,8 +141,7 @@ export class Settler<T> {
       ...storedError(error),
       ...(askedMs > 0 && message.attempt <= POSTPONED_MAX.count && { is_postponed: true }),
     }
-    // The queue postpones no job that allows only one attempt.
-    const isPostponed = report.is_postponed === true && message.attempt > 1
+    const isPostponed = report.is_postponed === true && hooked?.mayPostpone
     hooked?.failed(error, { isFinal: isRefused || (hooked.isLastAttempt && !isPostponed) })
     if (askedMs > 0) {
       const seconds = spreadOut(askedMs, random.next()) / 1000

@@ -183,7 +183,11 @@ export const MESSAGE_OPERATIONS = {
       token,
       tell_last: optional<boolean>('bool', 'also answer whether this is the last attempt', false),
     },
-    output: output<{ readonly extended: boolean; readonly is_last?: boolean | undefined }>(),
+    output: output<{
+      readonly extended: boolean
+      readonly is_last?: boolean | undefined
+      readonly postpones_seconds?: number | undefined
+    }>(),
   },
   queue_progress: {
     summary:

@@ -53,6 +53,18 @@ describe('a hook around jobs', () => {
     expect(failedFor).toEqual([['acme', 1]])
   })
 
+  it('knows the last attempt of a job that has been told to wait for over an hour', async () => {
+    const { fabric, lines, node } = await hookedWorld()
+    const busy = Object.assign(new Error('busy'), { providerPauseMs: 600_000 })
+    await fabric.settle(node.declareQueue('mails', ONE_RETRY))
+    node.consume('mails', failing(busy), QUIET)
+    const job = await fabric.settle(node.submit('mails', 1))
+    await fabric.advance(7_200_000)
+    expect(await fabric.settle(job.status())).toMatchObject({ state: 'failed' })
+    expect(lines.length).toBeGreaterThan(5)
+    expect(lines.filter((line) => line.endsWith('for good'))).toEqual([lines.at(-1)])
+  })
+
   it.for([
     [
       'an error that allows no retry',

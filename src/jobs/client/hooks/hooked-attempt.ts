@@ -14,7 +14,7 @@ import { isErrorOfStep } from './step-errors.ts'
 const FINISHING_MS_MAX = 5_000
 
 export interface HookDeps {
-  readonly env: Pick<Env, 'log' | 'timers'>
+  readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly entries: readonly { readonly hook: WorkHook }[]
   /** Keeps the consumer from having stopped until the promise has resolved. */
   hold(finishing: Promise<unknown>): void

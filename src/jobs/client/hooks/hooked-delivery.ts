@@ -19,6 +19,8 @@ interface Delivered {
   abortReason(): unknown
   /** Whether the queue would refuse an outcome. */
   isOver(): boolean
+  /** Until this monotonic time, a failure with `Retry-After` uses no retry. */
+  readonly postponesUntilMs: number
 }
 
 export class HookedDelivery {
@@ -46,6 +48,11 @@ export class HookedDelivery {
 
   get isLastAttempt(): boolean {
     return this.#info.isLastAttempt
+  }
+
+  /** Whether the queue would still grant a request to postpone the job. */
+  get mayPostpone(): boolean {
+    return this.#deps.env.clock.monotonic() < this.#message.postponesUntilMs
   }
 
   /** Runs the handler of a message or a job, unless that has been aborted while a hook awaited. */

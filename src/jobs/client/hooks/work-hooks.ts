@@ -24,6 +24,11 @@ export interface ReceivedAttempt {
   readonly options?: { readonly max_retries?: number }
 }
 
+interface RetriesAnswer {
+  readonly is_last?: boolean
+  readonly postpones_seconds?: number
+}
+
 /** Runs `onFailed` or `onCancelled` inside the hooks. */
 export type AroundEnded = (handle: () => unknown) => Promise<void>
 
@@ -42,7 +47,11 @@ export class WorkHooks {
   ): Promise<void> | undefined {
     const { attempt, headers, messageId: id } = message
     const { queue } = consumer.calls
-    const finish = (isLastAttempt: boolean): undefined => {
+    const { clock } = consumer.calls.env
+    const finish = ({
+      is_last: isLastAttempt = true,
+      postpones_seconds,
+    }: RetriesAnswer): undefined => {
       const info = infoOf({ kind: 'job', queue, id, attempt, isLastAttempt, headers })
       if (!(message instanceof JobMessage))
         Object.assign(info, { kind: 'message', user: undefined })
@@ -50,12 +59,17 @@ export class WorkHooks {
       const delivered = {
         abortReason: () => HandledMessage.abortReasonOf(message),
         isOver: () => message instanceof JobMessage && message.isOver,
+        postponesUntilMs:
+          clock.monotonic() + 1000 * (postpones_seconds ?? Number.POSITIVE_INFINITY),
       }
       HandledMessage.setHooks(message, new HookedDelivery(this.#depsOf(consumer), delivered, info))
     }
     const retriesMax = received.options?.max_retries ?? Number.POSITIVE_INFINITY
     const mayBeLast = attempt >= (received.deliveries_max ?? retriesMax + 1)
-    return mayBeLast && attempt > 1 ? isLast(consumer, received).then(finish) : finish(mayBeLast)
+    if (!mayBeLast) return finish({ is_last: false })
+    // The queue postpones no job that allows only one attempt.
+    if (attempt === 1) return finish({ postpones_seconds: 0 })
+    return askForRetries(consumer, received).then(finish)
   }
 
   /** The queue hands a failure out until it has been handled, so no attempt is the last one. */
@@ -85,11 +99,10 @@ export class WorkHooks {
  * Only the queue knows how many of the earlier attempts have used no retry, as after `Retry-After`.
  * If it does not say, as an older node cannot, all of them are taken to have used one.
  */
-async function isLast(
+async function askForRetries(
   { calls }: HookedConsumer,
   { attempt, message_id, token }: ReceivedAttempt,
-): Promise<boolean> {
+): Promise<RetriesAnswer> {
   const kwargs = { message_id, attempt, token, tell_last: true }
-  const answer = await calls.ask('queue_extend', kwargs).catch(() => ({}))
-  return (answer as { readonly is_last?: boolean }).is_last ?? true
+  return (await calls.ask('queue_extend', kwargs).catch(() => ({}))) as RetriesAnswer
 }

@@ -51,6 +51,8 @@ export interface MessageOperations {
   removeLetters(ids: readonly string[]): Promise<number>
   /** Returns up to {@link IN_FLIGHT_MAX} messages that are in flight at a consumer. */
   heldBy(consumer: string): Promise<readonly InFlightMessage[]>
+  /** Resolves with undefined if the message is not in the queue. */
+  retriesOf(id: string): Promise<RetriesLeft | undefined>
   /**
    * Removes waiting messages.
    * @returns The number of removed messages.
@@ -115,6 +117,11 @@ export interface ChosenMessages {
 
 /** The maximum number of messages that a consumer gets at a time. */
 export const IN_FLIGHT_MAX = 1_000
+
+export interface RetriesLeft extends Pick<InFlightMessage, 'isLast'> {
+  /** How long ago the job was first postponed by `Retry-After`, or null if it never was. */
+  readonly postponedSeconds: number | null
+}
 
 export interface InFlightMessage {
   readonly id: string

@@ -25,6 +25,7 @@ import {
   quoted,
   RawJson,
 } from '../../../core/wire/index.ts'
+import { JOB_POSTPONED_SECONDS } from '../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   KNOWS_ENCRYPTION_TAG,
@@ -102,12 +103,13 @@ export function consumerOperations(access: QueueAccess, deps: JobServiceDeps): O
 
 async function withIsLast(
   queue: Queue,
-  { message_id, subscriber_id }: QueueInput<'queue_extend'>,
+  { message_id }: QueueInput<'queue_extend'>,
   extending: boolean | Promise<boolean>,
 ) {
   const extended = await extending
-  const held = await queue.operations.heldBy(subscriber_id)
-  return { extended, is_last: held.find(({ id }) => id === message_id)?.isLast }
+  const { isLast, postponedSeconds = null } = (await queue.operations.retriesOf(message_id)) ?? {}
+  const left = postponedSeconds === null ? undefined : JOB_POSTPONED_SECONDS - postponedSeconds
+  return { extended, is_last: isLast, postpones_seconds: left }
 }
 
 function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps): Operation {

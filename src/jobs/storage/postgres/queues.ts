@@ -395,6 +395,10 @@ export class PostgresQueueTables {
     return deliveries.listInFlight(this.#query, { queue, consumer, max })
   }
 
+  async retriesOf(queue: number, id: string): Promise<deliveries.RetriesRow | undefined> {
+    return (await deliveries.readRetries(this.#query, { queue, id }))[0]
+  }
+
   /** Records the progress of a delivery. Resolves with undefined if that delivery has ended. */
   async recordProgress(
     queue: number,

@@ -16,6 +16,7 @@ import {
   type InFlightMessage,
   type LetterNote,
   type MessageOperations,
+  type RetriesLeft,
   type SentMessage,
   type TaggedMessage,
   type UnsettledMessage,
@@ -122,12 +123,21 @@ export class LocalOperations implements MessageOperations {
           ),
       )
       .slice(0, IN_FLIGHT_MAX)
-      .map(({ attempt, message }) => ({
-        id: message.message_id,
-        attempt,
-        isLast:
-          attempt >= this.#state.deliveriesMax(message) + this.#state.jobs.postponementsOf(message),
+      .map((stored) => ({
+        id: stored.message.message_id,
+        attempt: stored.attempt,
+        isLast: this.#isLast(stored),
       }))
+  }
+
+  async retriesOf(id: string): Promise<RetriesLeft | undefined> {
+    const stored = this.#state.messages.get(id)
+    if (stored === undefined) return undefined
+    return { isLast: this.#isLast(stored), postponedSeconds: this.#state.jobs.postponedSeconds(id) }
+  }
+
+  #isLast({ attempt, message }: StoredMessage): boolean {
+    return attempt >= this.#state.deliveriesMax(message) + this.#state.jobs.postponementsOf(message)
   }
 
   async removeWaiting(ids: readonly string[]): Promise<number> {

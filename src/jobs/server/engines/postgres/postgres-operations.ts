@@ -18,6 +18,7 @@ import {
   type InFlightMessage,
   type LetterNote,
   type MessageOperations,
+  type RetriesLeft,
   type SentMessage,
   type TaggedMessage,
   type UnsettledMessage,
@@ -109,6 +110,10 @@ export class PostgresOperations implements MessageOperations {
   heldBy(consumer: string): Promise<readonly InFlightMessage[]> {
     const { number, store } = this.#deps
     return store.inFlightAt(number, consumer, IN_FLIGHT_MAX)
+  }
+
+  retriesOf(id: string): Promise<RetriesLeft | undefined> {
+    return this.#deps.store.retriesOf(this.#deps.number, id)
   }
 
   async removeWaiting(ids: readonly string[]): Promise<number> {

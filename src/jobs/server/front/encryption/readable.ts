@@ -195,6 +195,7 @@ export interface Unwrapped {
     | 'redrive'
     | 'removeLetters'
     | 'removeWaiting'
+    | 'retriesOf'
     | 'settle'
     | 'settleLetters'
     | 'taggedLetters'

@@ -152,6 +152,16 @@ export const listInFlight = statement<
   ORDER BY due
   LIMIT @max`)
 
+export interface RetriesRow extends Pick<PostgresInFlight, 'isLast'> {
+  readonly postponedSeconds: number | null
+}
+
+export const readRetries = statement<{ queue: number; id: string }, RetriesRow>(`
+  SELECT attempt >= deliveries_max AS "isLast",
+    extract(epoch FROM now() - postponed)::float8 AS "postponedSeconds"
+  FROM mpreg.message
+  WHERE queue = @queue AND name = @id AND died IS NULL`)
+
 /** A job keeps its latest reports. The statement returns whether the message is a job. */
 export const recordProgress = statement<
   Claimed & { reporter: string; progress: string },

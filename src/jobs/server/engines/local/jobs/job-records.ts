@@ -359,6 +359,12 @@ export class JobRecords {
     return isJob(message) ? (this.#postponementsOf(message.message_id)?.count ?? 0) : 0
   }
 
+  /** Returns the time since a job's first postponement, or null. It may block the process too. */
+  postponedSeconds(id: string): number | null {
+    const postponements = this.#postponementsOf(id)
+    return postponements && (this.nowMs() - postponements.sinceMs) / 1000
+  }
+
   #postponementsOf(id: string): Postponements | null {
     const known = this.#postponements.get(id) ?? null
     if (known !== null || !(this.#hasMergedCounts || this.#restoredIds.has(id))) return known
