@@ -60,7 +60,10 @@ export const emailBackend: AlertBackend = {
       text: body,
       messageId: known.messageId,
     }
-    const transport = createTransport({ ...transportOptions(config), ...ownSocketFor(background) })
+    const transport = createTransport({
+      ...transportOptions(config),
+      ...ownSocketFor(config, background),
+    })
     // An alert is no request of the work that has set it off.
     const outcome = await outsideScopes(() =>
       withoutSpans(() => transport.sendMail({ ...mail, signal })),
@@ -122,11 +125,13 @@ function recipientsOf({ recipients, recipient }: ChannelConfig): readonly string
 
 /**
  * nodemailer's own socket would keep the process alive, and so do its timers until the greeting.
+ * They are therefore short, unless the user has chosen a timeout.
  */
-function ownSocketFor(background: Background | undefined) {
+function ownSocketFor(config: ChannelConfig, background: Background | undefined) {
   if (background === undefined) return {}
   const socket = new Socket()
   background.addSocket(socket)
+  if (typeof config.timeout === 'number') return { socket }
   return { socket, connectionTimeout: BACKGROUND_SETUP_MS, greetingTimeout: BACKGROUND_SETUP_MS }
 }
 
