@@ -57,7 +57,7 @@ export function detachedContext(): InContext {
 
 /** Runs work with no store at all, not even one of MPREG itself. */
 export function withoutContext<T>(work: () => T): T {
-  return EMPTY(work)
+  return EMPTY(() => contained(work))
 }
 
 /** Returns the context for the handlers and subscribers that the calling code defines. */

@@ -270,9 +270,10 @@ export const DEFAULT_FLAGS = {
   },
   isolatesWork: {
     since: '0.8',
-    subject: 'The [async context](patches.md#contexts) of handlers, runs and subscribers',
+    subject:
+      'The [async context](patches.md#contexts) of handlers, runs and subscribers, and of the statements on a lent `pool`',
     on: 'It is empty, even if a request has started the node or the consumer.',
-    off: "It is that of the code that has started the consumer, the client or the node. A node's subscriber has that of a publisher in its process.",
+    off: "It is that of the code that has started the consumer, the client or the node. A node's subscriber has that of a publisher in its process. A statement has that of its request, so Sentry makes a span for it.",
   },
   describesRunsToUsers: {
     since: '0.8',

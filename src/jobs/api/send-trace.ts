@@ -37,7 +37,7 @@ export function traceOfSend(
   const traceKey = keepsTraceIds && !isNew ? scope?.traceKey : undefined
   const trace = span ? traceHeaders(span.context) : traceKey && keptTraceHeaders(traceKey)
   if (!trace || (!span && own?.traceparent !== undefined)) return { span, headers: own }
-  // A span passes even the first depth on, through the calls that its handler makes.
+  // With a span, even a depth of 1 is stated, because the tracer passes it on through calls.
   if (!boundsTraces || (!span && depth === 1)) return { span, headers: { ...trace, ...own } }
   const tracestate = withDepth(trace.tracestate, isNew ? 1 : depth)
   return { span, headers: { ...trace, tracestate, ...own } }

@@ -4,6 +4,7 @@ import {
   consoleLogWith,
   createRealEnv,
   DEFAULTS_RELEASES,
+  defaultFlagsOf,
   optionRules as is,
   isOpenTelemetryRegistered,
   type OptionRules,
@@ -53,6 +54,7 @@ export async function clientParts(
   const database = new ClientDatabase({
     source: pool ?? databaseUrl,
     cluster: clusterId,
+    isolatesWork: defaultFlagsOf(defaults).isolatesWork,
     onWarning: (text) => env.log.scope('client').warn(text),
   })
   return [env, { contract, defaults, keyring, tracer }, database]

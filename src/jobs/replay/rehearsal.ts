@@ -144,7 +144,8 @@ export class Rehearsal {
       askedBefore = asked
       if (ticks * TICK_MS > this.#plan.patienceMs) stuck.resolve({ is: 'stuck' })
     })
-    const driver = this.#createDriver()
+    const rejectionLease = new RejectionLease(ENV, this.#workflow.flags)
+    const driver = this.#createDriver(rejectionLease)
     const drive = () => driver.handle(message)
     // The contract strips and encodes the result, as it does in a worker.
     const [handle] = this.#workflow.checks?.consuming(message.queue, drive, CHECKS_OWN_PAYLOAD) ?? [
@@ -162,10 +163,12 @@ export class Rehearsal {
     if (this.ending.is === 'throws') Object.assign(this, this.#uncaught(this.ending.error)?.guesses)
     stopTicking()
     message.abort(new Error('the replay is over'))
+    // The runtime reports the rejections that the abort causes after this turn.
+    ENV.timers.after(0, rejectionLease.close)
     return this
   }
 
-  #createDriver(): RunDriver {
+  #createDriver(rejectionLease: RejectionLease): RunDriver {
     const { checks, define, flags, options } = this.#workflow
     const refuse = () => Promise.reject(new Error('a replay sends no request'))
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
@@ -178,7 +181,7 @@ export class Rehearsal {
         client: { ...requests, checks, valueWarnings: undefined },
         flags,
         poisonRuns: new PoisonRunDetector(ENV),
-        rejectionLease: new RejectionLease(ENV, flags),
+        rejectionLease,
         report() {},
         adviseOnce: (topic, facts = {}) => void this.advice.set(topic, facts),
         createExecution: (deps, store, reading) => {

@@ -35,8 +35,9 @@ export class RejectionLease {
   }
 
   /**
-   * Without the flag, a late rejection must not end the process even after the last hold. The patch
-   * then stays until the garbage collector has found that no callback of any run is left.
+   * Without `leavesLateRejections`, a late rejection must not end the process even after the last
+   * hold. The patch then stays until the garbage collector has found that no callback of any run is
+   * left.
    */
   hold(): Cancel {
     let isHeld = true

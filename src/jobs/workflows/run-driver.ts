@@ -63,7 +63,7 @@ export class RunDriver {
   readonly #options: WorkflowOptions
   /** The suspended executions by the id of their run, oldest first. */
   readonly #kept = new Map<string, Execution>()
-  /** The executions of the delivery that has last used each one. */
+  /** Maps an execution to the list of its latest delivery, which identifies that delivery. */
   readonly #usedBy = new WeakMap<Execution, readonly Execution[]>()
 
   constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {

@@ -86,6 +86,16 @@ describe('a patch', () => {
     expect(driver.query).toBe(query)
   })
 
+  it("keeps another tool's proxy of a wrapper that was undone", () => {
+    const driver = { query: () => 'rows' }
+    const start = () => apply((patch) => wrapMethod(patch, driver, 'query', () => 'measured'))
+    const { undo } = start()
+    driver.query = new Proxy(driver.query, { apply: (ours) => `traced ${ours()}` })
+    undo()
+    start().undo()
+    expect(driver.query()).toBe('traced rows')
+  })
+
   it("only passes calls on after its undo, beneath another tool's wrapper", () => {
     const driver = { query: () => 'rows' }
     const { undo } = apply((patch) => wrapMethod(patch, driver, 'query', () => 'measured'))

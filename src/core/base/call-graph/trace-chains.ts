@@ -47,7 +47,8 @@ export function traceKeyOfGeneration(queue: string, id: string, generation: numb
 }
 
 /**
- * A call or an HTTP request carries no depth, so a loop through one is known by its many rounds.
+ * A call or an HTTP request carries no depth. A trace in which very many of them have sent messages
+ * is therefore taken for a loop.
  */
 function isInLoop(scope: WorkScope): boolean {
   const { traceKey } = scope

@@ -198,7 +198,7 @@ export const PATCHES = {
     group: 'moment',
     replaces: ['Error.stackTraceLimit'],
     without:
-      'A slow request may lack its calling line, and a `waitFor` may give way although it has not lost a plain `Promise.race`.',
+      'A slow request may lack its calling line. If the application has set that limit to 0, an open `waitFor` may be taken for the loser of a `Promise.race`, so that a newer wait gets its signal.',
   },
   'sqlite-warning': {
     group: 'moment',

@@ -41,7 +41,7 @@ export class Patch {
     const original = Object.getOwnPropertyDescriptor(owner, key)
     const shadowing = { configurable: true, ...('value' in replacement && { writable: true }) }
     Object.defineProperty(owner, key, { ...(original ? {} : shadowing), ...replacement })
-    const layer: Layer = { patch: this, original }
+    const layer: Layer = { patch: this, member: memberIn(replacement), original }
     Object.defineProperty(memberIn(replacement), LAYER, { value: layer })
     const restore = (): boolean => {
       const present = Object.getOwnPropertyDescriptor(owner, key)
@@ -83,6 +83,8 @@ type Replacement = Pick<PropertyDescriptor, 'get' | 'value'>
 /** What a replacement tells the other copies of this package in the process. */
 interface Layer {
   readonly patch: Pick<Patch, 'isUndone'>
+  /** Another tool's wrapper may show the properties of this function, as a proxy does. */
+  readonly member: object
   readonly original: PropertyDescriptor | undefined
 }
 
@@ -94,11 +96,11 @@ function memberIn(descriptor: PropertyDescriptor | undefined): object {
 
 /** Skips the replacements whose patches were undone while a later one lay on top of them. */
 function beneathUndone(descriptor: PropertyDescriptor | undefined): PropertyDescriptor | undefined {
-  const layer: Layer | undefined = Object.getOwnPropertyDescriptor(
-    memberIn(descriptor),
-    LAYER,
-  )?.value
-  return layer?.patch.isUndone ? beneathUndone(layer.original) : descriptor
+  const member = memberIn(descriptor)
+  const layer: Layer | undefined = Object.getOwnPropertyDescriptor(member, LAYER)?.value
+  return layer?.member === member && layer.patch.isUndone
+    ? beneathUndone(layer.original)
+    : descriptor
 }
 
 /** Applies a patch unless it is switched off. If that fails halfway, nothing of it remains. */

@@ -322,6 +322,7 @@ export abstract class RequestRun {
     this.begun = fn
     const invoke = () => this.#invokeHere(fn, args, kwargs, call)
     const measured = meters === undefined ? invoke : () => meters.run(fn, call, invoke)
+    // The calls of one connection share its context. A caller in this process brings its own.
     return call.caller.connectionId === '' ? measured() : contained(measured)
   }
 

@@ -2,7 +2,7 @@
  * Borrows a connection from the application's pool for each statement. The statement runs in a
  * transaction with its own settings, so the application gets the connection back unchanged.
  */
-import { untraced, withoutSpans, withSpans } from '../../../../core/base/index.ts'
+import { type InContext, withoutSpans, withSpans } from '../../../../core/base/index.ts'
 import { StorageError } from '../../../../core/storage/errors.ts'
 import { ANSWER_MS, BEGIN, TYPES } from '../../../../core/storage/postgres/connection.ts'
 import { leavesConnectionUsable } from '../../../../core/storage/postgres/postgres-error.ts'
@@ -23,6 +23,8 @@ interface PooledClient {
   off(event: 'error', listener: () => void): unknown
 }
 
+type Run = PooledClient['query']
+
 const WAIT_MS = 10_000
 
 /** A broken connection also rejects its statement, but an event without a listener would throw. */
@@ -32,9 +34,12 @@ export class BorrowedConnection implements Connector {
   readonly option = 'the pool'
   readonly place = 'PostgreSQL'
   readonly #pool: PostgresPool
+  readonly #hide: InContext
   #used = now()
 
-  constructor(pool: PostgresPool) {
+  /** @param hide Runs a statement so that tracers do not see it. */
+  constructor(pool: PostgresPool, hide: InContext) {
+    this.#hide = hide
     this.#pool = pool
   }
 
@@ -43,10 +48,11 @@ export class BorrowedConnection implements Connector {
     const testMs = testLimitMs(ageMs(this.#used))
     for (let suspects = this.#pool.idleCount; ; suspects--) {
       const client = await this.#borrow()
+      const run: Run = (statement) => this.#hide(() => client.query(statement))
       try {
-        await run(client, { text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
+        await run({ text: BEGIN, query_timeout: suspects > 0 ? testMs : ANSWER_MS })
         this.#used = now()
-        return (text, values = []) => finish(client, text, values)
+        return (text, values = []) => finish(client, run, { text, values })
       } catch (error) {
         giveBack(client, { isBroken: true })
         if (suspects === 0) throw error
@@ -78,18 +84,18 @@ export class BorrowedConnection implements Connector {
 
 async function finish<Row>(
   client: PooledClient,
-  text: string,
-  values: readonly unknown[],
+  run: Run,
+  statement: { readonly text: string; readonly values: readonly unknown[] },
 ): Promise<Row[]> {
   let isBroken = true
   try {
-    const { rows } = await run(client, { text, values, types: TYPES, query_timeout: ANSWER_MS })
-    await run(client, { text: 'COMMIT', query_timeout: ANSWER_MS })
+    const { rows } = await run({ ...statement, types: TYPES, query_timeout: ANSWER_MS })
+    await run({ text: 'COMMIT', query_timeout: ANSWER_MS })
     isBroken = false
     return rows as Row[]
   } catch (error) {
     if (leavesConnectionUsable(error))
-      isBroken = await run(client, { text: 'ROLLBACK', query_timeout: ANSWER_MS }).then(
+      isBroken = await run({ text: 'ROLLBACK', query_timeout: ANSWER_MS }).then(
         () => false,
         () => true,
       )
@@ -97,10 +103,6 @@ async function finish<Row>(
   } finally {
     giveBack(client, { isBroken })
   }
-}
-
-function run(client: PooledClient, statement: object): ReturnType<PooledClient['query']> {
-  return untraced(() => client.query(statement))
 }
 
 /** The pool begins the application's next query within this call. */
