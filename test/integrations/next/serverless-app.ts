@@ -2,17 +2,16 @@
  * One instance of a serverless application: the tutorial's workflow, and orders with sleeps,
  * signals, children, a limit and a schedule. serverless-host.ts sends it requests.
  */
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Step } from '../../../src/index.ts'
 import { createNextNode } from '../../../src/next.ts'
+import { after, serve } from './serverless-instance.ts'
 
 const { DATABASE_URL: databaseUrl, EFFECTS = '', FOR_MS, SECRET: secret } = process.env
 const tutorial = '../../../examples/nextjs/workflows/report.ts'
 const { defineReport } = await import(tutorial)
-const tasks = new AsyncLocalStorage<(() => Promise<unknown>)[]>()
 const options = { concurrency: 50, queue: { defaultVisibilityTimeoutSeconds: 15 } }
 
 /** Notes an attempt in a file. Its result says which attempt was stored. */
@@ -25,7 +24,7 @@ function effect({ idempotencyKey }: Step): string {
 const mpreg = createNextNode({
   databaseUrl,
   settings: { defaults: '0.7' },
-  serverless: { after: (task) => void tasks.getStore()?.push(task), secret, forMs: Number(FOR_MS) },
+  serverless: { after, secret, forMs: Number(FOR_MS) },
   authenticate: ({ cookies: { user } }) =>
     user ? { id: user, call: ['report.start', 'shop.*'], jobs: ['workflow.*'] } : undefined,
   setup(node) {
@@ -74,13 +73,4 @@ const mpreg = createNextNode({
   },
 })
 
-process.on('message', ({ init, path }: { init: RequestInit; path: string }) =>
-  tasks.run([], async () => {
-    const response = await mpreg.handlers.POST(new Request(`https://shop.test${path}`, init))
-    process.send?.({ status: response.status, text: await response.text() })
-    await Promise.all(tasks.getStore()?.map((task) => task()) ?? [])
-    process.send?.('done')
-  }),
-)
-process.on('disconnect', () => process.exit())
-process.send?.('ready')
+serve(mpreg.handlers.POST)

@@ -1,95 +1,125 @@
 /**
- * A stand-in for a serverless host. Each instance serves one request at a time. It is frozen after
- * its response and the tasks of `after`, and it is killed at the time limit.
+ * A stand-in for a serverless host, which follows the documents of Vercel and AWS Lambda. Requests
+ * and the scheduler reach the production deployment. Previews and earlier deployments answer at
+ * their own addresses. Nothing tells a deployment that it has been replaced or restored.
  */
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
+import { randomUUID } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect } from 'vitest'
 import { connect } from '../../../src/postgres.ts'
+import { type RentedPostgres, rentPostgres } from '../../node/storage/rented-postgres.ts'
+import { ageDeployments } from '../../node/worker/age-deployments.ts'
+import { TcpProxy } from '../../support/tcp-proxy.ts'
+import { type Answer, Deployment, type Observations } from './serverless-deployment.ts'
 
-const INSTANCES_MAX = 3
 const SECRET = 'of-the-scheduler'
 
-interface Answer {
-  readonly status: number
-  readonly text: string
+export interface DeployOptions {
+  /** The module of an instance, which calls `serve` of serverless-instance.ts. */
+  readonly app?: URL
+  readonly variables?: Readonly<Record<string, string>>
 }
 
-export class ServerlessHost {
+export interface HostOptions extends DeployOptions {
+  /** An instance on Vercel serves many requests at a time, and one on Lambda only one. */
+  readonly provider?: 'lambda' | 'vercel'
+  readonly forMs?: number
+  /** The default is ten seconds more than `forMs`. */
+  readonly limitMs?: number
+  readonly secret?: string
+}
+
+/** Starts a database behind a pooler. The delay applies to each direction. */
+export async function rentDistantPostgres(delayMs: number): Promise<RentedPostgres> {
+  const database = await rentPostgres({ poolers: [{ pool_mode: 'transaction' }] })
+  const proxy = await TcpProxy.start(database.url, { delayMs })
+  return {
+    url: proxy.url,
+    adminUrl: database.adminUrl,
+    async [Symbol.asyncDispose]() {
+      await proxy[Symbol.asyncDispose]()
+      await database[Symbol.asyncDispose]()
+    },
+  }
+}
+
+export class ServerlessHost implements Observations {
   log = ''
   readonly kills = { atLimit: 0, atRandom: 0 }
+  frozenConnections = 0
+  /** Assign an earlier deployment to roll back. */
+  production: Deployment
   readonly #folder = mkdtempSync(join(tmpdir(), 'mpreg-serverless-'))
   readonly #effects = join(this.#folder, 'effects')
-  readonly #variables: Readonly<Record<string, string>>
-  readonly #limitMs: number
+  readonly #databaseUrl: string
+  readonly #options: HostOptions
+  readonly #deployments: Deployment[] = []
   #ticking: Promise<unknown> | undefined
-  readonly #instances = new Map<ChildProcess, 'busy' | 'frozen' | 'starting'>()
+  #scheduler: NodeJS.Timeout | undefined
 
-  constructor(databaseUrl: string, { forMs = 8_000, secret = SECRET } = {}) {
-    this.#variables = {
-      DATABASE_URL: databaseUrl,
-      EFFECTS: this.#effects,
-      FOR_MS: `${forMs}`,
-      SECRET: secret,
-      VERCEL_REGION: 'test',
-    }
-    this.#limitMs = forMs + 10_000
+  constructor(databaseUrl: string, options: HostOptions = {}) {
+    this.#databaseUrl = databaseUrl
+    this.#options = options
+    writeFileSync(this.#effects, '')
+    this.production = this.#build('production', {})
   }
 
-  /** A request whose instance is killed gets the status 504. */
-  async request(path: string, init: RequestInit = {}): Promise<Answer> {
-    const instance = await this.#take()
-    const { promise, resolve } = Promise.withResolvers<Answer>()
-    const limit = setTimeout(() => instance.kill('SIGKILL') && this.kills.atLimit++, this.#limitMs)
-    const ended = () => {
-      clearTimeout(limit)
-      instance.off('message', heard).off('exit', ended)
-      resolve({ status: 504, text: '{}' })
-    }
-    const heard = (message: Answer | 'done') => {
-      if (message !== 'done') return resolve(message)
-      ended()
-      if (instance.kill('SIGSTOP')) this.#instances.set(instance, 'frozen')
-    }
-    instance
-      .on('message', heard)
-      .on('exit', ended)
-      .send({ init, path }, () => {})
-    return promise
+  deploy(options: DeployOptions = {}): Deployment {
+    this.production = this.#build('production', options)
+    return this.production
   }
 
+  /** A preview has production's variables, including its database, unless they are given. */
+  preview(options: DeployOptions = {}): Deployment {
+    return this.#build('preview', options)
+  }
+
+  request(...given: Parameters<Deployment['request']>): Promise<Answer> {
+    return this.production.request(...given)
+  }
+
+  call(...given: Parameters<Deployment['call']>) {
+    return this.production.call(...given)
+  }
+
+  /** Makes one request of the scheduler. */
   tick(): Promise<Answer> {
     return this.request('/mpreg/work', { headers: { authorization: `Bearer ${SECRET}` } })
   }
 
-  /** Calls a function as a page does, and repeats the call if its instance is killed. */
-  async call(fun: string, args: unknown[] = [], kwargs: object = {}) {
-    const body = JSON.stringify({ role: 'rpc', u: 'a', cmds: [{ name: 'one', fun, args, kwargs }] })
-    const headers = {
-      cookie: 'user=ada',
-      origin: 'https://shop.test',
-      'content-type': 'application/json',
-    }
-    for (;;) {
-      const { status, text } = await this.request('/mpreg/rpc', { method: 'POST', body, headers })
-      if (status === 504) continue
-      const { error, r } = JSON.parse(text)
-      if (error) throw new Error(`${text}\n${this.log}`)
-      return r.one
-    }
+  /**
+   * The scheduler neither waits for its last request nor repeats one that has failed.
+   * @param lateMs Returns the delay of each request.
+   */
+  startScheduler(everyMs: number, lateMs: () => number = () => 0): void {
+    this.stopScheduler()
+    const scheduler = setInterval(async () => {
+      await sleep(lateMs())
+      if (this.#scheduler === scheduler) await this.tick()
+    }, everyMs)
+    this.#scheduler = scheduler
+  }
+
+  stopScheduler(): void {
+    clearInterval(this.#scheduler)
+    this.#scheduler = undefined
   }
 
   /** Resolves when every instance is frozen. */
   async frozen(): Promise<void> {
-    while ([...this.#instances.values()].some((state) => state !== 'frozen')) await sleep(20)
+    while (!this.#deployments.every(({ isFrozen }) => isFrozen)) await sleep(20)
+  }
+
+  /** Lets the instances sleep for a long time, without waiting for it. */
+  passTime(ms: number): Promise<void> {
+    return ageDeployments(this.#databaseUrl, ms)
   }
 
   killOne(): void {
-    if (this.#find('busy')?.kill('SIGKILL')) this.kills.atRandom++
+    this.production.killOne()
   }
 
   slowDownLabels(ms: number): void {
@@ -101,7 +131,7 @@ export class ServerlessHost {
    * again.
    */
   async runOrders(ids: readonly string[]): Promise<void> {
-    await using client = await connect(this.#variables.DATABASE_URL as string)
+    await using client = await connect(this.#databaseUrl)
     await this.call('shop.order', [ids])
     await this.call('shop.approve', [ids])
     let isDone = false
@@ -122,40 +152,47 @@ export class ServerlessHost {
   }
 
   effects(): string[] {
-    return readFileSync(this.#effects, 'utf8').trimEnd().split('\n')
+    return readFileSync(this.#effects, 'utf8').split('\n').slice(0, -1)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(
-      [...this.#instances.keys()].map((one) => one.kill('SIGKILL') && once(one, 'exit')),
-    )
+    this.stopScheduler()
+    await Promise.all(this.#deployments.map((one) => one[Symbol.asyncDispose]()))
     rmSync(this.#folder, { recursive: true, force: true })
   }
 
-  #find(wanted: string): ChildProcess | undefined {
-    return [...this.#instances].find(([, state]) => state === wanted)?.[0]
-  }
-
-  async #take(): Promise<ChildProcess> {
-    while (!this.#find('frozen') && this.#instances.size >= INSTANCES_MAX) await sleep(20)
-    const instance = this.#find('frozen') ?? (await this.#start())
-    this.#instances.set(instance, 'busy')
-    instance.kill('SIGCONT')
-    return instance
-  }
-
-  async #start(): Promise<ChildProcess> {
-    const env = { ...process.env, ...this.#variables }
-    const instance = fork(new URL('./serverless-app.ts', import.meta.url), {
-      env,
-      execArgv: ['--disable-warning=MODULE_TYPELESS_PACKAGE_JSON'],
-      silent: true,
+  #build(target: 'preview' | 'production', given: DeployOptions): Deployment {
+    const { forMs = 8_000, provider = 'vercel', secret = SECRET, ...options } = this.#options
+    const ofHost = {
+      lambda: {
+        AWS_LAMBDA_FUNCTION_NAME: 'shop',
+        AWS_LAMBDA_FUNCTION_VERSION: `${this.#deployments.length + 1}`,
+      },
+      // The id of a deployment does not show its age.
+      vercel: {
+        VERCEL: '1',
+        VERCEL_DEPLOYMENT_ID: `dpl_${randomUUID()}`,
+        VERCEL_ENV: target,
+        VERCEL_PROJECT_ID: 'prj_shop',
+        VERCEL_REGION: 'test',
+      },
+    }
+    const deployment = new Deployment({
+      app: given.app ?? options.app ?? new URL('./serverless-app.ts', import.meta.url),
+      variables: {
+        ...ofHost[provider],
+        DATABASE_URL: this.#databaseUrl,
+        EFFECTS: this.#effects,
+        FOR_MS: `${forMs}`,
+        SECRET: secret,
+        ...options.variables,
+        ...given.variables,
+      },
+      limitMs: options.limitMs ?? forMs + 10_000,
+      requestsPerInstance: provider === 'lambda' ? 1 : 10,
+      seen: this,
     })
-    this.#instances.set(instance, 'starting')
-    instance.on('exit', () => this.#instances.delete(instance))
-    instance.stderr?.on('data', (part) => (this.log += part))
-    const [first] = await Promise.race([once(instance, 'message'), once(instance, 'close')])
-    expect(first, this.log).toBe('ready')
-    return instance
+    this.#deployments.push(deployment)
+    return deployment
   }
 }
