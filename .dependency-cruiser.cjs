@@ -40,6 +40,7 @@ const faces = [
   '^src/node/storage/(?:postgres|sqlite)/storage\\.ts$',
   // The worker that needs only PostgreSQL loads these without the rest of their modules.
   '^src/node/management/work/worker-history\\.ts$',
+  '^src/node/management/workers/(?:call-record|worker-(?:evidence|judge|source))\\.ts$',
   '^src/observe/recording/(?:dependency-meters|drivers/watch-drivers)\\.ts$',
   // Every command line reads this table.
   '^src/tools/debug/tools\\.ts$',

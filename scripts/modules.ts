@@ -256,6 +256,8 @@ const node: Feature = {
         jobs: 'The jobs of this node',
         nodes: 'The list of nodes, with their details, logs and settings',
         evidence: 'Stores traces and log lines beyond their process, and keeps those of problems',
+        workers:
+          'Records and judges the calls of the workers without a node, and their measurements',
         logs: 'Reads the logs of all nodes from cursors, and leases scopes to their followers',
         gaps: 'Which nodes have run and when, for the gaps of answers and the targets of Prometheus',
         traces: 'Searches, watches and assembles the kept traces of all nodes',

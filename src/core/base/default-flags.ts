@@ -256,7 +256,8 @@ export const DEFAULT_FLAGS = {
   },
   storesEvidence: {
     since: '0.8',
-    subject: 'The [kept traces and log lines](evidence.md) of a node with SQLite or PostgreSQL',
+    subject:
+      'The [kept traces and log lines](evidence.md) of a node with SQLite or PostgreSQL, and the kept traces of a serverless worker',
     on: 'They are stored, so they can be read after the node has stopped or crashed.',
     off: 'They end with the process.',
     option: '`storeEvidence`',

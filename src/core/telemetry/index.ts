@@ -390,6 +390,7 @@ export {
   type ListedCall,
   type TraceExamples,
 } from './work/trace-examples.ts'
+export { UsualTimes } from './work/usual-times.ts'
 export { WORK_INTERVAL_SECONDS, type WorkFeed } from './work/work-feed.ts'
 export type { WorkMeter, WorkSeries } from './work/work-meter.ts'
 export { WorkTable } from './work/work-table.ts'

@@ -207,6 +207,7 @@ export class BatchConsumer<T> implements Consumer {
     }
     return runHandler(this.#env, {
       timeoutMs: this.#options.timeoutMs,
+      task: { queue: this.queue },
       // Pass a copy, so that the handler may sort or empty it.
       handle: () => this.#handle([...messages], batch),
       onGiveUp(error, running) {

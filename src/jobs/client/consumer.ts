@@ -327,6 +327,7 @@ export class QueueConsumer<T> implements Consumer {
     return runHandler(env, {
       timeoutMs,
       isRun: workflowOfQueue(this.queue) !== undefined,
+      task: { queue: this.queue },
       handle: () => this.#handle(message),
       onGiveUp: (error, running) => message.abort(error, running),
     })

@@ -78,7 +78,7 @@ export class FailureHandler {
     try {
       const handle = () => onFailed({ queue, id, payload, attempts, error }, failure)
       await (env.timeLimit
-        ? runHandler(env, { timeoutMs: undefined, handle, onGiveUp() {} })
+        ? runHandler(env, { timeoutMs: undefined, task: { queue }, handle, onGiveUp() {} })
         : handle())
       await onceMoved(env, () => settle(true))
     } catch (thrown) {

@@ -12,9 +12,16 @@ export interface HandlerRun {
   readonly timeoutMs: number | undefined
   /** Set for the delivery of a run, whose steps are watched one by one. */
   readonly isRun?: boolean
+  readonly task?: WatchedTask | undefined
   handle(): unknown
   /** @param running is set if the handler may still be at work, and resolves when it has ended */
   onGiveUp(error: Error, running?: Promise<void>): void
+}
+
+/** Names a handler, or with `step` a step, for the record of a call of `work`. */
+export interface WatchedTask {
+  readonly queue: string
+  readonly step?: string | undefined
 }
 
 /** A handler that ends this soon after an uncaught error did not depend on the failed callback. */
@@ -25,7 +32,7 @@ export type HandlerEnv = Pick<Env, 'timers' | 'uncaught'> & { readonly timeLimit
 /** The end of `work({ forMs })`, by which all handlers and steps must be over. */
 export interface TimeLimit {
   /** Calls `onEnd` if the work that begins now has not been cancelled by then. */
-  watch(onEnd: (error: WorkTimeLimitError) => void, isRun: boolean): Cancel
+  watch(onEnd: (error: WorkTimeLimitError) => void, run: Pick<HandlerRun, 'isRun' | 'task'>): Cancel
   /** Resolves with true if the delivery has only begun too late, and its failure uses no retry. */
   excuse(
     error: unknown,
@@ -83,6 +90,6 @@ export function runHandler({ timeLimit, timers, uncaught }: HandlerEnv, run: Han
   const running = Promise.resolve(result).then(outcome.resolve, outcome.reject).then(end)
   if (timeoutMs !== undefined)
     cancelLimit = timers.after(timeoutMs, () => giveUp(new HandlerTimeoutError(timeoutMs), running))
-  cancelEnd = timeLimit?.watch((error) => giveUp(error, running), run.isRun === true)
+  cancelEnd = timeLimit?.watch((error) => giveUp(error, running), run)
   return outcome.promise
 }

@@ -68,6 +68,7 @@ export type {
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'
 export type { ServedQueueNames } from './postgres/statements/next-due.ts'
+export type { LeftQueues, UnclaimedWork } from './postgres/statements/unclaimed-work.ts'
 export type { Completion, WakeCause, WakeLinks } from './postgres/wakes.ts'
 export type { LocalQueueStorage, PostgresQueueStorage, QueueStorage } from './queue-storage.ts'
 export type {

@@ -2,6 +2,7 @@
 
 import type { KeyValueStore } from '../../core/storage/key-value-store.ts'
 import type { LogStore } from '../../core/storage/log-store.ts'
+import type { RecentRecords } from '../../core/storage/postgres/recent-records.ts'
 import type { Outcome, PostgresStorage, Promised, Storage } from '../../core/storage/storage.ts'
 import type { JobTable } from './job-table.ts'
 import type { PostgresQueueState } from './postgres/queue-store-types.ts'
@@ -38,6 +39,8 @@ export interface LocalQueueStorage extends Storage {
 
 export interface PostgresQueueStorage extends PostgresStorage {
   readonly workerHistory: NonNullable<PostgresStorage['workerHistory']>
+  /** The records of the latest calls of those workers. */
+  readonly workerCalls: RecentRecords
   readonly shared: PostgresQueueStore
   /** The queues that existed when the storage was opened. */
   readonly found: readonly PostgresQueueState[]

@@ -31,7 +31,7 @@ import { markErrorOfStep } from '../client/hooks/step-errors.ts'
 import { JobCancelledError, WorkTimeLimitError } from '../client/job-errors.ts'
 import { AttemptOutput } from '../client/output/attempt-output.ts'
 import { HandledMessage } from '../client/queued-message.ts'
-import { runHandler } from '../client/run-handler.ts'
+import { type HandlerEnv, runHandler } from '../client/run-handler.ts'
 import { firstIdOf, RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
 import type { Cancellation } from './branches.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
@@ -303,8 +303,10 @@ export class CodeStep extends OpenStep {
       // The process is about to be frozen, so there is no time for a grace.
       if (error instanceof WorkTimeLimitError) attempt.end()
     }
+    const { timeLimit }: HandlerEnv = deps.env
+    const task = timeLimit && { queue: workflowQueue(deps.workflow), step: this.name }
     const start = () =>
-      runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, handle, onGiveUp })
+      runHandler(deps.env, { timeoutMs: this.#options.timeoutMs, task, handle, onGiveUp })
     const outcome = this.#inContext?.(start) ?? start()
     if (this.cancellation !== undefined) attempt.abort(this.cancellation.error, this.graceMs)
     return outcome as Promise<Encoded>

@@ -20,6 +20,8 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly databaseConnectionsMax?: number | undefined
   /** Whether the outgoing requests of steps and handlers are measured. The default is true. */
   readonly detectDependencies?: boolean | undefined
+  /** Whether the traces of failed and slow work are stored. The default is that of `defaults`. */
+  readonly storeEvidence?: boolean | undefined
   /** How long ended jobs are kept. Give the same value as on your nodes, because both prune. */
   readonly jobOutcomeSeconds?: number | undefined
   /** How many ended jobs each queue keeps. Give the same value as on your nodes. */

@@ -47,6 +47,7 @@ const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions
     wanted: 'a whole number, 2 or more',
   },
   detectDependencies: is.flag,
+  storeEvidence: is.flag,
   jobOutcomeSeconds: is.count,
   jobOutcomesMax: is.count,
 }
@@ -88,6 +89,7 @@ export class PostgresWorker extends PostgresClient {
     this.#options = {
       ...options,
       declared: new Map(),
+      evidenceBudgets: new Map(),
       keyring: program.keyring,
       program: { ...program, [SHARED_WARNINGS]: this.valueWarnings, [HOOK_SLOT]: this[HOOK_SLOT] },
     }
@@ -104,8 +106,9 @@ export class PostgresWorker extends PostgresClient {
 
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
     checkWorkflow(this.flags, ...given)
-    const definition = this.#define((client) => client.workflow(...given))
-    this.#workflows.set(workflowQueue(given[0]), definition)
+    const queue = workflowQueue(given[0])
+    const definition = this.#define((client) => client.workflow(...given), undefined, queue)
+    this.#workflows.set(queue, definition)
     const ready = () => this.beforeCall().then(() => definition.declared)
     return {
       ...this.#stopping(definition),

@@ -11,6 +11,8 @@ interface Started {
 export class Definition {
   /** The outcome of the latest declaration that the database has answered. */
   declared: Promise<void> | undefined
+  /** The queue that it takes its work from. */
+  readonly served: string | undefined
   readonly #start: (client: QueueClient) => Started
   readonly #queue: string | undefined
   /** A session has no value here while it creates the queue. */
@@ -21,7 +23,8 @@ export class Definition {
   /**
    * @param queue The queue of a consumer. It is created if necessary, because no send does that.
    */
-  constructor(start: (client: QueueClient) => Started, queue?: string) {
+  constructor(start: (client: QueueClient) => Started, queue?: string, served = queue) {
+    this.served = served
     this.#start = start
     this.#queue = queue
   }

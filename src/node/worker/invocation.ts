@@ -49,6 +49,8 @@ export class Invocation implements TimeLimit {
   readonly #inContext = current.run(this, currentContext)
   /** It is that of the call with the most time, which keeps the process from being frozen. */
   #budget: TimeBudget
+  /** The calls that have come while it was connecting. */
+  readonly #early: TimeBudget[] = []
   #state: 'opening' | 'working' | 'finishing' | 'over' = 'opening'
   /** Whether the application has closed the worker, which it may do in any state. */
   #isClosed = false
@@ -105,6 +107,8 @@ export class Invocation implements TimeLimit {
       return dueNow()
     }
     if (this.#state === 'working') this.#session.queues.wake()
+    if (this.#state === 'opening') this.#early.push(budget)
+    else this.#session.calls.join(budget)
     if (budget.outlasts(this.#budget)) this.#budget = budget
     const result = await this.#within(budget.leftMs, this.#result)
     return result ?? (budget === this.#budget ? this.#result : dueNow())
@@ -120,10 +124,14 @@ export class Invocation implements TimeLimit {
     await Promise.allSettled([this.#result])
   }
 
-  watch(onEnd: Watched['onEnd'], isRun: boolean): Cancel {
+  watch(...[onEnd, { isRun = false, task }]: Parameters<TimeLimit['watch']>): Cancel {
     const watched = { beganMs: this.#env.clock.monotonic(), isRun, onEnd }
     this.#watched.add(watched)
-    return () => void this.#watched.delete(watched)
+    const ended = task && this.#session.calls.watch(task)
+    return () => {
+      this.#watched.delete(watched)
+      ended?.()
+    }
   }
 
   async excuse(
@@ -142,18 +150,20 @@ export class Invocation implements TimeLimit {
   }
 
   async #run(): Promise<WorkResult> {
+    let result: WorkResult | undefined
     try {
       const done = Promise.race([this.#work(), this.#stopRequest.promise])
       // Taking work ends on time even while a statement hangs. A later call may extend that time.
       let isDone: true | undefined
       do isDone = await this.#within(this.#budget.beginsForMs, done)
       while (!isDone && this.#budget.beginsForMs > 0)
-      return await this.#finish()
+      result = await this.#finish()
+      return result
     } finally {
       this.#declared.resolve()
       this.#state = 'finishing'
       for (const definition of this.#started) definition.forget(this.#session)
-      await this.#within(this.#budget.leftMs, this.#session.close())
+      await this.#within(this.#budget.leftMs, this.#session.close(result))
       this.#state = 'over'
     }
   }
@@ -166,6 +176,10 @@ export class Invocation implements TimeLimit {
     await session.opened()
     if (this.#state !== 'opening') return true
     this.#state = 'working'
+    session.calls.begin(
+      this.#early,
+      [...this.#definitions].flatMap(({ served }) => served ?? []),
+    )
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))
     this.#declared.resolve()
@@ -179,6 +193,7 @@ export class Invocation implements TimeLimit {
       // The database may be back before the end.
       const inMs = await this.#idleForMs().catch(() => 0)
       if (inMs > this.#budget.beginsForMs && !this.#hasWork) return true
+      session.calls.keepSigning()
       pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
     }
     return this.#stopRequest.promise

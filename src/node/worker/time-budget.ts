@@ -36,6 +36,8 @@ export class TimeBudget {
   readonly closingMs: number
   /** Whether the host's scheduler has made the call. */
   readonly isScheduled: boolean
+  /** Unix seconds. */
+  readonly startedAt: number
   /** The part of the time that a new process has needed to load the worker's code. */
   loadingMs = 0
   readonly #clock: Clock
@@ -54,6 +56,7 @@ export class TimeBudget {
     this.forMs = forMs ?? Number.POSITIVE_INFINITY
     this.closingMs = Math.min(CLOSING.msMax, CLOSING.share * this.forMs)
     this.isScheduled = options.scheduled === true
+    this.startedAt = clock.wall()
     this.#clock = clock
     this.#endMs = clock.monotonic() + this.forMs
     this.#stepMs = stepMs

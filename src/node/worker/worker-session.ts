@@ -3,7 +3,13 @@
  * declaration. Nothing of a session survives its end, so a freeze leaves no stale state.
  */
 
-import { type Cancel, defaultFlagsOf, type Env, type Timers } from '../../core/base/index.ts'
+import {
+  type Cancel,
+  defaultFlagsOf,
+  type Env,
+  type Timers,
+  type TokenBucket,
+} from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
 import { type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
@@ -17,14 +23,18 @@ import { DependencyMeters } from '../../observe/recording/dependency-meters.ts'
 import { watchDrivers } from '../../observe/recording/drivers/watch-drivers.ts'
 import { InProcessClient, type OwnNode } from '../client/in-process-client.ts'
 import { storeInterval } from '../management/work/worker-history.ts'
+import { WorkerEvidence } from '../management/workers/worker-evidence.ts'
 import { openPostgresStorage } from '../storage/postgres/storage.ts'
-import type { DatabaseWorkerOptions } from './api.ts'
+import type { DatabaseWorkerOptions, WorkResult } from './api.ts'
+import { CallRecorder } from './call-recorder.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
   readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
+  /** See `WorkerEvidenceDeps.budgets`. */
+  readonly evidenceBudgets?: Map<string, TokenBucket> | undefined
   /** Makes the calls of `run.call`, if the process has functions of its own. */
   readonly callFunction?: InProcessClient['callFunction'] | undefined
 }
@@ -40,6 +50,8 @@ export class WorkerSession implements OwnNode {
   readonly client: InProcessClient
   readonly queues: WorkerQueues
   readonly dependencies: DependencyMeters
+  readonly calls: CallRecorder
+  readonly #evidence: WorkerEvidence | undefined
   readonly #env: Env
   readonly #timers: SessionTimers
   readonly #storage: PostgresQueueStorage
@@ -73,6 +85,11 @@ export class WorkerSession implements OwnNode {
     this.#env = env
     this.#storage = storage
     this.#work = work
+    this.calls = new CallRecorder(env, storage.workerCalls, { name, release })
+    if (options.storeEvidence ?? defaultFlagsOf(options.program.defaults).storesEvidence) {
+      const { evidenceBudgets: budgets } = options
+      this.#evidence = new WorkerEvidence({ env, storage, examples: work.examples, name, budgets })
+    }
     this.#detectsDependencies = options.detectDependencies !== false
     this.dependencies = new DependencyMeters(
       env,
@@ -105,6 +122,7 @@ export class WorkerSession implements OwnNode {
       this.#stopDrivers = watchDrivers(this.dependencies)
     }
     this.#work.onInterval((interval) => this.#store(interval))
+    void this.calls.begun.then((calledAt) => this.#evidence?.sweepIfDue(calledAt))
     this.queues.start()
     this.client.start()
   }
@@ -143,15 +161,19 @@ export class WorkerSession implements OwnNode {
     })
   }
 
-  /** Never rejects. */
-  async close(): Promise<void> {
+  /**
+   * Never rejects.
+   * @param result What its call of `work` returns, unless that rejects.
+   */
+  async close(result?: WorkResult): Promise<void> {
     this.client.close()
     this.queues.close()
     this.#stopDrivers?.()
     this.dependencies.close()
     this.#timers.close()
     this.#store(this.#work.takeUnfinished())
-    await Promise.allSettled([this.#storing, ...this.#statements])
+    const last = [this.calls.end(result), this.#storing, this.#evidence?.close()]
+    await Promise.allSettled([...last, ...this.#statements])
     await this.#storage.close().catch(() => {})
   }
 

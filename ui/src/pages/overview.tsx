@@ -15,6 +15,7 @@ import { NodeTable } from '../parts/node-table.tsx'
 import { ProblemList } from '../parts/problem.tsx'
 import { doubtIn, outageIn, recentText } from '../parts/recent-work.ts'
 import { isNarrow } from '../parts/width.ts'
+import { WorkerTable } from '../parts/worker-table.tsx'
 import { allOf, capitalized, clock, counted, duration, whole } from '../words.ts'
 
 const PROBLEMS_MAX = 4
@@ -40,6 +41,7 @@ export function Overview() {
         )}
       </ProblemList>
       <ApplicationCharts />
+      <WorkerTable />
       <Members rows={clusters.value} />
     </>
   )

@@ -132,6 +132,8 @@ export const faults = {
    * fall behind, that hits every message of the queue, so these rules need no amount.
    */
   consumersFailing: ofQueue('consumers'),
+  /** The worker without a node that serves the queue is not called, or is killed. */
+  workerFailing: ofQueue('worker'),
   /** A detector has found that they got worse or get more work. Only older releases need it. */
   consumersDegraded: ofQueue('consumers-degraded'),
   /** A detector has also found the child, release or change behind that. */

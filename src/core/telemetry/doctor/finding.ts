@@ -267,6 +267,9 @@ export const FINDING_CODES = [
   'alert_undelivered',
   'log_lost',
   'route_unchecked',
+  // workers without a node
+  'scheduler_stopped',
+  'worker_killed',
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 

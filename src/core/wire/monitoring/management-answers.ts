@@ -46,6 +46,7 @@ import {
   workSeries,
   workSummary,
 } from './management-work.ts'
+import { workerRow } from './management-workers.ts'
 import {
   anything,
   count,
@@ -237,6 +238,7 @@ export const managementAnswers = {
     page,
   }),
   '/metrics/timeline': answer({ timeline }),
+  '/workers': answer({ workers: list(workerRow) }),
   '/profiles': answer({ profile }),
   '/profiles/{id}': answer({ profile }),
   '/work': answer({ ...workRange, work: list(workSummary) }),

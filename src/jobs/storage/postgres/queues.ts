@@ -63,6 +63,11 @@ import {
   readOrder,
   type UnsettledRow,
 } from './statements/tagged.ts'
+import {
+  findUnclaimedWork,
+  type LeftQueues,
+  type UnclaimedWork,
+} from './statements/unclaimed-work.ts'
 import type { Wakes } from './wakes.ts'
 
 /** Returns the name under which an operator's move reserves messages. */
@@ -270,6 +275,11 @@ export class PostgresQueueTables {
   async nextDueInMs(served: ServedQueueNames): Promise<number> {
     const [found] = await findNextDue(this.#query, { ...this.#scope, ...served })
     return found?.inMs ?? Number.POSITIVE_INFINITY
+  }
+
+  /** See {@link findUnclaimedWork}. */
+  unclaimedWork(left: LeftQueues): Promise<readonly UnclaimedWork[]> {
+    return findUnclaimedWork(this.#query, { ...this.#scope, ...left })
   }
 
   /** See {@link findLastNode}. Resolves with infinity if no node is remembered. */

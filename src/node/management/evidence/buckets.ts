@@ -14,6 +14,8 @@ export interface Source {
   readonly since: number
   /** Absent on a node's own disk, which only that node reads. */
   readonly access?: Access | undefined
+  /** Set if it stands for all instances of a worker that is no node, and not for one process. */
+  readonly is_worker?: boolean | undefined
 }
 
 /** Who could read the evidence at the monitoring service of a process. */

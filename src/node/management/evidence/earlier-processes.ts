@@ -45,7 +45,8 @@ export function contentsOf(
     const { instance_id, name, node_id, since } = source
     const savedUntil = Math.max(since, ...sections.map((one) => one.saved_until))
     // The note of a stop expires before the traces of problems do. By then, all else is dropped.
-    const hasStopped = entries.some((one) => one.has_stopped) || savedUntil < now - KEPT_SECONDS
+    const hasStopped =
+      source.is_worker || entries.some((one) => one.has_stopped) || savedUntil < now - KEPT_SECONDS
     const end = hasStopped ? savedUntil : Math.max(savedUntil, endOf(source))
     const own = sections.map((one) => (counted.has(one) ? one.dropped_until : undefined))
     const droppedUntil = Math.min(end, latest([...own, unownedUntil, now - KEPT_SECONDS]) ?? 0)

@@ -21,6 +21,9 @@ export interface EvidenceRecorderDeps {
   readonly source: Source
   readonly examples: Pick<TraceExamples, 'shown' | 'usual'>
   readonly writer: Pick<BucketWriter, 'add'>
+  /** These two are for a source with many recorders. It gets no entry on the shelf of processes. */
+  readonly budgets?: Map<string, TokenBucket> | undefined
+  readonly firstNo?: number | undefined
 }
 
 interface Item extends Pick<Entry, 'at' | 'group' | 'topic'> {
@@ -46,7 +49,7 @@ const PATTERN_CHARACTERS = 80
 
 export class EvidenceRecorder {
   readonly #deps: EvidenceRecorderDeps
-  readonly #budgets = new Map<string, TokenBucket>()
+  readonly #budgets: Map<string, TokenBucket>
   /** The group of the latest stored failure of each trace, in whose bucket its parts belong. */
   readonly #failedTraces = new Map<string, string>()
   readonly #taken = new WeakSet<KeptSpan>()
@@ -55,10 +58,12 @@ export class EvidenceRecorder {
   #batch: Item[] = []
   #cancelBatch: Cancel | undefined
   #batchDueMs = 0
-  #count = 0
+  #count: number
 
   constructor(deps: EvidenceRecorderDeps) {
     this.#deps = deps
+    this.#budgets = deps.budgets ?? new Map()
+    this.#count = deps.firstNo ?? 0
   }
 
   /**

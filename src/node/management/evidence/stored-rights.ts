@@ -46,7 +46,9 @@ export class StoredRights {
   /** @param caller This node's own monitoring service has admitted it. */
   async of(caller: LogsCaller): Promise<(source: Source) => StoredRight> {
     const proof = await this.#live.proofOf(caller)
-    return ({ access, node_id }) => {
+    return ({ access, is_worker, node_id }) => {
+      // A worker has no monitoring service, so the rules of the reading node decide alone.
+      if (is_worker) return 'details'
       if (access === undefined) return 'traces'
       const role = this.#roleOf(proof, access)
       const isNear = caller.isLocal && hostOf(node_id) === hostOf(this.#nodeId)

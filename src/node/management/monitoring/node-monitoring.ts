@@ -44,6 +44,7 @@ import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import type { NodeWork } from '../work/node-work.ts'
+import { WatchedWorkers } from '../workers/watched-workers.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement, type Restore } from './management.ts'
 import { nodeViews } from './views.ts'
@@ -84,6 +85,7 @@ export class NodeMonitoring {
   readonly #followed: FollowedFindings
   readonly #surges: SurgeFindings
   readonly #deliveries: CaseDeliveries
+  readonly #workers: WatchedWorkers
   readonly #log: LogSwitches
   readonly #silences: Silences
   readonly #quietAlerts: QuietAlerts
@@ -136,6 +138,8 @@ export class NodeMonitoring {
     telemetry.monitor.attachVerdict(() => problems.verdict)
     this.#log = new LogSwitches(log, env)
     const given = { node, running, meters, telemetry, problems, log: this.#log }
+    const place = { nodeId, clusterId: settings.clusterId }
+    this.#workers = new WatchedWorkers({ env, problems, keeper }, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)
@@ -151,7 +155,7 @@ export class NodeMonitoring {
     this.compared = new CaseFindings({ ...ofCases, siblingCount: () => management.siblingCount() })
     this.#deliveries = new CaseDeliveries({ ...ofCases, nodeId })
     this.views = () => nodeViews({ ...given, management })
-    this.managementViews = management.views
+    this.managementViews = { ...management.views, workers: () => this.#workers.rows() }
   }
 
   /** The handlers for the queries that other nodes can send to this node. */
@@ -198,6 +202,7 @@ export class NodeMonitoring {
     const replicas = this.#running.host.systems.of(replicasSystem).api
     if (replicas !== undefined) replicas.ended.work = this.#management.history
     await restore(() => this.degradations.start(this.problems, opened))
+    await this.#workers.start(opened)
   }
 
   /** Gives another node what would be lost with this one. It needs the node's links. */
@@ -211,6 +216,7 @@ export class NodeMonitoring {
 
   async stop(): Promise<void> {
     this.#followed.stop()
+    this.#workers.stop()
     this.degradations.stop()
     this.#management.stop()
     await this.problems.stop()
@@ -226,7 +232,8 @@ export class NodeMonitoring {
     const { host, nodeId } = this.#running
     const streaks = this.#streaks.ongoing(host.env.clock.wall())
     // A node of an older release reads only the severity of a finding, and not its harm.
-    return withLostCalls(withoutPlannedWaits(followed), streaks, nodeId).map(graded)
+    const own = withLostCalls(withoutPlannedWaits(followed), streaks, nodeId)
+    return this.#workers.addTo(own).map(graded)
   }
 
   #groupAlerts(): GroupedAlerts | undefined {

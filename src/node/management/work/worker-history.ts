@@ -15,11 +15,13 @@ const LATE_SECONDS = 60
 /** While no worker has ever stored anything, the node looks this seldom. */
 const UNUSED_PAUSE_SECONDS = 30
 const PAUSE_SECONDS = 3
+/** {@link readPeriods} reads this much of the latest time in single intervals. */
+const FINE_SECONDS = 1_800
 
 /** Adds an interval to the periods of all tiers. Rejects with `StorageError`. */
 export async function storeInterval(
   log: LogScope,
-  pairs: SharedPairs,
+  pairs: Pick<SharedPairs, 'update'>,
   interval: WorkInterval,
 ): Promise<void> {
   const own = new WorkHistory()
@@ -62,6 +64,33 @@ export class WorkerHistoryReader {
     this.history.forgetOld(now)
     this.#readAt = now
   }
+}
+
+/**
+ * Reads the end of a range in single intervals, and the time before it in minutes and hours. The
+ * periods come in order, and one without work has no rows. Rejects with `StorageError`.
+ * @param range It begins and ends with an interval, in Unix seconds.
+ */
+export async function readPeriods(
+  { log }: Pick<Env, 'log'>,
+  pairs: Pick<SharedPairs, 'read'>,
+  { since, until }: { readonly since: number; readonly until: number },
+): Promise<(Omit<Period, 'packed'> & Partial<Period>)[]> {
+  const wanted: Omit<Period, 'packed'>[] = []
+  for (let start = since; start < until; ) {
+    const ageSeconds = until - start
+    const tiers = TIERS.filter(({ seconds }) => start % seconds === 0)
+    const { seconds } =
+      tiers.findLast((tier) => ageSeconds - tier.seconds >= FINE_SECONDS) ?? TIERS[0]
+    wanted.push({ start, seconds })
+    start += seconds
+  }
+  const stored = new Map((await pairs.read(wanted.map(slotOf))).map((one) => [one.key, one.value]))
+  return wanted.map((period) => {
+    const text = stored.get(slotOf(period))
+    const found = text === undefined ? undefined : intactPeriod(log.scope('core.persistence'), text)
+    return found?.start === period.start ? found : period
+  })
 }
 
 function slotsBetween(since: number, until: number): string[] {

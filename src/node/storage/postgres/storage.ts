@@ -15,6 +15,7 @@ import { createLogTables } from '../../../core/storage/postgres/logs.ts'
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
 import { asStorageError, isOutage } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
+import { RecentRecords } from '../../../core/storage/postgres/recent-records.ts'
 import { clusterHome, ReplicaTable, replicaHome } from '../../../core/storage/postgres/replicas.ts'
 import { SharedPairs } from '../../../core/storage/postgres/shared-pairs.ts'
 import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
@@ -183,7 +184,8 @@ function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['
 
 function sharedPairsIn(home: string, query: Query) {
   const sharedPairs = (namespace: string) => new SharedPairs(query, home + namespace)
-  return { sharedPairs, workerHistory: sharedPairs('worker_history') }
+  const workerCalls = new RecentRecords(query, `${home}worker_calls`)
+  return { sharedPairs, workerCalls, workerHistory: sharedPairs('worker_history') }
 }
 
 function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {

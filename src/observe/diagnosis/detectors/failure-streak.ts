@@ -17,7 +17,14 @@ export interface Streak {
   readonly isFault: boolean
 }
 
+interface Pace {
+  /** A batch may be all the work for minutes, so its failures cannot wait for those of the next. */
+  readonly isInBatches?: boolean | undefined
+}
+
 const FAILURES_MIN = 3
+/** A single batch says nothing about the pauses, so its failures count for this long. */
+const BATCH_SILENCE_SECONDS = 900
 /** One short disturbance fails all the operations that it meets, however many those are. */
 const SECONDS_MIN = 2 * WORK_INTERVAL_SECONDS
 /** Work that has failed before needs as many failures as make a streak this improbable. */
@@ -31,24 +38,31 @@ const SILENCE_SECONDS_MAX = 2 * 86_400
  * @param latest The latest intervals, the oldest first.
  * @param past All operations before those.
  */
-export function streakIn(latest: readonly Outcomes[], past: Proportion): Streak | undefined {
+export function streakIn(
+  latest: readonly Outcomes[],
+  past: Proportion,
+  { isInBatches }: Pace = {},
+): Streak | undefined {
   const from = latest.findLastIndex(({ bad, total }) => bad < total) + 1
   const [first, last] = [latest[from], latest.at(-1)]
   if (first === undefined || last === undefined) return undefined
   const failures = latest.slice(from).reduce((sum, { bad }) => sum + bad, 0)
   const chance = shareOf(latest.slice(0, from).reduce(added, past)) ** failures
-  return {
-    since: first.at,
-    isFault: failures >= FAILURES_MIN && last.at - first.at >= SECONDS_MIN && chance <= CHANCE_MAX,
-  }
+  const [areMany, hasLasted] = [failures >= FAILURES_MIN, last.at - first.at >= SECONDS_MIN]
+  const isLong = isInBatches ? areMany || hasLasted : areMany && hasLasted
+  return { since: first.at, isFault: isLong && chance <= CHANCE_MAX }
 }
 
 /**
  * Returns for how long work may be absent without that showing that it has ended.
  * @param recent The latest intervals with work, the oldest first.
  */
-export function silenceSecondsOf(recent: readonly { readonly at: number }[]): number {
+export function silenceSecondsOf(
+  recent: readonly { readonly at: number }[],
+  { isInBatches }: Pace = {},
+): number {
   const seconds = (recent.at(-1)?.at ?? 0) - (recent[0]?.at ?? 0)
   const idleSeconds = seconds / Math.max(1, recent.length - 1) - WORK_INTERVAL_SECONDS
-  return Math.min(SILENCE_SECONDS_MAX, PAUSES_MAX * idleSeconds)
+  const silenceSeconds = Math.min(SILENCE_SECONDS_MAX, PAUSES_MAX * idleSeconds)
+  return isInBatches ? Math.max(BATCH_SILENCE_SECONDS, silenceSeconds) : silenceSeconds
 }

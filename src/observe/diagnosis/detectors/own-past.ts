@@ -40,6 +40,8 @@ export interface Conditions {
   readonly startedAt: number
   /** Whether a few failures in a row are a deviation. */
   readonly judgesStreaks?: boolean
+  /** Whether the operations end in short batches, and each has failed only after its retries. */
+  readonly isInBatches?: boolean
 }
 
 export interface Deviation {
@@ -115,7 +117,8 @@ export class OwnPastDetector {
     }
     this.#run.push(interval)
     const oldest = this.#run.length > RUN_MAX ? this.#run.shift() : undefined
-    if (conditions.judgesStreaks && this.measure === FAILURES) this.#streak = this.#latestStreak()
+    if (conditions.judgesStreaks && this.measure === FAILURES)
+      this.#streak = this.#latestStreak(conditions)
     if (this.#deviation !== undefined) {
       this.#review(this.#deviation, criteria, conditions)
       return
@@ -139,7 +142,10 @@ export class OwnPastDetector {
     const last = this.#run.at(-1)
     if (this.#deviation === undefined || first === undefined || last === undefined) return
     if (this.#streak !== undefined && now - last.at < silenceSeconds) return
-    const pause = Math.max(WORK_INTERVAL_SECONDS, (last.at - first.at) / (this.#run.length - 1))
+    const pause = Math.max(
+      WORK_INTERVAL_SECONDS,
+      (last.at - first.at) / Math.max(1, this.#run.length - 1),
+    )
     if (now - last.at >= PAUSES_MAX * pause) this.#end()
   }
 
@@ -183,9 +189,9 @@ export class OwnPastDetector {
     else if (isOver) this.#end()
   }
 
-  #latestStreak(): Streak | undefined {
+  #latestStreak({ isInBatches }: Conditions): Streak | undefined {
     const latest = this.#run.map(({ at, rows }) => ({ at, ...proportionIn(rows, FAILURES, 0) }))
-    return streakIn(latest, this.#baseline.seen)
+    return streakIn(latest, this.#baseline.seen, { isInBatches })
   }
 
   #deviationOfStreak([criterion]: readonly Criterion[]): Deviation | undefined {

@@ -283,7 +283,7 @@ export class SeriesWatch {
   /** Returns one degradation for each symptom, from the clearest of its deviations. */
   #explained(at: number, conditions: SeriesConditions): readonly Degradation[] {
     const sliced = this.#sliced
-    const deviations = this.#deviations(at)
+    const deviations = this.#deviations(at, conditions)
     const traffic = sliced.slices.filter((slice) => slice.traffic.deviation !== undefined)
     if (deviations.length + traffic.length + this.#outliers.length === 0) return NONE
     for (const deviation of this.#outliers) {
@@ -304,13 +304,13 @@ export class SeriesWatch {
   }
 
   /** Returns the deviations of the comparison with the past, the clearest first. */
-  #deviations(at: number): SliceDeviation[] {
+  #deviations(at: number, conditions: SeriesConditions): SliceDeviation[] {
     const { slices, whole } = this.#sliced
     const deviations: SliceDeviation[] = []
     for (const slice of slices) {
       for (const detector of slice.detectors) {
         if (detector.deviation === undefined) continue
-        detector.expire(at, silenceSecondsOf(this.#sliced.recent))
+        detector.expire(at, silenceSecondsOf(this.#sliced.recent, conditions))
         // Work that arrives in batches is meant to wait.
         if (detector.measure.name === 'wait' && !whole.traffic.isEven) detector.accept()
         const { deviation, measure } = detector

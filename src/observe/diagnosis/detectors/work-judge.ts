@@ -48,6 +48,8 @@ export interface JudgedInterval {
   readonly hasLeft?: (node: string) => boolean
   /** How many judges share the cluster's subjects, and with them the budget of false alarms. */
   readonly judges?: number
+  /** Set for the rows of workers that run only while they are called. */
+  readonly isOfWorkers?: boolean
 }
 
 const SERIES_MAX = 2_000
@@ -155,6 +157,7 @@ export class WorkJudge {
         evidenceNeeded: needed,
         watchedIntervals,
         judgesStreaks: this.#judgesStreaks,
+        isInBatches: interval.isOfWorkers === true && watch.series.kind === 'run',
         hasRoom,
         hasBursts,
         startedAt: startedAt(watch, starts),

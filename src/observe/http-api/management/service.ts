@@ -60,6 +60,7 @@ import { settingsRoutes } from './routes/settings.ts'
 import { tokenRoutes } from './routes/tokens.ts'
 import { traceRoutes } from './routes/traces.ts'
 import { workRoutes } from './routes/work.ts'
+import { workersRoute } from './routes/workers.ts'
 import type { ManagementViews } from './views.ts'
 
 export interface ManagementOptions
@@ -154,6 +155,7 @@ class ManagementService {
       healthRoute(context),
       ...nodeRoutes(context),
       nodeLogRoute(context),
+      workersRoute(context),
       ...logsRoutes(context, this.#localToken, options.host),
       ...settingsRoutes(context),
       ...clusterRoutes(context),

@@ -43,6 +43,7 @@ import type {
   TokenRow,
   TopicRow,
   Whoami,
+  WorkerRow,
 } from '../../../core/wire/index.ts'
 import type { Tags } from '../../../jobs/wire/index.ts'
 import type { InvestigationViews } from './investigation-views.ts'
@@ -59,6 +60,8 @@ export interface ManagementViews {
   readonly logs?: FabricLogViews | undefined
   /** Without this view, `/traces` is not served, and no timeline is whole. */
   readonly traces?: TraceViews | undefined
+  /** Returns the workers that have only the database. The one that was called last comes first. */
+  workers?(): readonly WorkerRow[]
   readonly work: WorkViews
   readonly investigations: InvestigationViews
   readonly jobs: JobViews

@@ -1,0 +1,136 @@
+/** Finds the worker whose calls never return, because its host ends them. */
+import { counted } from '../../../core/base/index.ts'
+import { commands, duration, type Finding } from '../../../core/telemetry/index.ts'
+import { aboutWorker, type Place } from './about-worker.ts'
+import { type CallRecord, signPauseSeconds, type Task, taskText } from './call-record.ts'
+import { secondsOf, stateOf, type Worker } from './known-workers.ts'
+
+/** A kill is forgotten when this many calls, over this time, have followed it. */
+const FORGOTTEN = { calls: 3, seconds: 900 }
+/** The verdict rests on this many of the latest calls that could have been killed. */
+const JUDGED_MAX = 8
+/** This many of them in a row show a recovery, unless the worker has been changed. */
+const RECOVERED_CALLS = 3
+/** By this time after its start, a call's work has been tried again. */
+const RETRIED_SECONDS = 100
+/** No host has a shorter limit, so a call that falls silent sooner has crashed or is blocked. */
+const LIMIT_SECONDS_MIN = 1
+const EVIDENCE_MAX = 5
+
+export function findKilledCalls(worker: Worker, now: number, place: Place): Finding | undefined {
+  const { calls } = worker
+  const lastStart = calls.at(-1)?.started_at ?? now
+  const killed = calls.filter(
+    (call, at) =>
+      stateOf(call, now) === 'killed' &&
+      (calls.length - at <= FORGOTTEN.calls || lastStart - call.seen_at < FORGOTTEN.seconds),
+  )
+  const [first, last] = [killed[0], killed.at(-1)]
+  if (first === undefined || last === undefined) return undefined
+  const recent = killed.slice(-JUDGED_MAX)
+  const [task, seconds] = [commonestTask(recent), medianSeconds(recent)]
+  // An idle call returns at once, which says nothing about the busy ones.
+  const hasSurvived = (call: CallRecord): boolean =>
+    call.end !== undefined &&
+    (secondsOf(call) > seconds + signPauseSeconds(seconds) ||
+      (task === undefined ? call.tasks > 0 : call.begun.some((one) => isSameTask(one, task))))
+  const judged = calls
+    .slice(calls.indexOf(first))
+    .filter((call) => killed.includes(call) || hasSurvived(call))
+    .slice(-JUDGED_MAX)
+  const kills = judged.filter((call) => killed.includes(call))
+  const survivors = judged.slice(judged.indexOf(last) + 1)
+  const isChanged = survivors.some(
+    ({ for_ms, release }) => for_ms !== last.for_ms || release !== last.release,
+  )
+  if (isChanged || survivors.length >= RECOVERED_CALLS) return undefined
+  if (killed.length === 1 && (survivors.length > 0 || !provesLimit(last, calls, now)))
+    return undefined
+  const isOutage = 2 * kills.length > judged.length || judged.slice(-2).every(({ end }) => !end)
+  const queue = task?.queue ?? last.queues[0] ?? ''
+  return {
+    ...aboutWorker(worker, task === undefined ? [] : [queue], place),
+    code: 'worker_killed',
+    severity: isOutage ? 'critical' : 'warning',
+    since: first.started_at,
+    ...wordsFor({ kills: kills.length, judged: judged.length, last, seconds, task }),
+    evidence: kills.slice(-EVIDENCE_MAX).map(evidenceOf),
+    command: commands.jobList(`${place.clusterId}/${queue}`, 'running'),
+  }
+}
+
+/** One kill may be an accident, unless no call of its release has ever lasted longer. */
+function provesLimit(killed: CallRecord, calls: readonly CallRecord[], now: number): boolean {
+  const seconds = secondsOf(killed)
+  const later = calls.filter(({ started_at }) => started_at > killed.seen_at)
+  const isLonger = (call: CallRecord): boolean =>
+    call.release === killed.release && secondsOf(call) > seconds + signPauseSeconds(seconds)
+  return (
+    killed.for_ms !== undefined &&
+    seconds >= LIMIT_SECONDS_MIN &&
+    later.length > 0 &&
+    now - killed.started_at >= RETRIED_SECONDS &&
+    !calls.some(isLonger)
+  )
+}
+
+interface Kills {
+  readonly kills: number
+  readonly judged: number
+  readonly last: CallRecord
+  readonly seconds: number
+  readonly task: Task | undefined
+}
+
+function wordsFor(found: Kills): Pick<Finding, 'remedy' | 'summary'> {
+  const { judged, kills, last, seconds, task } = found
+  const { for_ms: forMs, name } = last
+  const during = task === undefined ? '' : `, in ${taskText(task)}`
+  const which =
+    kills < judged
+      ? `${kills} of its last ${judged} busy calls of work()`
+      : `Its last ${kills === 1 ? 'busy call' : counted(kills, 'busy call')} of work()`
+  if (seconds < LIMIT_SECONDS_MIN)
+    return {
+      summary: `Worker '${name}' crashes or is blocked as soon as it begins to work${during}. ${which} never returned.`,
+      remedy:
+        "Look in the host's log for a crash, a lack of memory or a timeout. If work() is not awaited, the host freezes it when the answer has been sent: await it, or pass it to waitUntil.",
+    }
+  // The call was killed at some time between its last sign of life and the next one.
+  const limit = duration(seconds + signPauseSeconds(seconds) / 2)
+  const allowed = forMs === undefined ? 'work() has no forMs' : `forMs is ${forMs}`
+  const isBlocked = forMs !== undefined && 1000 * seconds >= forMs
+  return {
+    summary: `The host kills worker '${name}' after about ${limit}${during}. ${which} never returned.`,
+    remedy: isBlocked
+      ? "Set forMs a few seconds below the host's time limit, so that work() can return before it."
+      : `The host's time limit seems to be ${limit}, but ${allowed}. Raise that limit (maxDuration on Vercel), or set forMs a few seconds below it. If the limit is higher, look in the host's log for a crash or a lack of memory.`,
+  }
+}
+
+function evidenceOf(call: CallRecord): string {
+  const { name, running, started_at } = call
+  const start = new Date(1000 * started_at).toISOString().slice(11, 19)
+  const doing =
+    running.length === 0 ? 'while nothing ran' : `in ${running.map(taskText).join(', ')}`
+  return `${name}: the call of ${start} UTC gave its last sign of life after ${duration(secondsOf(call))}, ${doing}`
+}
+
+/**
+ * Prefers a step to the run around it, and of equally frequent ones the oldest of the last call.
+ */
+function commonestTask(killed: readonly CallRecord[]): Task | undefined {
+  const all = killed.toReversed().flatMap(({ running }) => running)
+  const precise = all.filter(
+    ({ queue, step }) => step !== undefined || !all.some((one) => one.queue === queue && one.step),
+  )
+  return [...Map.groupBy(precise, taskText).values()].sort((a, b) => b.length - a.length)[0]?.[0]
+}
+
+function medianSeconds(calls: readonly CallRecord[]): number {
+  return calls.map(secondsOf).sort((a, b) => a - b)[Math.floor(calls.length / 2)] ?? 0
+}
+
+function isSameTask(one: Task, other: Task): boolean {
+  return one.queue === other.queue && (other.step === undefined || one.step === other.step)
+}

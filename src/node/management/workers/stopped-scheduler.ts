@@ -1,0 +1,106 @@
+/** Finds the worker that is no longer called. */
+import { counted } from '../../../core/base/index.ts'
+import { commands, duration, type Finding, UNSERVED_CASES } from '../../../core/telemetry/index.ts'
+import { workflowOfQueue } from '../../../core/wire/index.ts'
+import type { LeftQueues, UnclaimedWork } from '../../../jobs/storage/index.ts'
+import { aboutWorker, type Place } from './about-worker.ts'
+import type { Worker } from './known-workers.ts'
+import { type Rhythm, rhythmOf } from './rhythm.ts'
+
+/** Without overdue work, a worker that has been silent for so much longer was probably retired. */
+const RETIRED_SECONDS = 86_400
+/** Another consumer that has taken a message within this time still serves the queue. */
+const SERVED_SECONDS = 900
+/** Once its scheduler is late, it is enough that work has been due for this long. */
+const DUE_SECONDS_MIN = 30
+const EVIDENCE_MAX = 5
+
+/** Returns what to ask the database about a worker, or undefined if it was called lately. */
+export function questionAbout(
+  { calls, latest, queues }: Worker,
+  now: number,
+): LeftQueues | undefined {
+  const { lastCall, patienceSeconds } = rhythmOf(calls)
+  if (queues.length === 0 || now - lastCall.seen_at < patienceSeconds) return undefined
+  const { end, seen_at: leftAt } = latest
+  const leftDueAt = end === undefined || end.has_failed ? leftAt : (end.next_due_at ?? null)
+  return { queues, leftAt, leftDueAt }
+}
+
+/** @param found The answer to {@link questionAbout}. */
+export function findStoppedScheduler(
+  worker: Worker,
+  found: readonly UnclaimedWork[],
+  now: number,
+  place: Place,
+): Finding | undefined {
+  const { calls, latest, name } = worker
+  const rhythm = rhythmOf(calls)
+  const { isFixed, isKnown, lastCall, patienceSeconds, periodSeconds } = rhythm
+  // A node, or a worker of an earlier release, may have taken over.
+  const takenAt = (one: UnclaimedWork) => ((one.takenAt ?? 0) > latest.seen_at ? one.takenAt : null)
+  const own = found.filter((one) => !one.isHeld && now - (takenAt(one) ?? 0) > SERVED_SECONDS)
+  const allowedSeconds = isFixed ? DUE_SECONDS_MIN : patienceSeconds
+  const overdue = own
+    .filter(({ dueAt }) => dueAt !== null && now - dueAt >= allowedSeconds)
+    .sort((a, b) => b.count - a.count)
+  const silentSeconds = now - lastCall.seen_at
+  const isMissed =
+    isFixed &&
+    silentSeconds < patienceSeconds + RETIRED_SECONDS &&
+    found.some((one) => takenAt(one) === null)
+  const [largest] = overdue
+  if (largest === undefined && !isMissed) return undefined
+  const usual = periodSeconds === undefined ? '' : `, and used to every ${duration(periodSeconds)}`
+  const silence = lastCall.is_scheduled
+    ? `The scheduler has not called work() of worker '${name}' for ${duration(silentSeconds)}${usual}.`
+    : `No scheduler or request has called work() of worker '${name}' for ${duration(silentSeconds)}.`
+  const named = overdue.slice(0, 1).map(({ queue }) => queue)
+  return {
+    ...aboutWorker(worker, named, place),
+    code: 'scheduler_stopped',
+    severity: largest !== undefined && isKnown ? 'critical' : 'warning',
+    since: lastCall.seen_at,
+    summary: `${silence} ${harmText(overdue)}`,
+    evidence: [
+      ...callsText(worker, rhythm),
+      ...overdue
+        .slice(0, EVIDENCE_MAX)
+        .map((one) => `${name}: ${dueText(one)}, for up to ${duration(now - (one.dueAt ?? now))}`),
+    ],
+    remedy:
+      "Check that the host's scheduler is turned on for the current deployment, and look in the host's log at what its requests are answered with. A wrong secret or path, or a login page in front of the route, refuses them.",
+    command: largest
+      ? commands.jobList(`${place.clusterId}/${largest.queue}`, 'waiting')
+      : commands.workList,
+    explainsCases: UNSERVED_CASES,
+  }
+}
+
+function harmText([largest, ...others]: readonly UnclaimedWork[]): string {
+  if (largest === undefined) return 'No work is overdue yet.'
+  const more =
+    others.length === 0 ? '' : `, and so is work of ${counted(others.length, 'other queue')}`
+  return `${dueText(largest)}${more}.`
+}
+
+function dueText({ count, queue }: UnclaimedWork): string {
+  const workflow = workflowOfQueue(queue)
+  const what =
+    workflow === undefined
+      ? `${counted(count, 'message')} of queue '${queue}'`
+      : `${counted(count, 'run')} of workflow '${workflow}'`
+  return `${what} ${count === 1 ? 'is' : 'are'} overdue`
+}
+
+function callsText({ latest, name }: Worker, { lastCall }: Rhythm): string[] {
+  const timeOf = (at: number) =>
+    `${new Date(1000 * at).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  const release = latest.release === undefined ? '' : `, with release ${latest.release}`
+  return [
+    `${name}: its last call began at ${timeOf(latest.started_at)}${release}`,
+    ...(lastCall === latest
+      ? []
+      : [`${name}: its scheduler last called at ${timeOf(lastCall.started_at)}`]),
+  ]
+}

@@ -1,0 +1,80 @@
+/** Runs the judge of workers in a node that shares their database. */
+import type { Cancel, Env } from '../../../core/base/index.ts'
+import type { NodeStorage } from '../../../core/storage/index.ts'
+import type { Finding } from '../../../core/telemetry/index.ts'
+import { errorLine, type WorkerRow } from '../../../core/wire/index.ts'
+import type { NodeProblems } from '../../diagnosis/index.ts'
+import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
+import type { Place } from './about-worker.ts'
+import { WorkerJudge } from './worker-judge.ts'
+import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-source.ts'
+
+export interface WatchedWorkersDeps {
+  readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
+  readonly problems: Pick<NodeProblems, 'examineNow' | 'marked'>
+  readonly keeper: Pick<EvidenceKeeper, 'store'>
+}
+
+const PAUSE_MS = 5_000
+/** While no worker has stored anything, the node looks this seldom. */
+const UNUSED_PAUSE_MS = 30_000
+
+export class WatchedWorkers {
+  readonly #deps: WatchedWorkersDeps
+  readonly #judge: WorkerJudge
+  #findings: readonly Finding[] = []
+  #cancel: Cancel | undefined
+  #isStopped = false
+
+  constructor(deps: WatchedWorkersDeps, place: Place) {
+    this.#deps = deps
+    this.#judge = new WorkerJudge(deps.env, place)
+  }
+
+  rows(): WorkerRow[] {
+    return this.#judge.workers
+  }
+
+  /**
+   * Adds the findings about workers to those of the node. A worker is absent between its calls, so
+   * a queue without a consumer is a fault only if the judge finds one in those calls.
+   */
+  addTo(own: readonly Finding[]): readonly Finding[] {
+    if (this.#judge.isIdle) return own
+    const troubled = new Set(this.#findings.map(({ subject }) => subject))
+    const served = new Set(
+      this.rows().flatMap(({ name, queues }) => (troubled.has(name) ? [] : queues)),
+    )
+    const isExpected = ({ code, subject }: Finding) =>
+      code === 'queue_unattended' && served.has(subject)
+    return [...own.filter((finding) => !isExpected(finding)), ...this.#findings]
+  }
+
+  /** Resolves after the first reading. It never rejects. */
+  async start(storage: NodeStorage | undefined): Promise<void> {
+    if (mayHaveWorkers(storage)) await this.#look(workerSourceOf(storage))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel?.()
+  }
+
+  async #look(source: WorkerSource): Promise<void> {
+    const { env, keeper, problems } = this.#deps
+    const judge = this.#judge
+    try {
+      const hadFindings = this.#findings.length > 0
+      judge.acceptAcknowledged((finding) => problems.marked(finding))
+      this.#findings = await judge.refresh(source)
+      if (!this.#isStopped && (hadFindings || this.#findings.length > 0)) problems.examineNow()
+      for (const write of judge.takeTraceCopies()) await keeper.store?.add(write)
+    } catch (error) {
+      // A database that fails is a problem of its own.
+      env.log.scope('core.persistence').debug(`the workers were not judged: ${errorLine(error)}`)
+    }
+    if (this.#isStopped) return
+    const pauseMs = judge.isIdle ? UNUSED_PAUSE_MS : PAUSE_MS
+    this.#cancel = env.timers.after(pauseMs, () => void this.#look(source))
+  }
+}

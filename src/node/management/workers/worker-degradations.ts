@@ -1,0 +1,117 @@
+/**
+ * Gives the workers' history to the detectors, as a node gives them its rows. A new instance first
+ * replays the last two days, at the resolution that the history has of them.
+ */
+import type { Env } from '../../../core/base/index.ts'
+import { type Finding, UsualTimes, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import {
+  FIRST_BYTE,
+  type WorkChange,
+  type WorkRow,
+  workflowOfQueue,
+} from '../../../core/wire/index.ts'
+import { type Degradation, findingsAbout, WorkJudge } from '../../../observe/diagnosis/index.ts'
+import { unpackRows } from '../work/packed-rows.ts'
+import { isOfStatement } from '../work/top-rows.ts'
+import { floorTo } from '../work/work-history.ts'
+import { readPeriods } from '../work/worker-history.ts'
+import type { Place } from './about-worker.ts'
+import type { Worker } from './known-workers.ts'
+import type { WorkerSource } from './worker-source.ts'
+
+const REPLAYED_SECONDS = 2 * 86_400
+/** A worker stores an interval when it has ended, or when the call does. */
+const SAVING_SECONDS = 3
+/** By default, one run has four attempts of a step, and one message has fewer than this too. */
+const LOST_ATTEMPTS_MIN = 6
+const LOST_SECONDS_MIN = 30
+
+export class WorkerDegradations {
+  readonly usual = new UsualTimes()
+  readonly #env: Pick<Env, 'clock' | 'log'>
+  readonly #place: Place
+  #judge: WorkJudge | undefined
+  /** The end of the latest interval that has been judged, in Unix seconds. */
+  #judgedUntil = 0
+  #found: readonly Degradation[] = []
+
+  constructor(env: Pick<Env, 'clock' | 'log'>, place: Place) {
+    this.#env = env
+    this.#place = place
+  }
+
+  get hasWork(): boolean {
+    return this.#judge?.isIdle === false
+  }
+
+  /** Judges the intervals that have ended since the last time. Two calls must not overlap. */
+  async catchUp(history: WorkerSource['history'], workers: readonly Worker[]): Promise<void> {
+    const now = this.#env.clock.wall()
+    const until = floorTo(now - SAVING_SECONDS, WORK_INTERVAL_SECONDS)
+    const since = Math.max(this.#judgedUntil, floorTo(now - REPLAYED_SECONDS, 3_600))
+    if (since >= until) return
+    const periods = await readPeriods(this.#env, history, { since, until })
+    const changes = workers.flatMap(releasesOf).filter(({ at }) => at >= since)
+    for (const { packed, seconds, start } of periods) {
+      const rows = packed === undefined ? [] : unpackRows(packed).filter(isJudged)
+      if (rows.length > 0) this.#judge ??= new WorkJudge(start, { reportsRareFailures: true })
+      const judge = this.#judge
+      if (judge === undefined) continue
+      for (const change of changes)
+        if (change.at >= start && change.at < start + seconds) judge.changed(change)
+      this.usual.add(rows)
+      // A worker is idle between its calls, so absent work does not show that any has stopped.
+      this.#found = judge.judge({ start, rows, isComplete: () => false, isOfWorkers: true })
+    }
+    this.#judgedUntil = until
+  }
+
+  /** Returns the findings, each with the degradation that it reports. */
+  findings(): Map<Finding, Degradation> {
+    const { clusterId, nodeId = 'worker' } = this.#place
+    const found = this.#found.map((one) => withoutLevels(one, this.#judgedUntil))
+    const names = { clusterId, nodeId, nodeIdOf: () => undefined, subscribedPatterns: () => [] }
+    return findingsAbout(found, names)
+  }
+
+  /** See {@link WorkJudge.accept}. */
+  accept(degradation: Degradation): void {
+    this.#judge?.accept(degradation)
+  }
+}
+
+/** These rows repeat others, so a node does not judge them either. */
+function isJudged(row: WorkRow): boolean {
+  return row.labels.operation !== FIRST_BYTE && !isOfStatement(row)
+}
+
+/**
+ * A node sees runs and messages pile up behind attempts that fail, but a worker measures no open
+ * work. So the attempts themselves count as lost here, once they are more than those of one run.
+ */
+function withoutLevels(one: Degradation, now: number): Degradation {
+  const { affected, overallShare = 0, seenAt, series, since, symptom } = one
+  // The time of a run includes its waits for the scheduler, which may be late.
+  if (series.kind === 'run' && symptom === 'time') return { ...one, isMinor: true }
+  const isAttempt =
+    series.operation === 'handle' &&
+    (series.kind === 'step' || workflowOfQueue(series.name) === undefined)
+  const lastedSeconds = (seenAt.at(-1) ?? since) - since
+  if (!isAttempt || symptom !== 'failures' || overallShare < 1) return one
+  if (affected < LOST_ATTEMPTS_MIN || lastedSeconds < LOST_SECONDS_MIN) return one
+  return { ...one, isStreak: false, harm: { share: 1, count: affected, seconds: now - since } }
+}
+
+/** Old deployments may still be called, so only the first call of a release counts. */
+function releasesOf({ calls, name }: Worker): WorkChange[] {
+  const firsts = [...Map.groupBy(calls, ({ release }) => release).values()].flatMap(
+    ([first]) => first ?? [],
+  )
+  return firsts.flatMap(({ release, started_at: at }, index) => {
+    const before = firsts[index - 1]
+    if (release === undefined || before === undefined) return []
+    const replaced = before.release === undefined ? '' : `, in place of ${before.release}`
+    const summary = `${name} started with release ${release}${replaced}`
+    return { at, kind: 'release', summary, labels: { node: name, release } }
+  })
+}

@@ -1,0 +1,254 @@
+/** What the judge says about workers, both after watching all along and when it is new. */
+import { describe, expect, it } from 'vitest'
+import {
+  MemoryWorkers,
+  type PlayedCall,
+  rowsOf,
+} from '../../../../test/node/workers/memory-workers.ts'
+import { createSeededRandom, type Env, silentLog } from '../../../core/base/index.ts'
+import type { Problem } from '../../../core/wire/index.ts'
+import { ProblemBook } from '../../../observe/diagnosis/index.ts'
+import { WorkerJudge } from './worker-judge.ts'
+
+const START = 1_800_000_000
+const HOUR = 3_600
+type Call = Omit<PlayedCall, 'started_at'>
+
+class World {
+  now = START
+  readonly workers = new MemoryWorkers()
+  readonly #env = {
+    clock: { wall: () => this.now, monotonic: () => 1000 * this.now },
+    log: silentLog,
+  } as Pick<Env, 'clock' | 'log'>
+  readonly #kept = this.#newJudge()
+
+  /** Plays one call now, and lets the time until the next one pass. */
+  async call(call: Call = {}, pauseSeconds = 60): Promise<void> {
+    await this.workers.call({ ...call, started_at: this.now })
+    this.now += pauseSeconds
+  }
+
+  async calls(count: number, call: Call = {}, pauseSeconds = 60): Promise<void> {
+    for (let done = 0; done < count; done++) {
+      await this.call(call, pauseSeconds)
+      await this.problems()
+    }
+  }
+
+  async problems(judge = this.#kept): Promise<readonly Problem[]> {
+    const book = new ProblemBook(this.#env)
+    book.update(await judge.refresh(this.workers))
+    return book.present()
+  }
+
+  /** Returns the problems in short, on which a new judge must agree with the one that is kept. */
+  async verdict(): Promise<string[]> {
+    const brief = (all: readonly Problem[]) =>
+      all.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)
+    const kept = brief(await this.problems())
+    expect(brief(await this.problems(this.#newJudge()))).toEqual(kept)
+    return kept
+  }
+
+  async words(): Promise<string> {
+    return (await this.problems()).map(({ remedy, summary }) => `${summary} ${remedy}`).join()
+  }
+
+  #newJudge(): WorkerJudge {
+    return new WorkerJudge(this.#env, { clusterId: 'shop' })
+  }
+}
+
+const good = { rows: rowsOf({ good: 2 }), seconds: 1 }
+const killed = { isKilled: true, seconds: 9.5 }
+
+interface Case {
+  play(world: World): Promise<unknown>
+  readonly finds: readonly string[]
+  readonly says?: RegExp
+}
+
+const CASES: Readonly<Record<string, Case>> = {
+  'two calls that are killed': {
+    play: (world) => world.calls(2, killed),
+    finds: ['critical worker_killed worker'],
+    says: /kills worker 'worker' after about 10 s, in step 'charge' of workflow 'invoice'.*forMs is 50000/,
+  },
+  'a killed call, and an idle one before its run is due again': {
+    play: async (world) => [await world.call(killed), await world.call()],
+    finds: ['critical worker_killed worker'],
+  },
+  'one killed call whose step then succeeds': {
+    play: async (world) => [await world.call(killed), await world.call(good)],
+    finds: [],
+  },
+  'one killed call of a worker that has lasted longer before': {
+    async play(world) {
+      await world.calls(3, { ...good, seconds: 30 })
+      await world.call(killed)
+      await world.calls(2)
+    },
+    finds: [],
+  },
+  'killed calls, and then one with a lower forMs': {
+    async play(world) {
+      await world.calls(5, killed)
+      await world.call({ ...good, for_ms: 8_000 })
+    },
+    finds: [],
+  },
+  'a third of the busy calls killed': {
+    async play(world) {
+      for (const call of [killed, good, good, killed, good, good]) await world.call(call)
+    },
+    finds: ['warning worker_killed worker'],
+  },
+  'kills that have ended long ago': {
+    play: async (world) => [await world.calls(3, killed), await world.calls(20)],
+    finds: [],
+  },
+  'calls that crash at once': {
+    play: (world) => world.calls(2, { isKilled: true, seconds: 0.25 }),
+    finds: ['critical worker_killed worker'],
+    says: /crashes or is blocked as soon as it begins to work, in step 'charge'/,
+  },
+  'a scheduler that stops while a run is due': {
+    async play(world) {
+      await world.calls(10)
+      world.workers.dueAt = world.now
+      world.now += 125
+    },
+    finds: ['critical scheduler_stopped worker'],
+    says: /for 3 min, and used to every 60 s\. 1 run of workflow 'invoice' is overdue/,
+  },
+  'a scheduler that stops while nothing is due': {
+    async play(world) {
+      await world.calls(10)
+      world.now += 125
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
+  'a scheduler that stops while requests still call': {
+    async play(world) {
+      await world.calls(10)
+      await world.calls(200, { ...good, is_scheduled: false }, 1)
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
+  'a scheduler that stops beside that of another application with the same name': {
+    async play(world) {
+      await world.calls(10)
+      await world.calls(10, { queues: ['mails'] })
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
+  'a worker that has got another name': {
+    play: async (world) => [await world.calls(10), await world.calls(10, { name: 'shop' })],
+    finds: [],
+  },
+  'a worker whose queues a node has taken over': {
+    async play(world) {
+      await world.calls(10)
+      world.now += HOUR
+      Object.assign(world.workers, { takenAt: world.now - 300, dueAt: world.now - 600 })
+    },
+    finds: [],
+  },
+  'a run that waits for a daily scheduler': {
+    async play(world) {
+      await world.calls(4, {}, 24 * HOUR)
+      world.workers.dueAt = world.now - 20 * HOUR
+    },
+    finds: [],
+  },
+  'a scheduler that has followed nextDueAt, and misses it': {
+    async play(world) {
+      for (const pause of [70, 900, 15, 4_000, 300])
+        await world.call({ ...good, end: { next_due_at: world.now + pause } }, pause)
+      world.workers.dueAt = world.now
+      world.now += 160
+    },
+    finds: ['critical scheduler_stopped worker'],
+  },
+  'one failed run': {
+    play: async (world) => [await world.call({ rows: rowsOf({ failed: 1 }) }), await world.call()],
+    finds: [],
+  },
+  'one failed run in each of two calls, without a past': {
+    play: (world) => world.calls(2, { rows: rowsOf({ failed: 1 }) }),
+    finds: ['critical work_failing invoice/charge'],
+    says: /the account is suspended/,
+  },
+  'three failed runs in one call': {
+    play: async (world) => [await world.call({ rows: rowsOf({ failed: 3 }) }), await world.call()],
+    finds: ['critical work_failing invoice'],
+    says: /'charge'.*the account is suspended/,
+  },
+  'a step that fails after a release, and is still retried': {
+    async play(world) {
+      await world.calls(20, { release: 'r1', rows: rowsOf({ good: 3, release: 'r1' }) })
+      await world.calls(2, { release: 'r2', rows: rowsOf({ failedAttempts: 5, release: 'r2' }) })
+    },
+    finds: ['critical work_failing invoice/charge'],
+    says: /release r2.*suspended/,
+  },
+  'an hourly run that has failed three times': {
+    async play(world) {
+      await world.calls(5, { rows: rowsOf({ good: 1 }) }, HOUR)
+      await world.calls(3, { rows: rowsOf({ failed: 1 }) }, HOUR)
+    },
+    finds: ['critical work_failing invoice/charge'],
+  },
+  'runs that have failed, and succeed again': {
+    async play(world) {
+      await world.calls(5, { rows: rowsOf({ failed: 2 }) })
+      await world.calls(4, good)
+    },
+    finds: [],
+  },
+  'a step that has become slow': {
+    async play(world) {
+      await world.calls(25, { rows: rowsOf({ good: 10 }) })
+      await world.calls(6, { rows: rowsOf({ good: 10, stepMs: 3_000 }) })
+    },
+    finds: ['warning work_slower invoice/charge'],
+  },
+}
+
+describe('the judge of workers', () => {
+  it.each(Object.entries(CASES))('judges %s', async (_, { finds, play, says = /^/ }) => {
+    const world = new World()
+    await play(world)
+    expect(await world.verdict()).toEqual(finds)
+    expect(await world.words()).toMatch(says)
+  })
+
+  it.each(['every minute', 'when work is due'])(
+    'finds nothing in a day with late calls and idle hours, if the scheduler calls %s',
+    async (rate) => {
+      const world = new World()
+      const random = createSeededRandom(7, () => 0)
+      const seen = new Set<string>()
+      while (world.now < START + 24 * HOUR) {
+        const hour = (world.now - START) / HOUR
+        const isIdle = hour % 12 > 8
+        const lateSeconds = random.next() < 0.05 ? 100 * random.next() : 3 * random.next()
+        const dueSeconds = isIdle && rate !== 'every minute' ? 4 * HOUR : 60
+        const runs = isIdle ? 0 : 1 + Math.floor(random.next() * (hour % 12 < 4 ? 2 : 30))
+        const rows = rowsOf({
+          good: runs,
+          failedAttempts: runs > 0 && random.next() < 0.02 ? 1 : 0,
+          waitedMs: 1000 * lateSeconds,
+        })
+        const end = rate === 'every minute' ? {} : { next_due_at: world.now + dueSeconds }
+        await world.call({ rows, end }, dueSeconds)
+        world.workers.dueAt = rate === 'every minute' && isIdle ? undefined : world.now
+        world.now += lateSeconds
+        for (const { summary } of await world.problems()) seen.add(summary)
+      }
+      expect([...seen]).toEqual([])
+      expect(await world.verdict()).toEqual([])
+    },
+  )
+})
