@@ -38,7 +38,10 @@ function filesIn(cwd: string): Files {
 async function init(folder: string, ...flags: string[]) {
   const { code, stderr, stdout } = await mpreg(['init', folder, '--json', ...flags])
   expect([code, stderr]).toEqual([0, ''])
-  return JSON.parse(stdout) as { files: { action: string; file: string; text?: string }[] }
+  return JSON.parse(stdout) as {
+    files: { action: string; file: string; text?: string }[]
+    notes: string[]
+  }
 }
 
 describe('mpreg init', () => {
@@ -62,6 +65,40 @@ describe('mpreg init', () => {
     expect(JSON.parse(`${files['vercel.json']}`).crons[0].path).toBe('/shop/mpreg/work/')
   })
 
+  it("writes a schedule that Vercel's free plan accepts, and says how to get a frequent one", async () => {
+    const folder = projectWith(NEXT)
+    const { notes } = await init(folder, '--serverless')
+    expect(JSON.parse(`${filesIn(folder)['vercel.json']}`).crons[0].schedule).toBe('0 0 * * *')
+    expect(notes.join()).toMatch(/paid plan, set it to '\* \* \* \* \*'.*On the free plan/)
+  })
+
+  it.for([
+    ['vercel.ts', "crons: [{ path: '/mpreg/work'"],
+    ['vercel.mjs', "crons: [{ path: '/mpreg/work'"],
+    ['vercel.toml', '[[crons]]\npath = "/mpreg/work"'],
+  ] as const)('adds no second file for Vercel beside %s', async ([file, addition]) => {
+    const folder = projectWith({ ...NEXT, [file]: '' })
+    const { files } = await init(folder, '--serverless')
+    expect(files.filter((one) => one.file.startsWith('vercel.'))).toEqual([
+      { action: 'add_by_hand', file, text: expect.stringContaining(addition) },
+    ])
+    expect(filesIn(folder)).not.toHaveProperty(['vercel.json'])
+  })
+
+  it.for([
+    ['15.0.3', 'unstable_after as after'],
+    ['~15.0.3', 'unstable_after as after'],
+    ['^15.0.3', 'after'],
+    ['15.1.0', 'after'],
+  ] as const)('imports the function after that Next.js %s has', async ([next, imported]) => {
+    const folder = projectWith({ 'package.json': JSON.stringify({ dependencies: { next } }) })
+    const { notes } = await init(folder, '--serverless')
+    const files = filesIn(folder)
+    expect(files['lib/mpreg.js']).toContain(`import { ${imported} } from 'next/server'`)
+    for (const text of [files['next.config.mjs'], notes.join()])
+      expect(text?.includes('experimental: { after: true }')).toBe(imported !== 'after')
+  })
+
   it('says what a project that is already set up needs for a serverless host', async () => {
     const folder = projectWith({ ...NEXT, ...TYPESCRIPT })
     await init(folder)
@@ -83,6 +120,7 @@ describe('mpreg init', () => {
     defineReport({ workflow: (name: string) => names.push(name) })
     expect(names).toEqual(['report'])
     expect(filesIn(folder)['workflows/handler.mjs']).toContain("from './report.mjs'")
+    expect(filesIn(folder)['workflows/handler.mjs']).toContain('scheduled: true')
   })
 
   it.for([

@@ -106,12 +106,19 @@ function notesFor(project: Project): string[] {
 }
 
 function notesOnHost(project: Project): string[] {
-  const { databaseVariable, isServerless, kind, next } = project
+  const { databaseVariable, hasStableAfter, isServerless, kind, next } = project
   if (!isServerless) return []
+  const onPreviews = `Give preview deployments their own database in ${databaseVariable}. On that of production, they take no work.`
+  if (kind !== 'nextjs')
+    return [
+      `At your host, set ${databaseVariable}, and let its scheduler call the handler in ${fileIn(project, 'workflows/handler.ts')} every minute, with a time limit of 60 seconds.`,
+    ]
+  const onAfter = `Next.js 15.0 needs experimental: { after: true } in ${next.file ?? 'next.config.mjs'}. When you upgrade Next.js, remove that option, and import after in place of unstable_after.`
   return [
-    kind === 'nextjs'
-      ? `At your host, set ${databaseVariable}, and set CRON_SECRET to a long random text. Its scheduler must request ${next.basePath}/mpreg/work every minute, with that secret as a bearer token. On Vercel, vercel.json arranges this.`
-      : `At your host, set ${databaseVariable}, and let its scheduler call the handler in ${fileIn(project, 'workflows/handler.ts')} every minute, with a time limit of 60 seconds.`,
+    `At your host, set ${databaseVariable}, and set CRON_SECRET to a long random text. Its scheduler must request ${next.basePath}/mpreg/work every minute, with that secret as a bearer token.`,
+    "The schedule for Vercel is daily, because its free plan (Hobby) refuses a deployment with a more frequent one. Until you change that, long sleeps, retries and schedules can be a day late. On a paid plan, set it to '* * * * *'. On the free plan, let another scheduler send the request every minute.",
+    onPreviews,
+    ...(hasStableAfter ? [] : [onAfter]),
   ]
 }
 

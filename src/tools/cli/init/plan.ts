@@ -12,9 +12,15 @@ const WORKER = /workflows\/worker\./
 const CONTRACT = /workflows\/contract\./
 const SAMPLE = /\/report[./]/
 const SKILL = 'skills/mpreg/SKILL.md'
+const VERCEL_FILES = ['json', 'toml', 'ts', 'mts', 'js', 'mjs', 'cjs'].map((end) => `vercel.${end}`)
+/** On Vercel's free plan, a deployment with a more frequent schedule fails. */
+const DAILY = '0 0 * * *'
 
 export function planFor(project: Project): Change[] {
-  const sources = [...templatesFor(project), ...(project.kind === 'nextjs' ? [nextConfig()] : [])]
+  const sources = [
+    ...templatesFor(project),
+    ...(project.kind === 'nextjs' ? [nextConfig(project)] : []),
+  ]
   if (project.kind === 'nextjs' && project.isServerless) sources.push(vercelConfig(project))
   const changes = sources.map((template) => writing(project, template))
   const actionOn = (file: RegExp): string | undefined =>
@@ -44,11 +50,12 @@ To inspect runs and problems, use \`${exec} mpreg doctor\`, or the MCP server \`
 `
 }
 
-function nextConfig(): Template {
+function nextConfig({ hasStableAfter, isServerless }: Project): Template {
+  const experiment = isServerless && !hasStableAfter ? ', experimental: { after: true }' : ''
   return {
     file: 'next.config.mjs',
     alternatives: withSourceExtensions('next.config'),
-    text: "export default { serverExternalPackages: ['mpreg'] }\n",
+    text: `export default { serverExternalPackages: ['mpreg']${experiment} }\n`,
     sign: 'mpreg',
     addition: `// In the configuration, so that the build holds MPREG only once. Extend the list if you have one:\n${
       /serverExternalPackages.*/.exec(exampleText('next.config.ts'))?.[0]
@@ -56,11 +63,17 @@ function nextConfig(): Template {
   }
 }
 
-/** Vercel's scheduler follows no redirect, so the path must be the final one. */
-function vercelConfig({ next }: Project): Template {
-  const path = `${next.basePath}/mpreg/work${next.trailingSlash ? '/' : ''}`
-  const text = `${JSON.stringify({ crons: [{ path, schedule: '* * * * *' }] }, null, 2)}\n`
-  return { file: 'vercel.json', text, sign: '/mpreg/work' }
+/** Vercel refuses a project with two of its files, and its scheduler follows no redirect. */
+function vercelConfig(project: Project): Template {
+  const { basePath, trailingSlash } = project.next
+  const path = `${basePath}/mpreg/work${trailingSlash ? '/' : ''}`
+  const file = VERCEL_FILES.find((name) => textIn(project, name) !== undefined) ?? 'vercel.json'
+  const texts: Record<string, string> = {
+    'vercel.json': `${JSON.stringify({ crons: [{ path, schedule: DAILY }] }, null, 2)}\n`,
+    'vercel.toml': `[[crons]]\npath = "${path}"\nschedule = "${DAILY}"\n`,
+  }
+  const inCode = `// In the exported config:\ncrons: [{ path: '${path}', schedule: '${DAILY}' }],\n`
+  return { file, text: texts[file] ?? inCode, sign: '/mpreg/work' }
 }
 
 /** A file with another extension counts too, because a new one would hide it or be hidden. */

@@ -18,6 +18,8 @@ export interface Project {
   readonly isTypeScript: boolean
   /** Whether it is to run on a host that freezes it between requests. */
   readonly isServerless: boolean
+  /** Next.js 15.0 has `after` only as an experiment, under another name. */
+  readonly hasStableAfter: boolean
   /** The folder of the sources, which is `src/` or empty. */
   readonly sources: string
   /** The packages that package.json names. */
@@ -39,7 +41,8 @@ export function projectIn(folder: string, { serverless = false } = {}): Project 
   const { dependencies, devDependencies, scripts } = manifestIn(folder)
   const ranges = { ...dependencies, ...devDependencies }
   const isNext = usesNext(folder)
-  const problem = isNext ? nextVersionProblem(nextVersionIn(folder, ranges.next)) : undefined
+  const version = isNext ? nextVersionIn(folder, ranges.next) : undefined
+  const problem = nextVersionProblem(version)
   if (problem !== undefined) throw new CommandFailure(problem)
   const next = nextOptionsIn(folder)
   if (next.output === 'export')
@@ -62,6 +65,10 @@ export function projectIn(folder: string, { serverless = false } = {}): Project 
     kind: isNext ? 'nextjs' : 'node',
     isTypeScript: has('tsconfig.json'),
     isServerless: serverless,
+    // Before the installation, a range with a caret stands for the latest minor version.
+    hasStableAfter:
+      !version?.startsWith('15.0.') ||
+      (!installedPackage(folder, 'next') && `${ranges.next}`.startsWith('^')),
     sources: isInSrc ? 'src/' : '',
     packages: Object.keys(ranges),
     devScript: typeof scripts?.dev === 'string' ? scripts.dev : undefined,

@@ -74,12 +74,11 @@ export const worker = await connect({
 defineReport(worker)
 
 // Your other functions start a run with worker.workflows.start('report', { pages: 3 }).
-// Keep forMs about ten seconds below the time limit of the function.
+// Only your host's scheduler calls this one. Keep forMs about ten seconds below its time limit.
 export function handler() {
-  return worker.work({ forMs: 50_000 })
+  return worker.work({ forMs: 50_000, scheduled: true })
 }
 `
-const IMPORT_OF_AFTER = "import { after } from 'next/server'\n"
 const SERVERLESS_OPTION = `  // Each route that starts runs needs a maxDuration of about ten seconds more than forMs.
   serverless: { after, secret: process.env.CRON_SECRET, forMs: 50_000 },
 `
@@ -162,13 +161,14 @@ function forNode(): Template[] {
   return [...fromExample(SHARED), worker]
 }
 
-function forServerless({ kind }: Project, template: Template): Template[] {
+function forServerless({ hasStableAfter, kind }: Project, template: Template): Template[] {
   const { file, text } = template
   if (file === 'lib/mpreg.ts') {
+    const importOfAfter = `import { ${hasStableAfter ? '' : 'unstable_after as '}after } from 'next/server'\n`
     const whole = text
-      .replace(/(?<='mpreg\/next'\n)/, IMPORT_OF_AFTER)
+      .replace(/(?<='mpreg\/next'\n)/, importOfAfter)
       .replace(/(?<= {2}contract,\n)/, SERVERLESS_OPTION)
-    const addition = `${IMPORT_OF_AFTER}// In the options of createNextNode:\n${SERVERLESS_OPTION}`
+    const addition = `${importOfAfter}// In the options of createNextNode:\n${SERVERLESS_OPTION}`
     return [{ file, text: whole, sign: 'serverless:', addition, additionNeeds: template.sign }]
   }
   if (file.endsWith('/route.ts'))
