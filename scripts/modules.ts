@@ -112,6 +112,7 @@ const jobs: Feature = {
         limits: 'The rate and concurrency limits that the steps of workflows share',
         erasure: 'Erases runs, jobs and messages with their descendants',
         events: 'Stores events, and gives them their effects on workflows',
+        deployments: 'Decides which deployments of workers without a node count',
         service: 'The job service: every operation on messages, jobs and runs, without a fabric',
         remote: 'Queues on other nodes and in other clusters, and the merging of two queues',
         serving: 'How a node reaches the queues and jobs of the fabric, and the older API',

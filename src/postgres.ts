@@ -47,6 +47,7 @@ export {
   type DatabaseClient,
   type DatabaseClientOptions,
   DatabaseSetupError,
+  PreviewRefusedError,
 } from './jobs/database-client/index.ts'
 export {
   type Cipher,
@@ -65,6 +66,7 @@ export {
 export type {
   DatabaseWorker,
   DatabaseWorkerOptions,
+  DeploymentOptions,
   UntypedDatabaseWorker,
   WorkOptions,
   WorkResult,

@@ -289,6 +289,19 @@ export const DEFAULT_FLAGS = {
     off: 'It misses those events, and a new run with its id deletes it. The node logs a warning.',
     option: '`queue: { keepFailedRuns }`',
   },
+  tracksDeployments: {
+    since: '0.8',
+    subject: 'The [deployments](serverless.md#deployments) of a worker without a node',
+    on: "The triggers of the current deployment count, and a replaced one takes no work. Neither does a preview on production's database.",
+    off: 'Any instance takes work, and its triggers replace those of a deployment that has been idle for a minute. It logs a warning, and the doctor reports it.',
+  },
+  disconnectsBeforeFreezes: {
+    since: '0.8',
+    subject:
+      "The [connection](serverless.md#connections) of a worker's client on a serverless host",
+    on: 'It is closed before the host freezes the instance.',
+    off: 'It stays open until the server closes it, which a pooler may never do.',
+  },
 } as const satisfies Readonly<Record<string, DefaultFlag>>
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>

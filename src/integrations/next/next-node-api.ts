@@ -1,6 +1,7 @@
 /** The options and the result of `createNextNode`. */
 import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import type { HandlerOptions, Node, ScopeMethods, SettingsInput } from '../../node/app/index.ts'
+import type { DeploymentOptions } from '../../node/worker/index.ts'
 
 export interface NextNodeOptions<N = Node> extends HandlerOptions {
   /**
@@ -47,6 +48,8 @@ export interface ServerlessOptions {
   readonly forMs: number
   /** The time that a step can count on. The default is a fifth of `forMs`. */
   readonly stepMs?: number | undefined
+  /** Describes this deployment. On Vercel and AWS Lambda, the defaults come from the host. */
+  readonly deployment?: DeploymentOptions | undefined
 }
 
 export interface NextNode<N = Node> {

@@ -15,7 +15,12 @@ import {
 } from '../../core/base/index.ts'
 import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
 import type { Handler, Node } from '../../node/app/index.ts'
-import { type PostgresWorker, TimeBudget, type WorkResult } from '../../node/worker/index.ts'
+import {
+  checkDeployment,
+  type PostgresWorker,
+  TimeBudget,
+  type WorkResult,
+} from '../../node/worker/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
 import { handlerFor, type KeptOptions, settingsIn } from './kept-options.ts'
 import type { ServerlessOptions } from './next-node-api.ts'
@@ -36,6 +41,7 @@ const RULES: OptionRules<ServerlessOptions> = {
   secret: is.anything,
   forMs: is.anything,
   stepMs: is.anything,
+  deployment: is.object,
 }
 const KEEPER = Symbol.for('mpreg.next-node.serverless')
 const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
@@ -56,6 +62,7 @@ export function checkServerless(options: ServerlessOptions): void {
   if (after === undefined || forMs === undefined)
     throw new InvalidOptionError("serverless needs forMs, and the function after of 'next/server'")
   void new TimeBudget(realClock, { forMs, stepMs })
+  checkDeployment(options.deployment)
 }
 
 class ServerlessKeeper {
@@ -160,7 +167,12 @@ class ServerlessKeeper {
     if (isNextBuild()) throw new NodeUnavailableError(NO_NODE_IN_BUILD)
     const options = this.#options
     const { contract, encryption, serverless, setup } = options
-    const { node, worker } = await createServerlessNode(settingsIn(options), contract, encryption)
+    const { node, worker } = await createServerlessNode(settingsIn(options), {
+      contract,
+      deployment: serverless.deployment,
+      encryption,
+    })
+    worker.idle.keepAwake = (promise) => serverless.after(() => promise)
     try {
       await withTimeLimit(
         createLiteEnv({ log: consoleLogWith() }).timers,

@@ -10,7 +10,6 @@ import {
   createSystemRandom,
   unlessAborted,
 } from '../../core/base/index.ts'
-import type { Contract } from '../../core/client/contract/contract.ts'
 import {
   ConnectionLostError,
   NotConnectedError,
@@ -20,7 +19,6 @@ import type { Call } from '../../core/rpc/index.ts'
 import type { SocketNetwork } from '../../core/transport/index.ts'
 import { InvalidOptionError, RPC_CODES, RpcError } from '../../core/wire/index.ts'
 import { HOOK_SLOT } from '../../jobs/client/hooks/hook-slot.ts'
-import type { EncryptionOptions } from '../../jobs/encryption/index.ts'
 import { LONG_POLLS, QUEUE_OPERATIONS } from '../../jobs/wire/index.ts'
 import {
   createNode,
@@ -28,7 +26,11 @@ import {
   type ScopeMethods,
   type SettingsInput,
 } from '../../node/app/index.ts'
-import { connectWorker, type PostgresWorker } from '../../node/worker/index.ts'
+import {
+  connectWorker,
+  type DatabaseWorkerOptions,
+  type PostgresWorker,
+} from '../../node/worker/index.ts'
 import { withoutFabric } from './fabric-members.ts'
 import { SCOPE } from './node-keeper.ts'
 
@@ -75,8 +77,11 @@ const NO_NETWORK: Pick<SocketNetwork, 'dial' | 'listen' | 'upgrades'> = {
 
 export async function createServerlessNode(
   { databaseUrl, ...given }: SettingsInput,
-  contract: Contract | undefined,
-  encryption?: EncryptionOptions,
+  {
+    contract,
+    deployment,
+    encryption,
+  }: Pick<DatabaseWorkerOptions, 'contract' | 'deployment' | 'encryption'>,
 ): Promise<{ readonly node: Node & ScopeMethods; readonly worker: PostgresWorker }> {
   if (!databaseUrl)
     throw new InvalidOptionError(
@@ -97,6 +102,7 @@ export async function createServerlessNode(
         clusterId,
         contract,
         databaseUrl,
+        deployment,
         encryption,
         jobOutcomeSeconds,
         jobOutcomesMax,

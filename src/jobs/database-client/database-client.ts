@@ -136,6 +136,11 @@ export class PostgresClient extends SendingClient {
   /** A worker sets up the schema and its queues before its first call. */
   protected async beforeCall(_fun?: string): Promise<void> {}
 
+  /** Closes the client's own connection, unless a call is under way. It never rejects. */
+  protected async disconnect(): Promise<void> {
+    if (this.#calls.size === 0) await this.#database.disconnect().catch(() => {})
+  }
+
   async #close(): Promise<void> {
     this.flushSends()
     // A call that was not awaited reaches its next schema, or `callWith`, within one turn.
@@ -240,7 +245,7 @@ function noAnswer(): RequestTimeoutError {
   return new RequestTimeoutError(`no answer from PostgreSQL within ${CALL_MS / 1000} s`)
 }
 
-function hasNews(answer: unknown, offset: unknown): boolean {
+export function hasNews(answer: unknown, offset: unknown): boolean {
   if (Array.isArray(answer)) return answer.length > 0
   const { after, end, rewind } = answer as OutputPage
   return after !== offset || end !== null || rewind !== null

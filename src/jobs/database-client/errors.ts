@@ -19,6 +19,12 @@ export class DatabaseSetupError extends MpregError {
   readonly code = 'database_setup'
 }
 
+/** A preview deployment may not work on this database, which may be that of production. */
+export class PreviewRefusedError extends MpregError {
+  override readonly name = 'PreviewRefusedError'
+  readonly code = 'preview_refused'
+}
+
 const OF_SETUP: readonly StorageError['code'][] = [
   'storage_not_writable',
   'storage_missing',
@@ -31,6 +37,7 @@ const OF_SETUP: readonly StorageError['code'][] = [
  * @param stage Nothing has been written while the queue is being looked up.
  */
 export function callError(error: unknown, stage: 'lookup' | 'function'): unknown {
+  if (error instanceof PreviewRefusedError) return error
   if (error instanceof StorageError) {
     const options = { cause: error.cause }
     if (OF_SETUP.includes(error.code)) return new DatabaseSetupError(error.message, options)

@@ -4,5 +4,5 @@
  */
 export type { DatabaseClient, DatabaseClientOptions } from './api.ts'
 export { clientParts, connectToDatabase } from './connect.ts'
-export { PostgresClient } from './database-client.ts'
-export { callError, DatabaseSetupError } from './errors.ts'
+export { hasNews, PostgresClient } from './database-client.ts'
+export { callError, DatabaseSetupError, PreviewRefusedError } from './errors.ts'

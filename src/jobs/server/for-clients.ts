@@ -6,6 +6,7 @@
 import type { DefaultsRelease, Env } from '../../core/base/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { ClientStore } from '../storage/index.ts'
+import type { OwnDeployment } from './deployments/own-deployment.ts'
 import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
@@ -53,6 +54,7 @@ const FUNCTIONS: ReadonlyMap<string, 'adds' | 'other'> = new Map([
 export interface ClientQueuesOptions {
   readonly defaults?: DefaultsRelease | null | undefined
   readonly keyring?: Keyring | undefined
+  readonly own?: OwnDeployment | undefined
 }
 
 export class ClientQueues {
@@ -66,7 +68,7 @@ export class ClientQueues {
   readonly #starts = new Set<Promise<void>>()
 
   /** @param env Its timers must not keep the process alive. */
-  constructor(env: Env, store: ClientStore, { defaults, keyring }: ClientQueuesOptions) {
+  constructor(env: Env, store: ClientStore, { defaults, keyring, own }: ClientQueuesOptions) {
     const catalog = new ClientCatalog({
       env,
       keyring,
@@ -80,6 +82,7 @@ export class ClientQueues {
     this.service = new JobService({ host, queues }, access, {
       onDemand: catalog,
     })
+    this.service.triggers.own = own?.triggersWith(store.tables.clusterKeys)
     this.#erasures = new Erasures({
       env,
       access,
@@ -149,4 +152,5 @@ export class ClientQueues {
   }
 }
 
+export { type DeploymentIdentity, OwnDeployment } from './deployments/own-deployment.ts'
 export type { DirectCall } from './service/direct-values.ts'

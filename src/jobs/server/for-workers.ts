@@ -8,10 +8,11 @@ import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
 import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
 import { EVENTS_QUEUE, LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
+import { DeploymentSession } from './deployments/deployment-session.ts'
+import type { OwnDeployment } from './deployments/own-deployment.ts'
 import { databaseErasureHost } from './erasure/erasure-host.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { EVENTS_CONFIG, EventDispatcher } from './events/event-dispatcher.ts'
-import { TriggerLeases } from './events/trigger-leases.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
@@ -36,6 +37,7 @@ export interface WorkerQueuesInit {
   readonly work: WorkTable
   readonly keyring?: Keyring | undefined
   readonly clusterId: string
+  readonly own: OwnDeployment
   readonly defaults?: DefaultsRelease | undefined
   /** It stands in place of a node's id. */
   readonly name: string
@@ -62,6 +64,7 @@ const NO_EVENTS = { answered() {}, report: () => '' }
 export class WorkerQueues {
   readonly service: JobService
   readonly dispatcher: EventDispatcher
+  readonly deployments: DeploymentSession
   readonly #storage: PostgresQueueStorage
   readonly #catalog: PostgresCatalog
   readonly #queues: QueueRegistry
@@ -73,7 +76,7 @@ export class WorkerQueues {
   #queuesLostMs = Number.NEGATIVE_INFINITY
 
   constructor(init: WorkerQueuesInit) {
-    const { clusterId, env, keyring, name, work } = init
+    const { clusterId, env, declared, keyring, name, own, work } = init
     const storage = () => init.storage
     const host = {
       env,
@@ -126,7 +129,10 @@ export class WorkerQueues {
     })
     const queues = this.#queues
     const keys = () => init.storage.shared.clusterKeys
-    const leases = new TriggerLeases({ env, queues, keys, isIntermittent: true })
+    const store = init.storage.shared
+    const deployments = new DeploymentSession({ declared, env, own, queues, store })
+    this.deployments = deployments
+    this.service.triggers.own = own.triggersWith(keys())
     const declareEvents = () => queues.create(EVENTS_QUEUE, EVENTS_CONFIG)
     this.dispatcher = new EventDispatcher({
       env,
@@ -137,8 +143,11 @@ export class WorkerQueues {
     })
     this.service.add([
       eventOperation(env, this.#access, this.service.triggers, declareEvents),
-      triggerOperation(this.#access, leases, declareEvents),
-      ...consumerOperations(this.#access, deps),
+      triggerOperation(this.#access, deployments, declareEvents),
+      ...consumerOperations(this.#access, {
+        ...deps,
+        screen: own.isTracked ? (...given) => deployments.screen(...given) : undefined,
+      }),
       ...limitOperations(this.#access, this.#limits),
       operation('queue_declare', async ({ config, queue_name: queue }): Promise<QueueDeclared> => {
         // A queue that was deleted and created again has another number.
@@ -249,3 +258,5 @@ export class WorkerQueues {
     }
   }
 }
+
+export { storeNotice } from './deployments/deployment-notices.ts'

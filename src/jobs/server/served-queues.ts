@@ -10,6 +10,7 @@ import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
 import type { PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
 import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
+import { DeploymentNotices } from './deployments/deployment-notices.ts'
 import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
@@ -77,6 +78,7 @@ export class ServedQueues implements QueueApi {
   merging: QueueMerging | undefined
   /** Set by `start`, if the node takes measurements. */
   #watch: ConsumerWatch | undefined
+  #notices: DeploymentNotices | undefined
   #stopWaits: Cancel | undefined
   #levels: PolledLevels | undefined
 
@@ -212,6 +214,7 @@ export class ServedQueues implements QueueApi {
     const claims = this.local
       ? undefined
       : (storage() as PostgresQueueStorage).shared.openWork.claims
+    if (!this.local) this.#notices = new DeploymentNotices(env.clock, this.erasures.host.keys())
     this.#levels =
       work &&
       new PolledLevels(
@@ -265,6 +268,7 @@ export class ServedQueues implements QueueApi {
       ...this.#stuckLines.facts(),
       ...encryptionFactsOf(queues),
       ...this.#dispatcher.watch.facts(),
+      ...this.#notices?.facts(),
       ...this.#jobs.failingHooks.facts(),
     }
   }

@@ -45,6 +45,14 @@ export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export { sentMsOf } from './message-id.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
+export {
+  type DatabaseUse,
+  DEPLOYMENT_RECORDS,
+  type DeploymentRow,
+  type RecordSwap,
+  TRIGGER_LEASES,
+  useOfDatabase,
+} from './postgres/deployments.ts'
 export type { Absorption } from './postgres/job-followers.ts'
 export type { NewJobSignal, PostgresKeptRun } from './postgres/job-signals.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'

@@ -26,6 +26,21 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly jobOutcomeSeconds?: number | undefined
   /** How many ended jobs each queue keeps. Give the same value as on your nodes. */
   readonly jobOutcomesMax?: number | undefined
+  /** Describes this deployment. On Vercel and AWS Lambda, the defaults come from the host. */
+  readonly deployment?: DeploymentOptions | undefined
+}
+
+export interface DeploymentOptions {
+  /** It differs for each deploy. Without a host's id, the default is the `number` or `release`. */
+  readonly id?: string | undefined
+  /** It grows with each deploy, like the time of the build. */
+  readonly number?: number | undefined
+  /** Tells apart applications that define the same workflow. Each has its current deployment. */
+  readonly application?: string | undefined
+  /** Whether this is a preview of a branch. */
+  readonly preview?: boolean | undefined
+  /** Lets a preview work on any database, even on that of production or on a copy of it. */
+  readonly allowPreview?: boolean | undefined
 }
 
 export interface WorkOptions {

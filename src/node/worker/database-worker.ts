@@ -5,6 +5,7 @@
 
 import {
   type Cancel,
+  defaultFlagsOf,
   detachedContext,
   type Env,
   interceptRejections,
@@ -15,8 +16,14 @@ import {
 } from '../../core/base/index.ts'
 import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { ClientClosedError, RequestTimeoutError } from '../../core/client/errors.ts'
+import type { CallOptions } from '../../core/client/options.ts'
 import { SHARED_WARNINGS } from '../../core/client/value-warnings.ts'
-import { copyValue, InvalidOptionError, workflowQueue } from '../../core/wire/index.ts'
+import {
+  copyValue,
+  InvalidOptionError,
+  workflowOfQueue,
+  workflowQueue,
+} from '../../core/wire/index.ts'
 import type { QueueClient } from '../../jobs/api/queue-client.ts'
 import { checkJobOptions } from '../../jobs/client/check-job-options.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
@@ -26,18 +33,32 @@ import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-a
 import {
   clientParts,
   type DatabaseClientOptions,
+  hasNews,
   PostgresClient,
+  PreviewRefusedError,
 } from '../../jobs/database-client/index.ts'
+import { OwnDeployment } from '../../jobs/server/for-clients.ts'
 import { checkWorkflow } from '../../jobs/workflows/check-workflow-options.ts'
+import type { TriggerOptions } from '../../jobs/workflows/event-api.ts'
+import { triggersOf } from '../../jobs/workflows/triggers.ts'
 import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
 import type { DatabaseWorkerOptions, WorkOptions, WorkResult } from './api.ts'
 import { Definition } from './definition.ts'
 import { HostContext } from './host-context.ts'
+import { identityOf, isServerlessHost } from './host-deployment.ts'
+import { IdleConnection } from './idle-connection.ts'
 import type { Invocation } from './invocation.ts'
 import { TimeBudget } from './time-budget.ts'
 import type { SessionOptions, WorkerSession } from './worker-session.ts'
 
 const DECLARING_MS = 30_000
+const CHANGES_SCHEDULE = /^queue_(?:un)?schedule/
+
+const LEFT_TO_CURRENT: DeclaredQueue = {
+  status: 'deferred',
+  changes: {},
+  reason: 'another deployment has replaced this one',
+}
 
 const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions>> = {
   name: is.text,
@@ -50,6 +71,7 @@ const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions
   storeEvidence: is.flag,
   jobOutcomeSeconds: is.count,
   jobOutcomesMax: is.count,
+  deployment: is.object,
 }
 
 export async function connectWorker(
@@ -57,11 +79,15 @@ export async function connectWorker(
   callFunction?: SessionOptions['callFunction'],
 ): Promise<PostgresWorker> {
   const options = typeof target === 'string' ? { databaseUrl: target } : target
-  return new PostgresWorker(await clientParts(options, RULES), { ...options, callFunction })
+  const [env, program, database] = await clientParts(options, RULES)
+  const isTracked = defaultFlagsOf(program.defaults).tracksDeployments
+  const own = new OwnDeployment(env, identityOf(options), { isTracked })
+  return new PostgresWorker([env, { ...program, own }, database], { ...options, callFunction, own })
 }
 
 export class PostgresWorker extends PostgresClient {
   readonly [HOOK_SLOT]: HookSlot = {}
+  readonly idle: IdleConnection
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #host = new HostContext()
@@ -76,6 +102,8 @@ export class PostgresWorker extends PostgresClient {
   #declaring: Promise<unknown> = Promise.resolve()
   #settingUp: Promise<void> | undefined
   #stopIntercepting: Cancel | undefined
+  /** A preview that may not work on the database goes on as a client. */
+  #refusal: PreviewRefusedError | undefined
   #isClosing = false
 
   constructor(
@@ -86,6 +114,7 @@ export class PostgresWorker extends PostgresClient {
     const [env, program] = parts
     for (const warning of patchSwitchWarnings()) env.log.scope('server').warn(warning)
     this.#env = env
+    this.idle = new IdleConnection(env.timers, () => this.disconnect())
     this.#options = {
       ...options,
       declared: new Map(),
@@ -106,8 +135,10 @@ export class PostgresWorker extends PostgresClient {
 
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
     checkWorkflow(this.flags, ...given)
-    const queue = workflowQueue(given[0])
-    const definition = this.#define((client) => client.workflow(...given), undefined, queue)
+    const [name, , options = {}] = given
+    const queue = workflowQueue(name)
+    this.#options.own.define(queue, JSON.stringify(triggersOf(name, options as TriggerOptions)))
+    const definition = this.#define('workflow', queue, (client) => client.workflow(...given))
     this.#workflows.set(queue, definition)
     const ready = () => this.beforeCall().then(() => definition.declared)
     return {
@@ -136,10 +167,28 @@ export class PostgresWorker extends PostgresClient {
   async declareQueue(queue: string, given?: QueueOptions): Promise<DeclaredQueue> {
     this.#checkUsable()
     const options = copyValue(given)
-    return this.#inSession(({ client }) => client.declareQueue(queue, options), {
-      ...this.#options,
-      declared: undefined,
-    })
+    if (typeof queue === 'string' && !workflowOfQueue(queue)) this.#options.own.define(queue)
+    const declare = async ({ client, queues }: WorkerSession): Promise<DeclaredQueue> =>
+      (await queues.deployments.admits(queue))
+        ? client.declareQueue(queue, options)
+        : LEFT_TO_CURRENT
+    return this.#inSession(declare, { ...this.#options, declared: undefined })
+  }
+
+  override callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    const { after, wait_seconds: waitSeconds } = options.kwargs ?? {}
+    const isFollowed = (answer: unknown) => Number(waitSeconds) > 0 && !hasNews(answer, after)
+    return this.#disconnectingAfter(super.callWith(options, fun, ...args), isFollowed)
+  }
+
+  override relay(options: CallOptions, fun: string): Promise<unknown> {
+    return this.#disconnectingAfter(super.relay(options, fun), () => false)
+  }
+
+  #disconnectingAfter<T>(call: Promise<T>, isFollowed: (answer: T) => boolean): Promise<T> {
+    const isWorker = this.hasDefinitions || this.idle.keepAwake !== undefined
+    const disconnects = isWorker && this.flags.disconnectsBeforeFreezes && !this.isCalledByWork
+    return disconnects ? this.idle.after(call, isFollowed) : call
   }
 
   /** If a workflow is missing because its options were refused, this rejects with that refusal. */
@@ -167,7 +216,11 @@ export class PostgresWorker extends PostgresClient {
       this.#stopIntercepting ??= interceptRejections(this.#env.log.scope('client.api'))
     const takeBack = this.#host.lend(this.#env.log.scope('server'))
     // The runs of all users share an invocation, so they must not see the context of one request.
-    return detachedContext()(() => this.#host.run(() => this.#work(budget))).finally(takeBack)
+    return detachedContext()(() => this.#host.run(() => this.#work(budget))).finally(async () => {
+      takeBack()
+      // Steps may have used the client's connection.
+      if (this.flags.disconnectsBeforeFreezes && isServerlessHost()) await this.disconnect()
+    })
   }
 
   async #work(budget: TimeBudget): Promise<WorkResult> {
@@ -192,6 +245,7 @@ export class PostgresWorker extends PostgresClient {
         // The rest of the time may have been too short to connect again.
         if (isFirst || !(error instanceof RequestTimeoutError)) throw error
       }
+      if (invocation.hasDeclined) return { nextDueAt: new Date() }
       // Work may have come while the invocation was ending.
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
@@ -222,14 +276,23 @@ export class PostgresWorker extends PostgresClient {
 
   protected override async beforeCall(fun?: string): Promise<void> {
     await (this.#settingUp ?? this.#declaring)
-    while (this.#hasUndeclared) {
-      this.#settingUp ??= this.#declareMissing().finally(() => {
-        this.#settingUp = undefined
-      })
+    while (this.#hasUndeclared && this.#refusal === undefined) {
+      this.#settingUp ??= this.#declareMissing()
+        .catch((error: unknown) => this.#noteRefusal(error))
+        .finally(() => {
+          this.#settingUp = undefined
+        })
       await this.#settingUp
     }
+    if (this.#refusal !== undefined && CHANGES_SCHEDULE.test(fun ?? '')) throw this.#refusal
     // An event would silently miss a workflow whose declaration was refused.
     if (fun === 'queue_event_send') await this.#workflowsDeclared()
+  }
+
+  #noteRefusal(error: unknown): void {
+    if (!(error instanceof PreviewRefusedError)) throw error
+    this.#refusal = error
+    this.#options.own.warnOnce('refused', error.message)
   }
 
   /** Workflows repeat their declarations after an outage, so only a refusal rejects here. */
@@ -284,7 +347,8 @@ export class PostgresWorker extends PostgresClient {
 
   #consumer(queue: string, start: (client: QueueClient) => Consumer): Consumer {
     checkName('the name of a queue', queue)
-    const definition = this.#define(start, queue)
+    if (!workflowOfQueue(queue)) this.#options.own.define(queue)
+    const definition = this.#define('consumer', queue, start)
     return {
       ...this.#stopping(definition),
       queue,

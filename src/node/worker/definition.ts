@@ -11,33 +11,47 @@ interface Started {
 export class Definition {
   /** The outcome of the latest declaration that the database has answered. */
   declared: Promise<void> | undefined
-  /** The queue that it takes its work from. */
-  readonly served: string | undefined
+  readonly queue: string
   readonly #start: (client: QueueClient) => Started
-  readonly #queue: string | undefined
+  readonly #kind: 'consumer' | 'workflow'
   /** A session has no value here while it creates the queue. */
   readonly #started = new Map<WorkerSession, Started | undefined>()
   /** A declaration that a stop has cut short was not refused. */
   readonly #stopping = new WeakSet<WorkerSession>()
 
-  /**
-   * @param queue The queue of a consumer. It is created if necessary, because no send does that.
-   */
-  constructor(start: (client: QueueClient) => Started, queue?: string, served = queue) {
-    this.served = served
+  constructor(
+    kind: 'consumer' | 'workflow',
+    queue: string,
+    start: (client: QueueClient) => Started,
+  ) {
+    this.#kind = kind
+    this.queue = queue
     this.#start = start
-    this.#queue = queue
   }
 
   get running(): number {
     return [...this.#started.values()].reduce((sum, one) => sum + (one?.running ?? 0), 0)
   }
 
-  /** Resolves when its queue exists. The workflow or consumer itself reports a failure. */
+  isOn(session: WorkerSession): boolean {
+    return this.#started.has(session)
+  }
+
+  /**
+   * Resolves when its queue exists, or is left to another deployment. The workflow or consumer
+   * itself reports a failure.
+   */
   async startOn(session: WorkerSession): Promise<void> {
     this.#started.set(session, undefined)
+    const admitted = session.queues.deployments.admits(this.queue)
+    if (!(await admitted.catch(() => false))) {
+      if (!this.#started.delete(session)) return
+      this.declared = admitted.then(() => {})
+      return this.declared.catch(() => {})
+    }
+    // No send creates the queue of a consumer.
     const created =
-      this.#queue === undefined ? Promise.resolve() : session.queues.create(this.#queue)
+      this.#kind === 'consumer' ? session.queues.create(this.queue) : Promise.resolve()
     await created.catch(() => {})
     if (!this.#started.has(session)) return
     const started = this.#start(session.client)

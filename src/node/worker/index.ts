@@ -5,9 +5,11 @@
 export type {
   DatabaseWorker,
   DatabaseWorkerOptions,
+  DeploymentOptions,
   UntypedDatabaseWorker,
   WorkOptions,
   WorkResult,
 } from './api.ts'
 export { connectWorker, type PostgresWorker } from './database-worker.ts'
+export { checkDeployment } from './host-deployment.ts'
 export { TimeBudget } from './time-budget.ts'

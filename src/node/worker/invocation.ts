@@ -91,6 +91,11 @@ export class Invocation implements TimeLimit {
     return this.#declared.promise
   }
 
+  /** Whether it has left work to a deployment that has replaced this one. */
+  get hasDeclined(): boolean {
+    return this.#session.queues.deployments.hasDeclined
+  }
+
   /** Whether the present code is one of its handlers or steps. */
   get isCaller(): boolean {
     return current.getStore() === this && !this.isOver
@@ -106,6 +111,10 @@ export class Invocation implements TimeLimit {
       await this.#within(budget.leftMs, Promise.allSettled([this.#result]))
       return dueNow()
     }
+    const { isEndless, isScheduled, startedAt } = budget
+    const beganMs = Math.floor(1000 * startedAt)
+    const isCurrent = this.#session.queues.deployments.noteCall({ beganMs, isEndless, isScheduled })
+    if (isCurrent && this.#state === 'working') void this.#becomeCurrent()
     if (this.#state === 'working') this.#session.queues.wake()
     if (this.#state === 'opening') this.#early.push(budget)
     else this.#session.calls.join(budget)
@@ -149,6 +158,20 @@ export class Invocation implements TimeLimit {
     this.#declaring--
   }
 
+  /** The scheduler's call has joined this invocation, which may follow a deploy or a rollback. */
+  async #becomeCurrent(): Promise<void> {
+    const { deployments } = this.#session.queues
+    const confirm = async (one: Definition): Promise<void> => {
+      if (!one.isOn(this.#session)) return this.#start(one)
+      if (await deployments.admits(one.queue)) await deployments.applyTriggers(one.queue)
+    }
+    this.#declaring++
+    await this.declared
+    // The scheduler's next call makes up for a failure.
+    if (this.#state === 'working') await Promise.allSettled([...this.#definitions].map(confirm))
+    this.#declaring--
+  }
+
   async #run(): Promise<WorkResult> {
     let result: WorkResult | undefined
     try {
@@ -178,7 +201,7 @@ export class Invocation implements TimeLimit {
     this.#state = 'working'
     session.calls.begin(
       this.#early,
-      [...this.#definitions].flatMap(({ served }) => served ?? []),
+      [...this.#definitions].map(({ queue }) => queue),
     )
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))

@@ -62,6 +62,10 @@ export class TimeBudget {
     this.#stepMs = stepMs
   }
 
+  get isEndless(): boolean {
+    return this.forMs === Number.POSITIVE_INFINITY
+  }
+
   get leftMs(): number {
     return this.#endMs - this.#clock.monotonic()
   }

@@ -17,6 +17,7 @@ import { errorLine, InvalidOptionError, type WorkInterval } from '../../core/wir
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import { callError } from '../../jobs/database-client/index.ts'
 import type { Keyring } from '../../jobs/encryption/index.ts'
+import type { OwnDeployment } from '../../jobs/server/for-clients.ts'
 import { CALL_MS, WorkerQueues } from '../../jobs/server/for-workers.ts'
 import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
 import { DependencyMeters } from '../../observe/recording/dependency-meters.ts'
@@ -27,9 +28,11 @@ import { WorkerEvidence } from '../management/workers/worker-evidence.ts'
 import { openPostgresStorage } from '../storage/postgres/storage.ts'
 import type { DatabaseWorkerOptions, WorkResult } from './api.ts'
 import { CallRecorder } from './call-recorder.ts'
+import { PreviewGuard } from './preview-guard.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
+  readonly own: OwnDeployment
   readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
@@ -55,6 +58,7 @@ export class WorkerSession implements OwnNode {
   readonly #env: Env
   readonly #timers: SessionTimers
   readonly #storage: PostgresQueueStorage
+  readonly #guard: PreviewGuard
   readonly #work: WorkTable
   readonly #detectsDependencies: boolean
   readonly #origin: WorkOrigin
@@ -75,12 +79,14 @@ export class WorkerSession implements OwnNode {
       timers: { ...given.timers, after: this.#timers.after, every: this.#timers.every },
     }
     const work = new WorkTable(env, () => name)
+    this.#guard = new PreviewGuard(options.own, clusterId)
     const storage = openPostgresStorage({
       url: options.databaseUrl as string,
       cluster: clusterId,
       node: name,
       connectionsMax: options.databaseConnectionsMax ?? CONNECTIONS,
       worker: this,
+      beforeMigration: (query) => this.#guard.beforeMigration(query),
     })
     this.#env = env
     this.#storage = storage
@@ -108,6 +114,7 @@ export class WorkerSession implements OwnNode {
   async opened(): Promise<void> {
     try {
       await this.#storage.opened
+      await this.#guard.afterMigration(this.#env.clock, this.#storage)
     } catch (error) {
       throw callError(error, 'lookup')
     }

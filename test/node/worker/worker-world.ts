@@ -1,6 +1,8 @@
 /** A place for generated programs whose queues are served by the sessions of database workers. */
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { Node } from '../../../src/index.ts'
+import { OwnDeployment } from '../../../src/jobs/server/deployments/own-deployment.ts'
+import { identityOf } from '../../../src/node/worker/host-deployment.ts'
 import { WorkerSession } from '../../../src/node/worker/worker-session.ts'
 import { newName, startNode } from '../../jobs/database-client/database.ts'
 import type { OpenWorld } from '../../jobs/workflows/generated/worlds.ts'
@@ -13,7 +15,8 @@ export function onWorkers(databaseUrl: string, second: 'node' | 'worker'): OpenW
     const members: (Node | undefined)[] = []
     async function start(index: number): Promise<Node> {
       if (index === 1 && second === 'node') return startNode(databaseUrl, { clusterId })
-      const session = new WorkerSession(env, { databaseUrl, clusterId, program: {} })
+      const own = new OwnDeployment(env, identityOf({}), { isTracked: false })
+      const session = new WorkerSession(env, { databaseUrl, clusterId, own, program: {} })
       await session.opened()
       session.start()
       // Some programs call `echo` until it succeeds, and only nodes have that function.

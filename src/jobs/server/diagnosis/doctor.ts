@@ -10,6 +10,7 @@ import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
 import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocked-runs.ts'
+import { type DeploymentFacts, deploymentFacts, deploymentRules } from './deployment-doctor.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
 import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
@@ -21,6 +22,7 @@ import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'
 export interface QueueNodeFacts
   extends AbsenceFacts,
     BlockedRunFacts,
+    DeploymentFacts,
     DivisionFacts,
     EncryptionFacts,
     EventFacts,
@@ -35,6 +37,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
   record<QueueNodeFacts>({
     ...absenceFacts,
     ...blockedRunFacts,
+    ...deploymentFacts,
     ...divisionFacts,
     ...encryptionFacts,
     ...eventFacts,
@@ -52,6 +55,7 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     hookFailing,
     ...encryptionRules,
     ...eventRules,
+    ...deploymentRules,
     ...divisionRules,
     ...absenceRules,
   ],

@@ -1,10 +1,12 @@
 /**
  * Decides which triggers a workflow has while its workers disagree, as in a rolling deploy. Each
  * worker holds a lease on its own. The workflow has the union of all leases, and for each event
- * the trigger of the latest worker. When no lease is left, it keeps what it has.
+ * the trigger of the latest worker. When no lease is left, it keeps what it has. The tracked
+ * deployments of workers without a node share one long lease, which ../deployments/ writes.
  */
 import type { Env } from '../../../core/base/index.ts'
 import type { KeyValueStore, Promised } from '../../../core/storage/index.ts'
+import { TRIGGER_LEASES as LEASES } from '../../storage/index.ts'
 import { readTriggers, TRIGGER_RENEWAL_MS } from '../../wire/index.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
 import { shortDigest } from './event-jobs.ts'
@@ -27,7 +29,6 @@ export interface TriggerLease {
   readonly isOwn: boolean
 }
 
-const LEASES = 'queue.triggers'
 const LEASE_MS = 6 * TRIGGER_RENEWAL_MS
 
 export class TriggerLeases {
@@ -42,7 +43,7 @@ export class TriggerLeases {
   async renew(queue: string, lease: TriggerLease): Promise<void> {
     if (lease.isOwn) this.#ownWorkers.add(lease.worker)
     await this.#put(this.#keyOf(queue, lease), lease)
-    await this.#apply(queue)
+    await this.apply(queue)
   }
 
   /**
@@ -62,7 +63,7 @@ export class TriggerLeases {
     this.#ownWorkers.delete(worker)
     await this.#deps.keys().remove(LEASES, prefixOf(queue) + worker)
     // Earlier workers may have crashed, so only a renewal of theirs ends the newer triggers.
-    if ((await this.#leasesOf(queue)).some((one) => one.worker > worker)) await this.#apply(queue)
+    if ((await this.#leasesOf(queue)).some((one) => one.worker > worker)) await this.apply(queue)
   }
 
   #keyOf(queue: string, { triggers, worker }: TriggerLease): string {
@@ -77,12 +78,16 @@ export class TriggerLeases {
     return Math.floor(this.#deps.env.clock.wall() * 1000)
   }
 
-  /** Another replica may change a lease meanwhile, so each write is followed by another look. */
-  async #apply(queue: string): Promise<void> {
+  /**
+   * Another replica may change a lease meanwhile, so each write is followed by another look.
+   * @param options With `removes: false`, a stored trigger stays even if no lease has it.
+   */
+  async apply(queue: string, { removes } = { removes: true }): Promise<void> {
     const { queues } = this.#deps
     for (;;) {
       const stored = (await queues.triggers()).find(({ name }) => name === queue)?.triggers
-      const triggers = await this.#union(queue)
+      const leased = unionOf(await this.#leasesOf(queue))
+      const triggers = leased && stored && !removes ? mergedTriggers([stored, leased]) : leased
       if (triggers === undefined || triggers === stored) return
       const isSame = (now: string | null | undefined) => (now ?? stored) === stored
       const changes = await queues.update(queue, (now) =>
@@ -96,16 +101,19 @@ export class TriggerLeases {
     return (await this.#deps.keys().list(LEASES, prefixOf(queue), this.#nowMs))
       .map(({ value }) => JSON.parse(value) as TriggerLease)
       .filter(({ isOwn, worker }) => !isOwn || this.#ownWorkers.has(worker))
-      .sort((a, b) => (a.worker < b.worker ? -1 : 1))
   }
+}
 
-  async #union(queue: string): Promise<string | undefined> {
-    const leases = await this.#leasesOf(queue)
-    if (leases.length === 0) return undefined
-    const all = leases.flatMap(({ triggers }) => readTriggers(triggers) ?? [])
-    const latest = [...new Map(all.map((one) => [one.event, one])).values()]
-    return JSON.stringify(latest.sort((a, b) => (a.event < b.event ? -1 : 1)))
-  }
+export function unionOf(leases: readonly TriggerLease[]): string | undefined {
+  const ranked = leases.toSorted((a, b) => (a.worker < b.worker ? -1 : 1))
+  return leases.length === 0 ? undefined : mergedTriggers(ranked.map(({ triggers }) => triggers))
+}
+
+/** Takes the trigger of each event from the last list that has one. */
+export function mergedTriggers(lists: readonly string[]): string {
+  const all = lists.flatMap((text) => readTriggers(text) ?? [])
+  const latest = [...new Map(all.map((one) => [one.event, one])).values()]
+  return JSON.stringify(latest.sort((a, b) => (a.event < b.event ? -1 : 1)))
 }
 
 function prefixOf(queue: string): string {

@@ -2,11 +2,14 @@
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import { matchedFieldOf, readTriggers } from '../../wire/index.ts'
 import type { QueueAccess } from '../registry/queue-access.ts'
+import type { QueueTriggers } from '../registry/queue-catalog.ts'
 import type { WorkflowTrigger } from './event-jobs.ts'
 
 export type TriggersByEvent = ReadonlyMap<string, readonly WorkflowTrigger[]>
 
 export class TriggerTable {
+  /** A worker without a node sets it, to add the triggers of its own deployment. */
+  own: ((stored: readonly QueueTriggers[]) => Promise<readonly QueueTriggers[]>) | undefined
   readonly #access: QueueAccess
   #known: { readonly text: string; readonly triggers: TriggersByEvent } | undefined
   #reading: Promise<unknown> = Promise.resolve()
@@ -29,7 +32,8 @@ export class TriggerTable {
   }
 
   async #read(): Promise<TriggersByEvent> {
-    const stored = (await this.#access.triggers()).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const found = (await this.#access.triggers()).sort((a, b) => (a.name < b.name ? -1 : 1))
+    const stored = this.own ? await this.own(found) : found
     const text = JSON.stringify(stored)
     if (this.#known?.text === text) return this.#known.triggers
     // Before a merge, two queues can have the same name.

@@ -112,7 +112,10 @@ async function withIsLast(
   return { extended, is_last: isLast, postpones_seconds: left }
 }
 
-function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps): Operation {
+function receiveOperation(
+  access: QueueAccess,
+  { asked, meters, screen }: JobServiceDeps,
+): Operation {
   const receive = (input: QueueInput<'queue_receive'>, call: Call) => {
     const { max_messages: max, queue_name: name, subscriber_id: subscriberId } = input
     checkCount(name, 'max_messages', max)
@@ -146,10 +149,10 @@ function receiveOperation(access: QueueAccess, { asked, meters }: JobServiceDeps
         signal: call instanceof RunningCall ? undefined : call.signal,
       }
       const { dead_letter_max_receives: deliveries_max } = queue.config
-      if (deliveries_max === null) return queue.receive(request)
-      return andThen(queue.receive(request), (all) =>
-        all.map((one) => ({ ...one, deliveries_max })),
-      )
+      const fetched = queue.receive(request)
+      const received = screen ? Promise.resolve(fetched).then((all) => screen(input, all)) : fetched
+      if (deliveries_max === null) return received
+      return andThen(received, (all) => all.map((one) => ({ ...one, deliveries_max })))
     })
   }
   const encode = createReceivedText() as (messages: readonly object[]) => RawJson

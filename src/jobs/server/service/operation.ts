@@ -9,6 +9,7 @@ import {
   type QueueOperationName,
   type QueueOutput,
   type RawArgument,
+  type ReceivedQueueMessage,
 } from '../../wire/index.ts'
 import type { KnownConsumer } from '../front/counts/known-consumer.ts'
 import type { MessageMeters } from '../front/counts/message-meters.ts'
@@ -55,6 +56,13 @@ export interface JobServiceDeps {
    * @returns Undefined if the process does not monitor its consumers.
    */
   asked?(queue: string, consumer: string, caller: Caller, waits: boolean): KnownConsumer | undefined
+  /** Returns the messages that the consumer gets, and gives the others back to their queue. */
+  readonly screen?:
+    | ((
+        input: QueueInput<'queue_receive'>,
+        received: readonly ReceivedQueueMessage[],
+      ) => Promise<readonly ReceivedQueueMessage[]>)
+    | undefined
 }
 
 /** Implements an operation that finds its queue itself. */

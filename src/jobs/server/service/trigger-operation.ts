@@ -13,7 +13,7 @@ import { type Operation, operationAtQueue } from './operation.ts'
 
 export function triggerOperation(
   access: QueueAccess,
-  leases: TriggerLeases,
+  leases: Pick<TriggerLeases, 'bridgeOutage' | 'end' | 'renew'>,
   declareQueue: () => Promise<unknown>,
 ): Operation {
   return operationAtQueue(

@@ -18,6 +18,7 @@ import { AwaitedCommits } from './awaited-commits.ts'
 import { createChoices } from './choices.ts'
 import { type CursorLimits, Cursors } from './cursors.ts'
 import { DeliveryLeases } from './delivery-leases.ts'
+import { DeploymentTable } from './deployments.ts'
 import { PostgresErasureTables } from './erasure.ts'
 import { Fetches } from './fetches.ts'
 import { PostgresJobTables } from './jobs.ts'
@@ -99,6 +100,7 @@ export class PostgresQueueTables {
   readonly jobs: PostgresJobTables
   readonly limits: PostgresLimitTable
   readonly audit: SharedAuditLog<AuditRecord>
+  readonly deployments: DeploymentTable
   readonly erasure: PostgresErasureTables
   /** The keys that all processes of the cluster share. */
   readonly clusterKeys: ReturnType<typeof createPairTables>
@@ -131,6 +133,7 @@ export class PostgresQueueTables {
     })
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
     this.limits = new PostgresLimitTable(query, cluster)
+    this.deployments = new DeploymentTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
     this.clusterKeys = createPairTables(query, clusterHome(cluster))
     this.audit = new SharedAuditLog(this.clusterKeys)

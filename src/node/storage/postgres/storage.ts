@@ -21,6 +21,7 @@ import { SharedPairs } from '../../../core/storage/postgres/shared-pairs.ts'
 import { SettingTable } from '../../../core/storage/postgres/shared-settings.ts'
 import { DatabaseStatistics } from '../../../core/storage/postgres/statistics.ts'
 import type { StorageRemark } from '../../../core/storage/storage.ts'
+import { MpregError } from '../../../core/wire/index.ts'
 import type { PostgresQueueState } from '../../../jobs/storage/postgres/queue-store-types.ts'
 import { PostgresQueueTables } from '../../../jobs/storage/postgres/queues.ts'
 import { Wakes } from '../../../jobs/storage/postgres/wakes.ts'
@@ -43,6 +44,8 @@ export interface PostgresOptions {
   readonly connectionsMax?: number | undefined
   /** Set by a worker that is no node. It is told of each statement. */
   readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
+  /** It can refuse the database, by rejecting, before anything is written. */
+  readonly beforeMigration?: (query: Query) => Promise<void>
   /** Decides whether to try again if the database is down at the start. */
   readonly wait?: { pause(failure: unknown): Promise<boolean> }
 }
@@ -80,7 +83,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
       epochs.stop()
       wakes.close()
       await database.close()
-      throw asStorageError(error, place)
+      throw error instanceof MpregError ? error : asStorageError(error, place)
     }
     isOpen = true
     heartbeats.start()
@@ -139,10 +142,14 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   }
 }
 
-async function connect(database: Database, { wait }: PostgresOptions): Promise<StorageRemark[]> {
+async function connect(
+  database: Database,
+  { beforeMigration, wait }: PostgresOptions,
+): Promise<StorageRemark[]> {
   for (const { place } = database; ; await database.close()) {
     try {
       await database.open()
+      await beforeMigration?.((sql, values = []) => database.query(sql, values))
       return await database.withConnection((one) => prepareDatabase(one, place))
     } catch (error) {
       if (!isOutage(error) || !(await wait?.pause(asStorageError(error, place)))) throw error

@@ -43,6 +43,10 @@ export class ClientDatabase {
     return new ClientStore(transactionQuery(transaction), this.#ofTransactions)
   }
 
+  disconnect(): Promise<void> {
+    return this.#statements.disconnect()
+  }
+
   close(): Promise<void> {
     return this.#statements.close()
   }

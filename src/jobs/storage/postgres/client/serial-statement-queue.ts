@@ -61,6 +61,11 @@ export class SerialStatementQueue {
     await this.#connector.close()
   }
 
+  /** Closes the connection unless it is in use. The next statement opens another. */
+  async disconnect(): Promise<void> {
+    if (this.#running === undefined) await this.#connector.close()
+  }
+
   async #runAll(): Promise<void> {
     while (this.#waiting.length > 0) {
       try {

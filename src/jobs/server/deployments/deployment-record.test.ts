@@ -1,0 +1,46 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import {
+  type Deployment,
+  isCurrent,
+  readRecord,
+  recordAfter,
+  triggersIn,
+} from './deployment-record.ts'
+
+function deployment(at: number): Deployment {
+  const triggers = [`own-${at}`, 'shared'].map((event) => ({ event, key: `key${at}`, starts: {} }))
+  return { key: `${at}`, application: 'shop', triggers: JSON.stringify(triggers) }
+}
+
+describe('the record of deployments', () => {
+  it('keeps the triggers of the deployment that the scheduler has called last, and stays small', () => {
+    const call = fc.record({ at: fc.nat(300), isScheduled: fc.boolean(), afterMs: fc.nat(200_000) })
+    fc.assert(
+      fc.property(fc.array(call, { maxLength: 400, size: 'max' }), (calls) => {
+        let [record, beganMs, current] = [readRecord(undefined), 0, deployment(0)]
+        for (const { afterMs, at, isScheduled } of [
+          { at: 0, afterMs: 0, isScheduled: true },
+          ...calls,
+        ]) {
+          beganMs += afterMs
+          record = recordAfter(record, deployment(at), { beganMs, isScheduled })
+          if (isScheduled) current = deployment(at)
+          expect(triggersIn(record)).toContain(`"shared","key":"key${current.key}"`)
+          expect(triggersIn(record)).toContain(`"own-${current.key}"`)
+        }
+        expect(record.live.length).toBeLessThanOrEqual(9)
+        expect(record.replaced.length).toBeLessThanOrEqual(200)
+      }),
+      { numRuns: 20 },
+    )
+  })
+
+  it('takes a slow call of the scheduler for no rollback', () => {
+    const [old, next] = [deployment(1), deployment(2)]
+    let record = recordAfter(readRecord(undefined), old, { beganMs: 0, isScheduled: true })
+    record = recordAfter(record, next, { beganMs: 120_000, isScheduled: true })
+    record = recordAfter(record, old, { beganMs: 60_000, isScheduled: true })
+    expect([isCurrent(record, old), isCurrent(record, next)]).toEqual([false, true])
+  })
+})

@@ -1,0 +1,131 @@
+/**
+ * Decides which deployments of a queue count. A host tells a deployment neither its age nor that it
+ * has been replaced, but its scheduler calls only the current one. So a deployment is *new* from
+ * its first call, *current* once the scheduler has called it, and *replaced* when the scheduler has
+ * turned to another. Only the scheduler brings a replaced one back, which is a rollback.
+ *
+ * A new deployment may really be an old one that had never been called. It can therefore add
+ * triggers, but it removes or changes none of the current one, unless its number is higher.
+ */
+import { mergedTriggers } from '../events/trigger-leases.ts'
+
+export interface Deployment {
+  /** A digest of its application, its id and its triggers. */
+  readonly key: string
+  readonly application: string
+  readonly number?: number | undefined
+  readonly triggers: string
+  /** Set if it holds ordinary leases instead. Its entry then serves only for warnings. */
+  readonly hasLeases?: true | undefined
+}
+
+export interface LiveDeployment extends Deployment {
+  /** The time of its first call. */
+  readonly seenMs: number
+  /** The time of a call of the scheduler within its last hour of such calls. */
+  readonly scheduledMs?: number | undefined
+}
+
+export interface DeploymentRecord {
+  /** The new and the current deployments, in the order of their first calls. */
+  readonly live: readonly LiveDeployment[]
+  /** The keys of the replaced deployments, oldest first. */
+  readonly replaced: readonly string[]
+}
+
+export interface WorkerCall {
+  /** Unix milliseconds. */
+  readonly beganMs: number
+  readonly isScheduled: boolean
+}
+
+/** A record is written this often if nothing changes. */
+export const RENEWAL_MS = 3_600_000
+/** A scheduler that calls once a day may be an hour late. After this time it counts as gone. */
+export const SILENCE_MS = 26 * 3_600_000
+/** The scheduler may go on calling the earlier deployment for this long after a deploy. */
+const SWITCH_MS = 120_000
+/** A deployment that these limits push out is new again at its next call. */
+const NEW_MAX = 8
+const REPLACED_MAX = 200
+
+export function readRecord(text: string | undefined): DeploymentRecord {
+  return text === undefined ? { live: [], replaced: [] } : (JSON.parse(text) as DeploymentRecord)
+}
+
+export function recordAfter(
+  record: DeploymentRecord,
+  caller: Deployment,
+  call: WorkerCall,
+): DeploymentRecord {
+  const { live, replaced } = record
+  const rivals = live.filter((one) => one.key !== caller.key && areRivals(one, caller))
+  // A slow call of the scheduler can arrive after its first call of the next deployment.
+  const isOvertaken = rivals.some(({ scheduledMs = 0 }) => scheduledMs > call.beganMs)
+  if (call.isScheduled && !isOvertaken) return withCurrent(record, caller, call.beganMs)
+  if (isLive(record, caller) || replaced.includes(caller.key)) return record
+  if (rivals.some((one) => outnumbers(one, caller))) return withReplaced(record, [caller])
+  const excess = live.filter(({ scheduledMs }) => scheduledMs === undefined).slice(0, 1 - NEW_MAX)
+  return {
+    live: [...live.filter((one) => !excess.includes(one)), { ...caller, seenMs: call.beganMs }],
+    replaced,
+  }
+}
+
+export function isLive({ live }: DeploymentRecord, { key }: Deployment): boolean {
+  return live.some((one) => one.key === key)
+}
+
+export function isCurrent({ live }: DeploymentRecord, { key }: Deployment): boolean {
+  return live.some((one) => one.key === key && one.scheduledMs !== undefined)
+}
+
+/** Returns the live deployments that have come after this one. */
+export function successorsOf({ live }: DeploymentRecord, { key }: Deployment): LiveDeployment[] {
+  return live.slice(live.findIndex((one) => one.key === key) + 1)
+}
+
+/** Returns undefined if only leases decide on the triggers. */
+export function triggersIn({ live }: DeploymentRecord): string | undefined {
+  const counted = live.filter(({ hasLeases }) => !hasLeases)
+  const current = counted.filter(({ scheduledMs }) => scheduledMs !== undefined)
+  const rankOf = (one: LiveDeployment): number => {
+    if (current.includes(one)) return 1
+    return current.some((other) => outnumbers(one, other)) ? 2 : 0
+  }
+  const ranked = counted.toSorted((a, b) => rankOf(a) - rankOf(b))
+  return ranked.length === 0 ? undefined : mergedTriggers(ranked.map(({ triggers }) => triggers))
+}
+
+function withCurrent(record: DeploymentRecord, caller: Deployment, atMs: number): DeploymentRecord {
+  const known = record.live.find(({ key }) => key === caller.key)
+  const isFresh = atMs - (known?.scheduledMs ?? Number.NEGATIVE_INFINITY) < RENEWAL_MS
+  const own = known && isFresh ? known : { seenMs: atMs, ...caller, ...known, scheduledMs: atMs }
+  const live = known ? record.live.map((one) => (one === known ? own : one)) : [...record.live, own]
+  const hasEnded = (one: LiveDeployment, at: number): boolean => {
+    if (one.scheduledMs !== undefined)
+      return areRivals(one, own) || atMs - one.scheduledMs > SILENCE_MS
+    const cameEarlier = known !== undefined && areRivals(one, own) && at < live.indexOf(own)
+    return cameEarlier || atMs - one.seenMs > SWITCH_MS
+  }
+  return withReplaced(
+    { live, replaced: record.replaced.filter((key) => key !== caller.key) },
+    live.filter((one, at) => one !== own && hasEnded(one, at)),
+  )
+}
+
+function withReplaced(record: DeploymentRecord, ended: readonly Deployment[]): DeploymentRecord {
+  return {
+    live: record.live.filter((one) => !ended.includes(one)),
+    replaced: [...record.replaced, ...ended.map(({ key }) => key)].slice(-REPLACED_MAX),
+  }
+}
+
+/** Each application that defines the queue has its own current deployment. */
+function areRivals(a: Deployment, b: Deployment): boolean {
+  return a.application === b.application
+}
+
+function outnumbers(a: Deployment, b: Deployment): boolean {
+  return areRivals(a, b) && a.number !== undefined && b.number !== undefined && a.number > b.number
+}
