@@ -8,6 +8,7 @@ import { Command, CommanderError } from 'commander'
 import { hiddenVariables } from '../core/base/index.ts'
 import { mainCommands, topCommands } from '../tools/cli/commands.ts'
 import { examples } from '../tools/cli/examples.ts'
+import { noteCommand, stopPassiveNode } from '../tools/cli/options/database-use.ts'
 import { addJsonOption, applyJsonOption } from '../tools/cli/output/json-mode.ts'
 import { printable } from '../tools/cli/output/lines.ts'
 import {
@@ -41,6 +42,7 @@ const program = new Command('mpreg')
     '\nExample:\n  $ mpreg server start --port 10000\n  $ mpreg client call echo hello --url ws://127.0.0.1:10000',
   )
   .hook('preAction', (_program, command) => applyJsonOption(command))
+  .hook('preAction', (_program, command) => noteCommand(command))
   .exitOverride()
 
 const declared = new Set<string>()
@@ -75,6 +77,7 @@ try {
 } catch (error) {
   process.exitCode = await exitCodeOf(error)
 }
+await stopPassiveNode()
 
 /**
  * Adds the top-level commands, with the main ones first. The others are hidden only from the short

@@ -94,6 +94,11 @@ export interface SystemHost {
    * @internal
    */
   readonly keyring?: object | undefined
+  /**
+   * Whether the node is the passive one of a command.
+   * @internal
+   */
+  readonly isPassive?: boolean
   /** Calls a function as the node's own application would. */
   call(fun: string, kwargs: Readonly<Record<string, unknown>>): Promise<unknown>
   /**

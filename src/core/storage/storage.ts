@@ -59,6 +59,11 @@ export interface StateStorage {
   readonly onRestored?: (listener: () => void) => void
   /** The keys of {@link cluster}. Every node in PostgreSQL has them, also if it is no replica. */
   readonly clusterKeys?: Promised<KeyValueStore> | undefined
+  /**
+   * Set only for a passive node, which must start no work that changes the database.
+   * @internal
+   */
+  readonly passive?: { readonly readOnlyBecause: string | undefined } | undefined
   /** Whether the file is marked as one that may hold ciphertexts. Only SQLite has such a mark. */
   readonly isEncrypted?: boolean | undefined
   /** Sets that mark, so that releases up to 0.6.0 refuse the file. */

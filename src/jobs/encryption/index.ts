@@ -5,4 +5,4 @@
 export { type Cipher, createCipher } from './cipher.ts'
 export type { DataKey } from './data-key.ts'
 export { createKeyring, type Keyring } from './keyring.ts'
-export type { EncryptionKey, EncryptionOptions } from './options.ts'
+export { checkEncryption, type EncryptionKey, type EncryptionOptions } from './options.ts'

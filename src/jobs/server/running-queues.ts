@@ -12,6 +12,7 @@ import type {
   SystemMeter,
   Unfinished,
 } from '../../cluster/contract/index.ts'
+import type { PostgresQueueStorage } from '../storage/index.ts'
 import {
   type EngineSettings,
   isEngineLoaded,
@@ -116,7 +117,9 @@ export class RunningQueues implements System<QueueApi, QueueSystemSnapshot>, Dec
   async start(): Promise<void> {
     const joined = this.#joined as JoinedQueues
     await joined.absent.restore()
-    this.#served?.start()
+    const storage = this.host.storage()
+    if (storage?.passive) await this.#served?.startPassive(storage as PostgresQueueStorage)
+    else this.#served?.start()
     this.fabric = joined.fabric
     const declaring = this.standing.start(joined.fabric)
     if (declaring !== undefined) await declaring

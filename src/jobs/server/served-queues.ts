@@ -16,6 +16,7 @@ import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
 import { faultsOf, type QueueFault } from './diagnosis/faults.ts'
 import { queueLevels } from './diagnosis/open-levels.ts'
+import { StoredAbsences } from './diagnosis/stored-absences.ts'
 import { StuckLines } from './diagnosis/stuck-lines.ts'
 import { createCatalog, isShared } from './engine-choice.ts'
 import type { Erasures } from './erasure/erasures.ts'
@@ -78,6 +79,8 @@ export class ServedQueues implements QueueApi {
   merging: QueueMerging | undefined
   /** Set by `start`, if the node takes measurements. */
   #watch: ConsumerWatch | undefined
+  /** A passive node has this in place of the watch. */
+  #absences: StoredAbsences | undefined
   #notices: DeploymentNotices | undefined
   #stopWaits: Cancel | undefined
   #levels: PolledLevels | undefined
@@ -144,11 +147,11 @@ export class ServedQueues implements QueueApi {
   }
 
   faultsOf(queue: Queue): readonly QueueFault[] {
-    return faultsOf(factsOfQueue(queue, this.#watch))
+    return faultsOf(factsOfQueue(queue, this.#watch ?? this.#absences))
   }
 
-  get isInDevelopment(): boolean {
-    return this.#host.settings.development
+  get sendsTestEvents(): boolean {
+    return this.#host.settings.development || this.#absences !== undefined
   }
 
   get outputs(): NodeJobs['outputs'] {
@@ -234,6 +237,22 @@ export class ServedQueues implements QueueApi {
     })
   }
 
+  /** Starts a passive node, and resolves once it has the facts. Rejects with `StorageError`. */
+  async startPassive({ shared }: PostgresQueueStorage): Promise<void> {
+    const { env, work } = this.#host
+    const absences = new StoredAbsences()
+    const open = queueLevels(this.registry, undefined, this.#blockedRuns, this.#stuckLines)
+    const levels = async () => {
+      const looks = [absences.look(this.list(), shared), this.#limits.look()]
+      return (await Promise.all([open.levels(), ...looks]))[0]
+    }
+    this.#absences = absences
+    await levels()
+    this.#levels = work && new PolledLevels(env, work, { ...open, levels })
+    const stored = { queues: this.registry, limits: this.#limits, isShared: true }
+    this.#stopWaits = work?.waits.add(new StoredWaits(stored))
+  }
+
   finishWork(): Promise<unknown> | undefined {
     return this.#dispatcher.finish()
   }
@@ -258,7 +277,7 @@ export class ServedQueues implements QueueApi {
   facts(): Readonly<Record<string, unknown>> {
     const queues = this.registry.list()
     return {
-      queues: queueFacts(queues, this.#watch),
+      queues: queueFacts(queues, this.#watch ?? this.#absences),
       divided_queues: this.merging?.divided() ?? [],
       held_queues: this.merging?.held() ?? [],
       ...(this.claims?.mergesOnRequest && { set_aside_queues: this.merging?.aside.list() ?? [] }),
@@ -266,7 +285,8 @@ export class ServedQueues implements QueueApi {
       ...this.#limits.facts,
       ...this.#blockedRuns.facts(),
       ...this.#stuckLines.facts(),
-      ...encryptionFactsOf(queues),
+      // A key that a passive node lacks holds up no work.
+      ...(this.#absences === undefined && encryptionFactsOf(queues)),
       ...this.#dispatcher.watch.facts(),
       ...this.#notices?.facts(),
       ...this.#jobs.failingHooks.facts(),

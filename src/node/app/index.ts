@@ -53,6 +53,7 @@ export {
 export * from './lifecycle/hosted-node.ts'
 export { loadMonitoring } from './lifecycle/load-monitoring.ts'
 export type { Node, NodeDeps } from './lifecycle/node-api.ts'
+export type { PassiveNode } from './lifecycle/passive-node.ts'
 export type { StopOptions, StopStep } from './lifecycle/stop-on-signals.ts'
 export type { TypedNode, TypedNodeQueues } from './lifecycle/typed-node.ts'
 export { loadSupervisor } from './multiprocess/load.ts'
@@ -61,3 +62,6 @@ export { hotNode } from './program/hot-node.ts'
 export type { ScopeMethods } from './program/node-scopes.ts'
 export type { Attachment, AttachOptions, GatewayOptions } from './web/attach-api.ts'
 export { createHandler, type Handler, type HandlerOptions } from './web/create-handler.ts'
+
+/** Loads the passive node, which only the command line uses. */
+export const loadPassiveNode = () => import('./lifecycle/passive-node.ts')

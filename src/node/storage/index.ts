@@ -3,6 +3,8 @@
  * reading at sqlite/storage.ts or postgres/storage.ts.
  */
 export type { KeyUse } from './key-use.ts'
+export type { DatabaseSurvey, SurveyedCluster } from './postgres/database-survey.ts'
+export type { PassiveStorageOptions } from './postgres/passive-storage.ts'
 export type { CopyContents, RestoredDatabase } from './postgres/restored-database.ts'
 /** @internal A node imports only the file of its own database. */
 export { openPostgresStorage } from './postgres/storage.ts'
@@ -21,6 +23,9 @@ export const loadRestoredDatabase = () => import('./postgres/restored-database.t
 export const loadKeyUses = () => import('./postgres/key-uses.ts')
 /** Loads the search for running replicas, which only the command line uses. */
 export const loadLiveReplicas = () => import('./postgres/live-replicas.ts')
+/** Loads the look at a database that precedes the start of a passive node. */
+export const loadDatabaseSurvey = () => import('./postgres/database-survey.ts')
+export const loadPassiveStorage = () => import('./postgres/passive-storage.ts')
 /**
  * Loads the directory lock, which also tells which node has a directory open. It is loaded on
  * demand for the same reason as the maintenance operations.

@@ -98,6 +98,7 @@ export class Audit {
     { clock, log: root, random }: Pick<Env, 'clock' | 'log' | 'random'>,
     settings: AuditSettings,
     nodeId: () => string,
+    { isPassive = false } = {},
   ) {
     this.#clock = clock
     this.#random = random
@@ -107,8 +108,9 @@ export class Audit {
     const { databaseUrl = null, name, persistenceConfig } = settings
     // Replicas without a name may have no disk, and those on one host would share one directory.
     const isUnnamedReplica = databaseUrl !== null && givenName(name) === ''
+    const hasNoDisk = isUnnamedReplica || isPassive
     this.#directory =
-      persistenceConfig === null || persistenceConfig.mode === 'memory' || isUnnamedReplica
+      persistenceConfig === null || persistenceConfig.mode === 'memory' || hasNoDisk
         ? null
         : join(storageDirectory(settings), FOLDER)
   }

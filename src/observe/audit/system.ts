@@ -8,8 +8,8 @@ import { createHourSeals, type HourSeals } from './hour-seals.ts'
 export const auditSystem: SystemDefinition<Audit, undefined> = {
   name: 'audit',
   doctor: auditDoctor,
-  create({ env, ledger, nodeId, settings, storage }) {
-    const audit = new Audit(env, settings, nodeId)
+  create({ env, isPassive, ledger, nodeId, settings, storage }) {
+    const audit = new Audit(env, settings, nodeId, { isPassive })
     let seals: HourSeals | undefined
     return {
       api: audit,

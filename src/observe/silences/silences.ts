@@ -158,7 +158,8 @@ export class Silences {
 
   #keys(): Promised<KeyValueStore> | undefined {
     const storage = this.#host.storage()
-    return (storage?.cluster ?? storage)?.keys
+    // A passive node drops its writes to the keys of the replicas, and these must be stored.
+    return storage?.passive ? storage.clusterKeys : (storage?.cluster ?? storage)?.keys
   }
 
   /** Resolves after the first attempt. Failed writes are repeated in the background. */

@@ -15,7 +15,8 @@ import {
   type WaitFor,
 } from '../../client-node.ts'
 import { COMMAND_PROGRAM } from './options/command-program.ts'
-import { defaultNodes } from './options/default-nodes.ts'
+import { meantDatabase } from './options/database-target.ts'
+import { type DefaultNodes, defaultNodes, nodeForDatabase } from './options/default-nodes.ts'
 import { firstNode, nodeUrls } from './options/first-node.ts'
 import {
   collect,
@@ -235,16 +236,12 @@ export const LASTING = { isLasting: true } as const
  * @throws {CommandFailure} If the node answers with an error.
  */
 export async function withClient(
-  {
-    apiKey,
-    token = apiKey === undefined ? environmentText('MPREG_TOKEN') : undefined,
-    url: given,
-    verbose = false,
-  }: ConnectionFlags,
+  flags: ConnectionFlags,
   use: (client: Client & ServerMethods) => Promise<void>,
   { isLasting = false }: { readonly isLasting?: boolean } = {},
 ): Promise<void> {
-  const url = given ?? (await defaultNodes())?.urls
+  const { verbose = false } = flags
+  const { apiKey, token, url } = await accessOf(flags)
   if (url === undefined || url === '')
     throw new UsageError('Provide --url or set MPREG_URL: a node prints it when it starts.')
   const shared = { authToken: token, apiKey, logDebugScopes: verbose ? ['mpreg'] : undefined }
@@ -287,6 +284,17 @@ export async function withClient(
   } finally {
     await client.close()
   }
+}
+
+/** Finds the node, and the credential for it. A passive node has its own token. */
+async function accessOf({ apiKey, token, url }: ConnectionFlags) {
+  const database = meantDatabase(url)
+  let found: DefaultNodes | undefined
+  if (database !== undefined) found = await nodeForDatabase(database)
+  else if (url === undefined) found = await defaultNodes()
+  if (found?.passive) return { url: found.urls, token: found.passive.token, apiKey: undefined }
+  const usual = apiKey === undefined ? environmentText('MPREG_TOKEN') : undefined
+  return { url: url ?? found?.urls, token: token ?? usual, apiKey }
 }
 
 /**

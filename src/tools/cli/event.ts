@@ -25,7 +25,7 @@ export function declareEventCommands(event: Command): void {
     .action(list)
 
   monitoringOptions(event.command('send'))
-    .description('Send a test event to a node that has the setting development.')
+    .description('Send a test event to a database, or to a node that has the setting development.')
     .argument('<name>', 'name of the event')
     .argument('[data]', 'its data as JSON', 'null')
     .option('--dry-run', 'send nothing, and say which workflows would get it')

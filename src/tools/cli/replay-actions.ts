@@ -20,7 +20,9 @@ import {
 } from '../../jobs/replay/index.ts'
 import { loadApplication, runBesideApplication } from './application-code.ts'
 import { type ConnectionFlags, withClient } from './client.ts'
+import { meantDatabase } from './options/database-target.ts'
 import { defaultTarget } from './options/default-nodes.ts'
+import { givenKeys } from './options/given-keys.ts'
 import { isJsonMode } from './output/json-mode.ts'
 import { indentJson } from './output/json-output.ts'
 import { CommandFailure, EXIT_FAILURE, EXIT_OK, verboseWanted } from './output/outcome.ts'
@@ -95,7 +97,7 @@ async function withRuns(
   }: ConnectionFlags & { readonly keys?: () => Promise<EncryptionOptions | undefined> },
   use: (source: RunSource, queueNames: () => Promise<string[]>) => Promise<void>,
 ): Promise<void> {
-  const target = flags.url === undefined ? defaultTarget() : undefined
+  const target = flags.url === undefined ? defaultTarget() : meantDatabase(flags.url)
   if (target === undefined || 'urls' in target)
     return withClient({ ...flags, ...(target && { url: target.urls }) }, (client) =>
       use(client, () => queuesAt(client)).catch(explainOldNode),
@@ -104,7 +106,7 @@ async function withRuns(
   const client = await connectToDatabase({
     databaseUrl: target.url,
     clusterId: target.cluster,
-    encryption: await keys?.(),
+    encryption: (await keys?.()) ?? (await givenKeys()),
   })
   try {
     await use(client, () => client.queueNames())
@@ -112,7 +114,7 @@ async function withRuns(
     if (cause instanceof CommandFailure || !(cause instanceof Error)) throw cause
     const advice =
       thrownClassOf(cause) === 'EncryptionError'
-        ? '. To read them through a node that has the key, pass --url.'
+        ? '. Set MPREG_ENCRYPTION_KEYS, or pass --url to read them through a node that has the key.'
         : ''
     throw new CommandFailure(
       `The runs cannot be read through ${target.source}: ${cause.message.replace('as clusterId', 'in MPREG_CLUSTER_ID')}${advice}`,

@@ -80,6 +80,11 @@ interface Probed {
   readonly admitted: number
 }
 
+interface Wanted {
+  readonly applicationName: string | undefined
+  readonly isReadOnly: boolean
+}
+
 /** Maps SQL text to the name of its prepared statement, which the server plans only once. */
 type StatementNames = Map<string, string>
 
@@ -102,6 +107,7 @@ export class PostgresConnection {
   static async open(
     server: Server,
     applicationName: string | undefined,
+    { isReadOnly = false }: { readonly isReadOnly?: boolean } = {},
   ): Promise<PostgresConnection> {
     const client = await server.connect({
       query_timeout: ANSWER_MS,
@@ -112,7 +118,7 @@ export class PostgresConnection {
     })
     try {
       const [probed] = (await client.query<Probed>(PROBE)).rows as [Probed]
-      const connection = new PostgresConnection(client, probed, applicationName)
+      const connection = new PostgresConnection(client, probed, { applicationName, isReadOnly })
       if (connection.isDirect) await client.query(connection.#setUp)
       return connection
     } catch (error) {
@@ -121,13 +127,15 @@ export class PostgresConnection {
     }
   }
 
-  private constructor(client: Client, probed: Probed, applicationName: string | undefined) {
+  private constructor(client: Client, probed: Probed, { applicationName, isReadOnly }: Wanted) {
     this.client = client
     // At login, a server reports the process id of the session, whereas a pooler invents one.
     this.isDirect = probed.pid === client.processID
     this.isReadOnly = probed.isReadOnly
     this.admitted = probed.admitted
-    const [setUp, scope] = this.isDirect ? [SET_UP_SESSION, 'SESSION'] : [BEGIN, 'LOCAL']
+    const [usual, scope] = this.isDirect ? [SET_UP_SESSION, 'SESSION'] : [BEGIN, 'LOCAL']
+    const readOnly = this.isDirect ? 'default_transaction_read_only' : 'transaction_read_only'
+    const setUp = isReadOnly ? `${usual}; SET ${scope} ${readOnly} = on` : usual
     // PgBouncer would pass a name that is given at login on to the next user of the session.
     const name = applicationName?.replace(/['\\\0]/g, '?')
     this.#setUp = name === undefined ? setUp : `${setUp}; SET ${scope} application_name = '${name}'`

@@ -26,6 +26,8 @@ export interface DatabaseOptions {
   readonly node: string
   /** If undefined, the node takes its share of what the server admits. */
   readonly connectionsMax: number | undefined
+  /** If true, the server refuses every write, whatever the user's rights are. */
+  readonly isReadOnly?: boolean
   /** Called for each direct connection that becomes the reserved one, so that it can listen. */
   onListening(connection: PostgresConnection): void
 }
@@ -206,7 +208,7 @@ export class Database {
   }
 
   async #connect(server: Server): Promise<PostgresConnection> {
-    this.#latest = await PostgresConnection.open(server, this.#applicationName)
+    this.#latest = await PostgresConnection.open(server, this.#applicationName, this.#options)
     return this.#latest
   }
 }

@@ -69,12 +69,12 @@ const pruneExpired = statement<{ namespace: string; nowMs: number }>(`
   WITH long AS (DELETE FROM mpreg.long_pair WHERE namespace = @namespace AND expires <= @nowMs)
   DELETE FROM mpreg.pair WHERE namespace = @namespace AND expires <= @nowMs`)
 
-const listByPrefix = statement<{ namespace: string; prefix: string }, KeyValue>(`
+const listByPrefix = statement<{ namespace: string; prefix: string; nowMs: number }, KeyValue>(`
   SELECT key, value FROM mpreg.pair
-  WHERE namespace = @namespace AND starts_with(key, @prefix)
+  WHERE namespace = @namespace AND starts_with(key, @prefix) AND ${ALIVE}
   UNION ALL
   SELECT key, value FROM mpreg.long_pair
-  WHERE namespace = @namespace AND starts_with(key, @prefix)
+  WHERE namespace = @namespace AND starts_with(key, @prefix) AND ${ALIVE}
   ORDER BY key`)
 
 const listPage = statement<
@@ -93,8 +93,15 @@ const listPage = statement<
   ORDER BY key
   LIMIT @max`)
 
-/** @param home The prefix of each namespace, which keeps the pairs of different nodes apart. */
-export function createPairTables(query: Query, home: string): Promised<KeyValueStore> {
+/**
+ * @param home The prefix of each namespace, which keeps the pairs of different nodes apart.
+ * @param options.isPassive If true, a list leaves the expired pairs in the table.
+ */
+export function createPairTables(
+  query: Query,
+  home: string,
+  { isPassive = false }: { readonly isPassive?: boolean } = {},
+): Promised<KeyValueStore> {
   function keyOf(name: string, key: string): Key {
     const namespace = home + name
     const isShort =
@@ -124,8 +131,9 @@ export function createPairTables(query: Query, home: string): Promised<KeyValueS
       return (await (at.hash === undefined ? deleteShort : deleteLong)(query, at)).length > 0
     },
     async list(namespace, prefix, nowMs) {
-      await pruneExpired(query, { namespace: home + namespace, nowMs: Math.floor(nowMs) })
-      return listByPrefix(query, { namespace: home + namespace, prefix })
+      const at = { namespace: home + namespace, nowMs: Math.floor(nowMs) }
+      if (!isPassive) await pruneExpired(query, at)
+      return listByPrefix(query, { ...at, prefix })
     },
     page: (namespace, after, max, nowMs) =>
       listPage(query, { namespace: home + namespace, after, max, nowMs: Math.floor(nowMs) }),

@@ -36,6 +36,7 @@ export interface ReplicaTableDeps {
   readonly cluster: string
   /** The id of this run in the tables of queues. */
   readonly owner: string
+  readonly isPassive?: boolean
 }
 
 /**
@@ -44,7 +45,8 @@ export interface ReplicaTableDeps {
  */
 export const DEAD_SECONDS = 9
 
-const IS_LIVE = `EXISTS (
+/** Whether the replica `r` has sent a heartbeat recently. */
+export const IS_LIVE = `EXISTS (
   SELECT FROM mpreg.owner o WHERE o.id = r.owner AND o.seen >= now() - interval '${DEAD_SECONDS} s')`
 
 const registerReplica = statement<
@@ -129,7 +131,7 @@ export class ReplicaTable {
 
   /** Returns the pairs that a replica has stored for itself. */
   keysOf({ owner }: RegisteredReplica): Promised<KeyValueStore> {
-    return createPairTables(this.#deps.query, replicaHome(this.#deps.cluster, owner))
+    return createPairTables(this.#deps.query, replicaHome(this.#deps.cluster, owner), this.#deps)
   }
 
   /** Deletes a replica that has ended, with all that it stored for itself. */

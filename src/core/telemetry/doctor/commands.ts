@@ -4,6 +4,7 @@
  */
 
 import type { ProblemWork } from '../../wire/index.ts'
+import { PASSIVE_NODE_ID } from '../node-name.ts'
 import type { WantedFunction } from '../refusals.ts'
 import { isPastable, shellCommand } from './shell-command.ts'
 
@@ -19,7 +20,7 @@ const about =
 const askedOf =
   (command: string) =>
   (name: string, nodeId: string): string =>
-    shellCommand(command, name, ['--url', nodeId])
+    shellCommand(command, name, nodeId === PASSIVE_NODE_ID ? [] : ['--url', nodeId])
 
 export const commands = {
   workShow: ({ by, kind, name }: ProblemWork): string =>
@@ -60,7 +61,10 @@ export const commands = {
     shellCommand('mpreg job show', queue, id.startsWith('-') ? ['--', id] : [id]),
   jobTail: (queue: string, id: string): string =>
     shellCommand('mpreg job tail', queue, id.startsWith('-') ? ['--', id] : [id]),
-  queueList: about('mpreg queue list --url'),
+  queueList: (nodeId: string): string =>
+    nodeId === PASSIVE_NODE_ID
+      ? 'mpreg queue list'
+      : shellCommand('mpreg queue list --url', nodeId),
   describeFunction: (name: string): string =>
     shellCommand('mpreg client call rpc_describe --kwarg', `function_name=${name}`),
   clusterMap: about('mpreg discovery cluster-map --url'),

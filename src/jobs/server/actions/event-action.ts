@@ -11,7 +11,7 @@ const CALL = { timeoutMs: 10_000 }
 export const eventAction = actionsOn<QueueApi>('event')({
   name: 'send',
   title: 'Send a test event',
-  description: 'Send an event to its workflows. The node needs the setting development',
+  description: 'Send an event to its workflows. A running node needs the setting development',
   done: 'sent',
   permission: 'operate',
   calls: ['queue_event_send'],
@@ -40,10 +40,10 @@ export const eventAction = actionsOn<QueueApi>('event')({
 
 /** The event has the id of the order, so an action that is resumed sends nothing twice. */
 function eventOf(
-  { isInDevelopment }: QueueApi,
+  { sendsTestEvents }: QueueApi,
   { id, input, name }: ActionOrder<{ readonly data?: string }>,
 ): OutgoingEvent {
-  if (!isInDevelopment)
+  if (!sendsTestEvents)
     throw new Error(
       'a test event starts real runs, so only a node with the setting development sends one; elsewhere, call events.send',
     )

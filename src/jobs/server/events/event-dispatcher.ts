@@ -28,6 +28,7 @@ import { classOf, EventRetries, isLastRefusal } from './event-retries.ts'
 import { EventWatch } from './event-watch.ts'
 import { FailedLanes, type LaneHolder } from './failed-lanes.ts'
 import { FailedRuns } from './failed-runs.ts'
+import { KeylessTurns } from './keyless-turns.ts'
 import type { LineMember } from './lane-lines.ts'
 import { Matches } from './matches.ts'
 import { RunningDeliveries } from './running-deliveries.ts'
@@ -132,6 +133,7 @@ export class EventDispatcher {
     const { asked, env, service } = this.#deps
     const failed = new FailedRuns(env, this.#deps.access)
     const subscriberId = `dispatcher_${env.random.ulid()}`
+    const turns = new KeylessTurns(env, queue)
     for (let failures = 0; !signal.aborted; ) {
       try {
         const max = await this.#running.room()
@@ -139,7 +141,7 @@ export class EventDispatcher {
         this.#sweepIfDue(queue, signal)
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const runs = new TriggeredRuns(env, service, failed)
-        const messages = await queue.receive({ ...request, consumer: asked?.(subscriberId) })
+        const messages = await turns.receive({ ...request, consumer: asked?.(subscriberId) })
         const lanes = this.#failedLanesOf(queue)
         for (const message of messages) {
           const { attempt, message_id: id, token } = message

@@ -10,6 +10,11 @@ import type { MessageAttempt, Rejection } from './stored-message.ts'
 
 /** The additional interface of a queue that several nodes serve. */
 export interface SharedView {
+  /**
+   * Whether the node is passive, and so leaves all background work to others.
+   * @internal
+   */
+  readonly isPassive?: boolean
   /** The queue's id, which is the same on every node. */
   readonly id: string
   /**

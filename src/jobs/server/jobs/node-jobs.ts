@@ -413,6 +413,8 @@ export class NodeJobs {
       )
     }
     await renewCancellation(queue, id)
+    // A passive node follows no blocked jobs. If this fails, a worker or a node releases the job.
+    if (queue.shared?.isPassive) await this.releaseIfFree(queue, id).catch(() => {})
     const self = { queue_name: queue.name, job_id: id }
     const parents = await parentsOf(queue.jobs, id)
     await Promise.allSettled(parents.map((parent) => this.#resume(parent, self)))

@@ -123,6 +123,13 @@ export class NodeLimits {
     return states.map((text) => statusOf(JSON.parse(text) as LimitState, nowMs))
   }
 
+  /** Updates the facts without running a round, for a passive node. */
+  async look(): Promise<void> {
+    const { nowMs, states } = await this.#table.list()
+    const all = states.map((text) => JSON.parse(text) as LimitState)
+    this.facts = factsAbout(all, nowMs, this.#host.env.clock.wall())
+  }
+
   /** Resolves with false if no limit of this name is paused. */
   async resume(name: string): Promise<boolean> {
     if (!(await this.list()).some((one) => one.name === name && one.pausedMs > 0)) return false

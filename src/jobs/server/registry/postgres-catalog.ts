@@ -224,9 +224,10 @@ export class PostgresCatalog implements QueueCatalog {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
     this.#cancels.add(env.timers.every(SERVED_MS, () => this.#reportDeliveries()))
-    this.#cancels.add(env.timers.every(PRUNE_MS, () => shared.prune().catch(() => {})))
     this.#cancels.add(env.timers.every(PRUNE_MS, () => this.#reviewJobs()))
     void this.#reviewJobs()
+    if (shared.isPassive) return this.#afterPause(() => this.#follow())
+    this.#cancels.add(env.timers.every(PRUNE_MS, () => shared.prune().catch(() => {})))
     void this.#poll()
     void this.#advanceCursors()
   }
@@ -259,6 +260,12 @@ export class PostgresCatalog implements QueueCatalog {
       this.#pollFailed(error)
     }
     this.#afterPause(() => this.#poll())
+  }
+
+  /** The poll of a passive node only reads. */
+  async #follow(): Promise<void> {
+    if (this.#messageCounts.isDue) await this.#count()
+    this.#afterPause(() => this.#follow())
   }
 
   /** No poll waits for this, or one long backlog would delay the due work of all queues. */
@@ -310,7 +317,8 @@ export class PostgresCatalog implements QueueCatalog {
       const found = await this.#jobCounts.run(() => this.#store.jobs.count())
       for (const counts of found) {
         const jobs = this.#numbered(counts.queue)?.jobs
-        await jobs?.review(await jobs.prune(counts, this.open.config.outcomes))
+        const { outcomes } = this.open.config
+        await jobs?.review(this.#store.isPassive ? counts : await jobs.prune(counts, outcomes))
       }
     } catch (error) {
       if (!this.open.isClosed) this.#log.debug(`jobs not reviewed: ${errorLine(error)}`)
@@ -444,7 +452,8 @@ export class PostgresCatalog implements QueueCatalog {
   async #reportDeliveries(): Promise<void> {
     const counted = this.#delivered
     this.#delivered = new Map()
-    const deliveries = [...this.#queues.values()].flatMap(({ engine, number }) =>
+    const reported = this.#store.isPassive ? [] : [...this.#queues.values()]
+    const deliveries = reported.flatMap(({ engine, number }) =>
       engine.deliveryCounts(counted.get(number)),
     )
     try {

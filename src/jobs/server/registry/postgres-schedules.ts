@@ -55,8 +55,11 @@ export class PostgresSchedules {
       wall: () => (clock.monotonic() + this.#serverOffsetMs) / 1000,
       monotonic: clock.monotonic,
     }
+    // A passive node lists the schedules, and fires none.
+    const after: Env['timers']['after'] = (ms, run) =>
+      deps.store().isPassive ? () => {} : timers.after(ms, run)
     this.#schedules = new Schedules({
-      env: { clock: serverClock, log, timers },
+      env: { clock: serverClock, log, timers: { ...timers, after } },
       send: (...args) => this.#send(...args),
       store() {},
       onSetBack: (...args) => this.#setBack(...args),

@@ -24,7 +24,7 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   readonly anywhere: FabricQueues
   readonly service: JobService
   readonly erasures: Erasures
-  readonly isInDevelopment: boolean
+  readonly sendsTestEvents: boolean
   readonly outputs: {
     read(queue: Queue, id: string, request: OutputRequest): Promise<OutputPage>
     /** Takes a `fabric-output` frame. */

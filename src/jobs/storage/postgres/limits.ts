@@ -54,11 +54,19 @@ const listLimits = statement<Pick<Place, 'limits'>, Omit<Read, 'state'>>(`
     WHERE namespace = @limits AND key NOT IN (SELECT key FROM expired)
     ORDER BY key))::text AS texts`)
 
+const listWithoutPruning = statement<Pick<Place, 'limits'>, Omit<Read, 'state'>>(`
+  SELECT ${NOW_MS} AS "nowMs", to_json(ARRAY(
+    SELECT value FROM mpreg.pair
+    WHERE namespace = @limits AND (expires <= ${NOW_MS}) IS NOT TRUE
+    ORDER BY key))::text AS texts`)
+
 export class PostgresLimitTable implements LimitTable {
   readonly #query: Query
   readonly #limits: string
+  readonly #list: typeof listLimits
 
-  constructor(query: Query, cluster: string) {
+  constructor(query: Query, cluster: string, { isPassive = false } = {}) {
+    this.#list = isPassive ? listWithoutPruning : listLimits
     this.#query = query
     this.#limits = `limits of ${encodeURIComponent(cluster)}`
   }
@@ -84,7 +92,7 @@ export class PostgresLimitTable implements LimitTable {
   }
 
   async list(): ReturnType<LimitTable['list']> {
-    const [{ nowMs, texts }] = (await listLimits(this.#query, { limits: this.#limits })) as [Read]
+    const [{ nowMs, texts }] = (await this.#list(this.#query, { limits: this.#limits })) as [Read]
     return { nowMs, states: JSON.parse(texts) }
   }
 

@@ -87,6 +87,8 @@ export interface QueueTablesDeps {
   readonly cursorLimits?: CursorLimits
   /** Set for a worker that is no node. See delivery-leases.ts. */
   readonly revokesLeases?: boolean
+  /** Set for a passive node. */
+  readonly isPassive?: boolean
 }
 
 export type PostgresQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
@@ -109,6 +111,8 @@ export class PostgresQueueTables {
   readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursors: Cursors
   readonly leases = new DeliveryLeases()
+  /** If true, the engine does none of the upkeep that follows a poll. */
+  readonly isPassive: boolean
   readonly #deps: QueueTablesDeps
   readonly #query: Query
   readonly #fetches: Fetches
@@ -120,6 +124,7 @@ export class PostgresQueueTables {
     this.#deps = deps
     this.#query = query
     this.wakes = wakes
+    this.isPassive = deps.isPassive === true
     this.commits = deps.commits ?? new AwaitedCommits(query)
     this.cursors = new Cursors(query, cluster, deps.cursorLimits)
     this.#acknowledgements = new AcknowledgementBatches(query, owner)
@@ -132,10 +137,10 @@ export class PostgresQueueTables {
       insert: createAdds(query, (replaced) => this.#onReplaced(replaced)),
     })
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
-    this.limits = new PostgresLimitTable(query, cluster)
+    this.limits = new PostgresLimitTable(query, cluster, deps)
     this.deployments = new DeploymentTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
-    this.clusterKeys = createPairTables(query, clusterHome(cluster))
+    this.clusterKeys = createPairTables(query, clusterHome(cluster), deps)
     this.audit = new SharedAuditLog(this.clusterKeys)
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)
     this.choose = createChoices(query, `${encodeURIComponent(cluster)} `)
@@ -265,6 +270,12 @@ export class PostgresQueueTables {
     }
     const listed = await queues.listConsumers(this.#query, this.#scope)
     return listed.map(({ isBrief, ...service }) => (isBrief ? { ...service, isBrief } : service))
+  }
+
+  /** See {@link queues.listUnserved}. The keys are the names of queues. */
+  async unservedSeconds(): Promise<Map<string, number>> {
+    const rows = await queues.listUnserved(this.#query, { cluster: this.#deps.cluster })
+    return new Map(rows.map(({ name, seconds }) => [name, seconds]))
   }
 
   /** Deletes expired fingerprints, delivery counts and per-key rate records. */

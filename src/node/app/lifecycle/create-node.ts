@@ -223,7 +223,7 @@ async function assemble(
   declarations: Declarations,
   deps: NodeDeps,
 ): Promise<Node> {
-  const { contract, machine, network } = deps
+  const { contract, machine, network, passiveStorage } = deps
   checkDeps(deps)
   const substitute = substituteFor({
     contract,
@@ -235,7 +235,7 @@ async function assemble(
     [process.env, deps.environment ?? {}].forEach(refuseInProduction)
   const own = await withAddress(withStrictErrors(resolved.settings, deps), deps)
   const supervised =
-    network === undefined && deps.background === undefined && isSupervisedProcess()
+    mayBeSupervised(deps) && isSupervisedProcess()
       ? await (await import('../multiprocess/supervised-process.ts')).takePlace(own)
       : undefined
   const { warnings } = resolved
@@ -273,6 +273,7 @@ async function assemble(
       diagnostics,
       network,
       machine,
+      passiveStorage,
       createMeters,
       release:
         settings.release ?? (network === undefined ? releaseIn(deps.environment) : undefined),
@@ -283,6 +284,10 @@ async function assemble(
       supervised,
     }),
   )
+}
+
+function mayBeSupervised({ background, network, passiveStorage }: NodeDeps): boolean {
+  return network === undefined && background === undefined && passiveStorage === undefined
 }
 
 function envOfProcess(log: Env['log'], { background }: NodeDeps): Env {

@@ -21,6 +21,7 @@ import type { Explainer, NodeFacts } from '../../diagnosis/index.ts'
 import type {
   CallOptions,
   DebugSnapshot,
+  HostDeps,
   Machine,
   NodeSnapshot,
   OwnMessage,
@@ -51,6 +52,11 @@ export interface NodeDeps {
    * @internal
    */
   readonly background?: Env['background']
+  /**
+   * Makes the node a passive one, on this open storage.
+   * @internal
+   */
+  readonly passiveStorage?: HostDeps['passiveStorage']
   readonly logSink?: LogSink | undefined
   /** A logger of Pino or Winston, which then gets the node's records instead of `logSink`. */
   readonly logger?: ApplicationLogger | undefined

@@ -53,7 +53,7 @@ import {
 } from '../../../core/rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { Log, WorkFeed } from '../../../core/telemetry/index.ts'
-import { labelsOf } from '../../../core/telemetry/index.ts'
+import { labelsOf, PASSIVE_NODE_ID } from '../../../core/telemetry/index.ts'
 import {
   createSocketNetwork,
   isWildcardHost,
@@ -302,6 +302,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
   }
 
   get url(): string {
+    if (this.#init.passiveStorage !== undefined) return PASSIVE_NODE_ID
     const { advertisedHost, advertisedUrls, host } = this.settings
     const protocol = mainProtocol(this.settings)
     if (!isWildcardHost(host)) return `${protocol}://${hostForUrl(host)}:${this.#listeners.port}`
@@ -648,7 +649,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const isReal = this.#init.network === undefined
       for (const wait of this.#announceStart()) await wait
       if (supervised !== undefined) await supervised.waitForTurn(this)
-      await this.#listeners.claimPort()
+      // A passive node gets its ports from the system, and leaves the usual ones to real nodes.
+      if (!this.#host.isPassive) await this.#listeners.claimPort()
       const tracing = this.#tracing.start()
       if (tracing !== undefined) await tracing
       const opening = this.#host.open()
@@ -689,6 +691,8 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
       const systems = this.#host.systems.start()
       if (systems !== undefined) await systems
       this.#client.start()
+      // The command that has started a passive node asks for its problems at once.
+      if (this.#host.isPassive) this.#monitoring?.ifLoaded?.problems.examineNow()
       if (supervised !== undefined) await supervised.serve(this.#listeners)
     } catch (error) {
       supervised?.failed(error)

@@ -76,12 +76,13 @@ const REFUSALS_REPORTED_MAX = 200
 const DEADLINES_MAX = 20
 
 export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING): NodeFacts {
-  const { brokenRoutes: broken, instanceId, running, telemetry } = sources
+  const { brokenRoutes: broken, instanceId, running } = sources
   const { fabric, host, nodeId } = running
+  const telemetry = host.isPassive ? undefined : sources.telemetry
   const { env, meters, refusals, registry, settings } = host
-  const { max_ms, p99_ms } = running.stalls.delays()
+  const { max_ms, p99_ms } = host.isPassive ? { max_ms: 0, p99_ms: 0 } : running.stalls.delays()
   const refusedCalls = host.work.examples.listed().filter(({ outcome }) => outcome === 'refused')
-  const stalls = running.stalls.stalls()
+  const stalls = host.isPassive ? [] : running.stalls.stalls()
   const functions = registry.list()
   const hanging = hangingAmong(functions, host)
   const calls = stalls.length === 0 ? [] : slowCalls(functions, host)

@@ -141,6 +141,7 @@ export class NodeTelemetry {
     )
     const callTimes = this.#meters.functions
     performance.onMeasured((measured) => {
+      if (host.isPassive) return
       const { excused } = this.#meters
       thresholds.check(alertFigures(measured, { callTimes, excused, reading: monitor.measured() }))
     })

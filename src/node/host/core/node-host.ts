@@ -77,6 +77,8 @@ export interface HostDeps {
   /** Returns whether a setting was given explicitly. */
   readonly isGiven: (setting: string) => boolean
   readonly keyring?: Keyring | undefined
+  /** The open storage of a passive node. */
+  readonly passiveStorage?: QueueStorage | undefined
   /** Undefined if monitoring is disabled. */
   readonly createMeters: ((deps: MetersDeps) => Meters) | undefined
 }
@@ -142,6 +144,8 @@ export class NodeHost {
   readonly release: string | undefined
   readonly sharesQueues: boolean
   readonly storesHistory: boolean
+  /** A passive node neither measures nor judges its own process. */
+  readonly isPassive: boolean
   readonly #program: string | undefined
   #ownOrigin: WorkOrigin | undefined
 
@@ -159,6 +163,7 @@ export class NodeHost {
     this.release = deps.release
     this.sharesQueues = this.settings.persistenceConfig?.mode === 'postgres'
     this.storesHistory = this.settings.persistenceConfig?.mode === 'sqlite'
+    this.isPassive = deps.passiveStorage !== undefined
     const ownName = (): string => nodeName(settings.name, deps.nodeId())
     nameNode(env, ownName)
     this.work = new WorkTable(env, ownName)
@@ -169,7 +174,7 @@ export class NodeHost {
       deps.machine,
       () => machineViews.get(settings)?.takeStorage(),
       (storage) => this.meters?.measuredStorage(storage) ?? storage,
-      { isEncrypted: deps.keyring !== undefined },
+      { isEncrypted: deps.keyring !== undefined, passiveStorage: deps.passiveStorage },
     )
     this.refusals = createRefusalLedger(env.clock, { max: REFUSALS_KEPT })
     this.foreign = createForeignOffers(env.clock, settings)
@@ -389,6 +394,7 @@ export class NodeHost {
       turnedOn: (system) => this.systems.turnedOn(system),
       isFromWeb,
       isGiven,
+      isPassive: this.isPassive,
       keyring,
       isBuiltin: this.declarations.builtins.isBuiltin,
       visibility,

@@ -31,9 +31,9 @@ export function createNodeStorage(
   machine: Pick<Machine, 'openStorage'> | undefined,
   beforeOpen: () => void,
   measured: (storage: QueueStorage) => QueueStorage = (storage) => storage,
-  contents?: { readonly isEncrypted: boolean },
+  contents?: { readonly isEncrypted: boolean; readonly passiveStorage?: QueueStorage | undefined },
 ) {
-  let storage: QueueStorage | undefined
+  let storage = contents?.passiveStorage
   const wait = new DatabaseWait(env, defaultFlagsOf(settings.defaults).waitsForDatabase)
 
   function opened(): QueueStorage | undefined {

@@ -37,6 +37,8 @@ export interface ActionRunnerDeps {
    */
   neededBecause(): Promise<string | undefined>
   readonly replacedSettings?: Map<string, string>
+  /** Set for a passive node that cannot change its database. */
+  readonly readOnlyBecause?: string | undefined
 }
 
 /** Maximum time that the caller waits for a result. The action continues afterwards. */
@@ -66,6 +68,9 @@ export class ActionRunner {
 
   /** @param via The node that sent the order, or undefined if it was issued on this node. */
   async carryOut(order: ActionOrder, via?: string): Promise<OrderOutcome> {
+    const { readOnlyBecause } = this.#deps
+    // The audit log cannot be written either.
+    if (readOnlyBecause !== undefined && !order.dry_run) return refused(409, readOnlyBecause)
     const action = this.#deps.table.find(order.subject, order.action)
     const refusal = await this.#refusalOf(action, order, via)
     if (refusal !== undefined || action === undefined) {

@@ -70,6 +70,7 @@ export function createOwnActions(deps: OwnActionsDeps): OwnActions {
     audit,
     neededBecause: () => neededNow(deps),
     replacedSettings: running.host.replacedSettings,
+    readOnlyBecause: host.storage.open()?.passive?.readOnlyBecause,
   })
   const orders = new ActionOrders({
     env,

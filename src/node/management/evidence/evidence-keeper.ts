@@ -38,6 +38,8 @@ export class EvidenceKeeper {
   readonly #deps: EvidenceKeeperDeps
   readonly #stops: Cancel[] = []
   #parts: Parts | undefined
+  /** A passive node reads the evidence of others, and leaves none. */
+  #passiveStore: BucketStore | undefined
   #stopWatchingExit: Cancel | undefined
 
   constructor(deps: EvidenceKeeperDeps) {
@@ -46,7 +48,7 @@ export class EvidenceKeeper {
 
   /** It is undefined unless the node stores evidence. */
   get store(): BucketStore | undefined {
-    return this.#parts?.store
+    return this.#parts?.store ?? this.#passiveStore
   }
 
   start(): void {
@@ -57,6 +59,10 @@ export class EvidenceKeeper {
     const isOn = settings.storeEvidence ?? defaultFlagsOf(settings.defaults).storesEvidence
     if (storage === undefined || !(storage.cluster ?? storage).isDurable) return
     const store = new BucketStore(storage, env.clock)
+    if (host.isPassive) {
+      this.#passiveStore = store
+      return
+    }
     // What was stored before the setting was switched off must still expire.
     if (settings.storeEvidence === false)
       this.#sweepRegularly(store, async (writes) => {

@@ -46,7 +46,10 @@ export class StoredEvidence {
 
   /** Reads for a caller of this node. The result also has the other processes that still run. */
   async read(what: EvidenceKind, caller: LogsCaller): Promise<StoredReading> {
-    if (!this.#deps.keeper.store?.isShared) return this.#read(what, READING_MS, () => 'details')
+    const { keeper, running } = this.#deps
+    // The user of a passive node can read the whole database anyway.
+    if (!keeper.store?.isShared || running.host.isPassive)
+      return this.#read(what, READING_MS, () => 'details')
     if (caller.hasLocalToken) return NOTHING
     return this.#read(what, READING_MS, await this.#rights.of(caller))
   }

@@ -171,14 +171,14 @@ function clusterAnswers({ settings, systems }: RunningFabric['host']) {
 }
 
 async function explainEvents(
-  { isInDevelopment, registry, service }: QueueApi,
+  { registry, sendsTestEvents, service }: QueueApi,
   query: EventsQuery,
 ): Promise<
   (EventsReport & { readonly is_in_development: boolean }) | { readonly problem: string }
 > {
   try {
     const report = await reportEvents(service, await service.triggers.read(), query, registry)
-    return { ...report, is_in_development: isInDevelopment }
+    return { ...report, is_in_development: sendsTestEvents }
   } catch (error) {
     return { problem: errorLine(error) }
   }

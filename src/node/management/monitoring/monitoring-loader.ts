@@ -90,7 +90,8 @@ export class MonitoringLoader {
       this.#crash = takeCrashNote(path)
       this.#stopNotingCrashes = leaveCrashNote(path, env)
     }
-    const mayWait = machine === undefined && defaultFlagsOf(settings.defaults).loadsMonitoringLate
+    const { loadsMonitoringLate } = defaultFlagsOf(settings.defaults)
+    const mayWait = machine === undefined && loadsMonitoringLate && !opened?.passive
     const lasting = opened?.cluster ?? opened
     if (mayWait && lasting?.isDurable) {
       const run = [this.#deps.node.version, release, this.#work.chosenSettings]

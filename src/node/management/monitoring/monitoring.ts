@@ -79,7 +79,8 @@ export function createMonitoringServer(
 
     /** Rejects with `MonitorListenError` if the server cannot listen. */
     async start() {
-      if (settings.monitoringPort === null) claimed = await claimPort(env.log, 'monitoring')
+      if (settings.monitoringPort === null && !node.isPassive)
+        claimed = await claimPort(env.log, 'monitoring')
       const tls = settings.monitoringTls ? await loadHttpsTls(env, tlsFiles(settings)) : undefined
       const opening = createMonitorService(async () => (await load()).views(), {
         env,
@@ -142,7 +143,8 @@ function allowedBy(settings: RunningFabric['host']['settings']) {
 }
 
 /** @param machineDirectory Set if several processes of this machine serve the port. */
-function sessionsOf({ env, storage }: NodeHost, machineDirectory?: string) {
+function sessionsOf({ env, isPassive, storage }: NodeHost, machineDirectory?: string) {
+  if (isPassive) return undefined
   const keys = storage.open()?.cluster?.keys
   if (keys) return createSharedSessions(env.timers, sessionsInDatabase(env.clock, keys))
   if (machineDirectory) return createSharedSessions(env.timers, sessionsInFiles(machineDirectory))

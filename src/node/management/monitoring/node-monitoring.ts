@@ -44,6 +44,7 @@ import { FollowedFindings } from '../waits/followed-findings.ts'
 import { CaseDeliveries } from '../work/case-deliveries.ts'
 import { CaseFindings } from '../work/case-findings.ts'
 import type { NodeWork } from '../work/node-work.ts'
+import { followStoredWork } from '../work/stored-work.ts'
 import { WatchedWorkers } from '../workers/watched-workers.ts'
 import { type ClusterLookup, clustersOf } from './cluster-verdicts.ts'
 import { NodeManagement, type Restore } from './management.ts'
@@ -202,6 +203,11 @@ export class NodeMonitoring {
     const replicas = this.#running.host.systems.of(replicasSystem).api
     if (replicas !== undefined) replicas.ended.work = this.#management.history
     await restore(() => this.degradations.start(this.problems, opened))
+    if (opened?.passive && 'shared' in opened)
+      this.#stops = [
+        ...this.#stops,
+        await followStoredWork(env, opened, this.#management.history.archive),
+      ]
     await this.#workers.start(opened)
   }
 

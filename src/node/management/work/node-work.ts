@@ -69,6 +69,7 @@ export class NodeWork {
 
   async start(keys: Promised<KeyValueStore> | undefined): Promise<void> {
     const { host } = this.#running
+    if (host.isPassive) return
     const read = () => nodeResources(host, this.#probe, this.#node.workers)
     // The limit of file descriptors must be read before they can run out.
     read()

@@ -189,13 +189,13 @@ function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['
   return { keys, logs, isDurable: true }
 }
 
-function sharedPairsIn(home: string, query: Query) {
+export function sharedPairsIn(home: string, query: Query) {
   const sharedPairs = (namespace: string) => new SharedPairs(query, home + namespace)
   const workerCalls = new RecentRecords(query, `${home}worker_calls`)
   return { sharedPairs, workerCalls, workerHistory: sharedPairs('worker_history') }
 }
 
-function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {
+export function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {
   const { connectionsMax: limit, connectionsUsed: used } = database
   return { resource: 'database_pool', used, limit, setting: 'database_connections_max' }
 }

@@ -3,7 +3,7 @@
  * its evidence, a remedy, and the command to run next.
  */
 
-import { commands, type ListedFinding } from '../../../core/telemetry/index.ts'
+import { commands, type ListedFinding, PASSIVE_NODE_ID } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { headlineOf, specificCommand } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
@@ -15,7 +15,7 @@ import { colored, colors, localTime } from '../output/table.ts'
 import { chainLines } from '../work/waits-text.ts'
 import { problemLines } from '../work/work-text.ts'
 import { consequenceLines, firstConsequences } from './consequences.ts'
-import type { FabricWalk } from './fabric-walk.ts'
+import type { FabricWalk, VisitedNode } from './fabric-walk.ts'
 import { markLines } from './marks.ts'
 import type { NamedText } from './node-names.ts'
 
@@ -64,12 +64,14 @@ export function printReport({
     return printJson({
       // The verdict is null if no fault was found but some nodes or routes were not examined.
       healthy: isHealthy(findings) && unsaid !== undefined ? null : isHealthy(findings),
-      nodes: nodes.map(({ client, facts }) => ({
-        node_id: facts.node_id,
-        cluster_id: facts.cluster_id,
-        monitoring_url: client.url,
-        runtime: facts.process.runtime,
-      })),
+      nodes: nodes
+        .filter((one) => !isPassive(one))
+        .map(({ client, facts }) => ({
+          node_id: facts.node_id,
+          cluster_id: facts.cluster_id,
+          monitoring_url: client.url,
+          runtime: facts.process.runtime,
+        })),
       unreachable,
       unmonitored,
       findings,
@@ -115,10 +117,15 @@ function withoutToken({ unreachable }: FabricWalk): readonly string[] {
     .map(({ monitoring_url, node_id }) => node_id ?? monitoring_url)
 }
 
+function isPassive({ facts }: VisitedNode): boolean {
+  return facts.node_id === PASSIVE_NODE_ID
+}
+
 function examinedLine(walk: FabricWalk, pending: number | undefined): string {
   const { nodes, unmonitored } = walk
   if (nodes.length === 0 && walk.unreachable.some(({ is_dashboard }) => is_dashboard))
     return 'This is what the dashboard knows. To examine each node too, name a monitoring port.'
+  if (nodes.some(isPassive)) return 'No node was examined. This is what the database shows.'
   const reporting = withoutToken(walk).length
   const sentences = [
     `Nodes examined: ${nodes.length}.`,
@@ -133,7 +140,7 @@ function examinedLine(walk: FabricWalk, pending: number | undefined): string {
 /** Says what the nodes cannot measure. That is no fault, so it does not change the verdict. */
 function runtimeLines({ nodes }: FabricWalk): string[] {
   const groups = Map.groupBy(
-    nodes.map(({ facts }) => facts),
+    nodes.filter((one) => !isPassive(one)).map(({ facts }) => facts),
     ({ process: { runtime } }) =>
       runtime &&
       `${runtime.name}, which lacks these measurements: ${runtime.unmeasured.join(', ')}`,

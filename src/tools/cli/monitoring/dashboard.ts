@@ -1,6 +1,8 @@
-/** `mpreg dashboard`: opens the dashboard of a running node in a browser. */
+/** `mpreg dashboard`: opens the dashboard of a running node, or of a database, in a browser. */
 import { spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
 import type { Command } from 'commander'
+import { hasPassiveNode } from '../options/database-use.ts'
 import {
   type MonitoringFlags,
   monitorClient,
@@ -8,7 +10,8 @@ import {
   tokenOf,
 } from '../options/monitoring-options.ts'
 import { textAt } from '../output/json-value.ts'
-import { printResult, remark } from '../output/remark.ts'
+import { firstLine } from '../output/outcome.ts'
+import { notice, printResult, remark } from '../output/remark.ts'
 import { answerFailure } from './answers.ts'
 import type { MonitorClient } from './client.ts'
 
@@ -24,10 +27,36 @@ export function declareDashboard(command: Command): void {
       const page = `${client.url}/ui/`
       const signIn = await signInAddress(client, tokenOf(flags) !== undefined)
       if (flags.print !== true && (await openBrowser(signIn ?? page)))
-        return printResult('✅', `Opened ${page}`)
-      printResult('', signIn ?? page)
-      if (signIn !== undefined) remark('🔑', 'This address signs you in once, within a minute.')
+        printResult('✅', `Opened ${page}`)
+      else printAddress(signIn, page)
+      if (hasPassiveNode()) await serveUntilStopped(client)
     })
+}
+
+function printAddress(signIn: string | undefined, page: string): void {
+  printResult('', signIn ?? page)
+  if (signIn !== undefined) remark('🔑', 'This address signs you in once, within a minute.')
+}
+
+/** Only this process has the token of its passive node, so only it can sign a user in again. */
+async function serveUntilStopped(client: MonitorClient): Promise<void> {
+  const keys = process.stdin.isTTY
+    ? createInterface({ input: process.stdin, terminal: false })
+    : undefined
+  const again = keys === undefined ? '' : ' Press Enter for another sign-in address.'
+  notice(`This command serves the dashboard from the database until you press Ctrl-C.${again}`)
+  keys?.on('line', () =>
+    signInAddress(client, true).then(
+      (signIn) => printAddress(signIn, `${client.url}/ui/`),
+      (error: unknown) => notice(firstLine(error)),
+    ),
+  )
+  const { promise: stopped, resolve: stop } = Promise.withResolvers<void>()
+  const signals = ['SIGINT', 'SIGTERM'] as const
+  for (const signal of signals) process.on(signal, stop)
+  await stopped
+  for (const signal of signals) process.off(signal, stop)
+  keys?.close()
 }
 
 /**

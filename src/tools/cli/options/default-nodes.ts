@@ -3,9 +3,12 @@ import { networkInterfaces } from 'node:os'
 import { hostForUrl } from '../../../core/base/index.ts'
 import { readEnvFiles } from '../../../core/env-files/index.ts'
 import { developmentUrl, FileError, type WatchNote } from '../../../core/files/index.ts'
+import type { PassiveNode } from '../../../node/app/index.ts'
 import { printable } from '../output/lines.ts'
 import { CommandFailure, UsageError } from '../output/outcome.ts'
 import { notice } from '../output/remark.ts'
+import { type Database, isPostgresUrl, meantDatabase, noNodeFailure } from './database-target.ts'
+import { runningCommand } from './database-use.ts'
 import { environmentText } from './option-values.ts'
 import { chooseWatchedProcess, isProjectWatched } from './watched-processes.ts'
 
@@ -14,15 +17,10 @@ export interface DefaultNodes {
   readonly urls: string
   /** Where they came from, for messages. */
   readonly source: string
+  /** Set if the node is the passive one of this command. */
+  readonly passive?: PassiveNode
 }
 
-export interface Database {
-  readonly url: string
-  readonly source: string
-  readonly cluster?: string | undefined
-}
-
-const POSTGRES_URL = /^postgres(?:ql)?:\/\//i
 const DATABASE_VARIABLES = ['MPREG_DATABASE_URL', 'DATABASE_URL']
 /** A command tries the nodes in turn, and each may take its whole time limit. */
 const NODES_MAX = 5
@@ -30,40 +28,65 @@ const NODES_MAX = 5
 /**
  * Takes the first of these that is set: `MPREG_URL`, `MPREG_DATABASE_URL`, the node that runs in
  * development in the working directory, `DATABASE_URL`, and a database in the `.env` files.
- * @param waitMs How long it keeps trying while the database admits no more connections.
- * @throws {CommandFailure} If a `.env` file or the database cannot be read, or no node runs on it.
+ * @throws {CommandFailure} If a `.env` file or the database cannot be read, or the command needs a
+ *   node and none runs on that database.
  * @throws {UsageError} If several clusters run on it, and the environment names none, or if a
  *   `.env` file cannot be read.
  */
-export async function defaultNodes(waitMs?: number): Promise<DefaultNodes | undefined> {
-  const target = defaultTarget()
-  if (target === undefined || 'urls' in target) return target
-  return { urls: await replicasAt(target, waitMs), source: target.source }
+export async function defaultNodes(): Promise<DefaultNodes | undefined> {
+  const found = await runningNodes()
+  return found === undefined || 'urls' in found ? found : nodeForDatabase(found)
 }
 
 /**
- * Like {@link defaultNodes}, for a command that needs only a monitoring service. If that finds no
- * node, it takes a process under `mpreg/register`, unless MPREG_DATABASE_URL asks for a database.
+ * Like {@link defaultNodes}, for a command that needs only a monitoring service. If no node runs,
+ * it prefers a process under `mpreg/register`, unless the user has asked for a database.
  */
 export async function defaultNodesOrWatched(): Promise<DefaultNodes | WatchNote | undefined> {
-  if (POSTGRES_URL.test(urlIn('MPREG_DATABASE_URL'))) return defaultNodes()
+  if (['MPREG_URL', 'MPREG_DATABASE_URL'].some((name) => isPostgresUrl(urlIn(name))))
+    return defaultNodes()
+  let found: DefaultNodes | Database | undefined
   try {
     // A full database may be the very fault that the user wants to ask the process about.
-    return (await defaultNodes(isProjectWatched() ? 0 : undefined)) ?? chooseWatchedProcess()
+    found = await runningNodes(isProjectWatched() ? 0 : undefined)
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error
     // The database of a watched application has no nodes, but one that is down may have some.
-    const watched = chooseWatchedProcess(error.cause === undefined ? undefined : error.lines[0])
+    const watched = chooseWatchedProcess(error.lines[0])
     if (watched === undefined) throw error
     return watched
   }
+  if (found !== undefined && 'urls' in found) return found
+  return chooseWatchedProcess() ?? (found && nodeForDatabase(found))
+}
+
+/** Starts a passive node on a database, unless the command needs a real one. */
+export async function nodeForDatabase(database: Database): Promise<DefaultNodes> {
+  const { isMeant, source } = database
+  if (runningCommand().use === 'none')
+    throw isMeant
+      ? new UsageError(`This command needs a running node, and ${source} names a database.`)
+      : noNodeFailure(database)
+  const passive = await (await import('./passive-node-of.ts')).passiveNodeOf(database)
+  return { urls: passive.url, source, passive }
+}
+
+/**
+ * Returns the database itself if no node runs on it, or if the user has asked for that.
+ * @param waitMs How long it keeps trying while the database admits no more connections.
+ */
+async function runningNodes(waitMs?: number): Promise<DefaultNodes | Database | undefined> {
+  const target = defaultTarget()
+  if (target === undefined || 'urls' in target || target.isMeant) return target
+  const urls = await replicasAt(target, waitMs)
+  return urls === '' ? target : { urls, source: target.source }
 }
 
 /** Like {@link defaultNodes}, but returns a database without looking for its nodes. */
 export function defaultTarget(): DefaultNodes | Database | undefined {
   const named = environmentText('MPREG_URL') ?? ''
-  if (named !== '') return { urls: named, source: 'MPREG_URL' }
-  const source = DATABASE_VARIABLES.find((name) => POSTGRES_URL.test(urlIn(name)))
+  if (named !== '') return meantDatabase(named, 'MPREG_URL') ?? { urls: named, source: 'MPREG_URL' }
+  const source = DATABASE_VARIABLES.find((name) => isPostgresUrl(urlIn(name)))
   const local = source === 'MPREG_DATABASE_URL' ? undefined : developmentUrl()
   if (local === undefined) {
     const database: Database | undefined =
@@ -88,10 +111,11 @@ function databaseOfFiles(): Database | undefined {
   const variables = envFiles()
   for (const name of DATABASE_VARIABLES) {
     const found = variables.get(name)
-    if (found === undefined || !POSTGRES_URL.test(found.value)) continue
+    if (found === undefined || !isPostgresUrl(found.value)) continue
     const source = `${name} in ${found.file}`
     notice(`Using ${source}.`)
-    return { url: found.value, source, cluster: variables.get('MPREG_CLUSTER_ID')?.value }
+    const cluster = variables.get('MPREG_CLUSTER_ID')?.value
+    return { url: found.value, source, cluster, isFromFile: true }
   }
   return undefined
 }
@@ -107,6 +131,7 @@ function envFiles(): ReturnType<typeof readEnvFiles> {
   }
 }
 
+/** Returns their URLs with commas, or an empty text if none runs. */
 async function replicasAt(
   { cluster: wanted, source, url: databaseUrl }: Database,
   waitMs: number | undefined,
@@ -114,6 +139,8 @@ async function replicasAt(
   const { loadLiveReplicas } = await import('../../../node/storage/index.ts')
   const { liveReplicas } = await loadLiveReplicas()
   const all = await liveReplicas(databaseUrl, waitMs).catch((cause: Error) => {
+    // The passive node's look at the database says which rights a reader needs.
+    if (isLackOfRights(cause) && runningCommand().use !== 'none') return []
     const text = `The nodes cannot be found through ${source}: ${cause.message}`
     throw new CommandFailure([text, 'Name a node with --url or MPREG_URL instead.'], { cause })
   })
@@ -123,14 +150,14 @@ async function replicasAt(
     throw new UsageError(
       `The database of ${source} has the clusters ${clusters.join(', ')}. Choose one with MPREG_CLUSTER_ID.`,
     )
-  if (replicas.length === 0)
-    throw new CommandFailure(
-      `No node${wanted ? ` of cluster ${printable(wanted)}` : ''} is running on the database of ${source}. Start your application or its worker, or name a node with --url. A serverless application has no node: for one, run "mpreg server start --host 127.0.0.1" with its database in MPREG_DATABASE_URL.`,
-    )
   const urls = replicas.map(({ url }) => url)
   const local = urls.flatMap((url) => onLoopback(url) ?? [])
   // A node that listens on one address only is not on loopback, so its own URL stays in the list.
   return [...new Set([...local.slice(0, NODES_MAX), ...urls.slice(0, NODES_MAX)])].join(',')
+}
+
+function isLackOfRights({ cause }: Error): boolean {
+  return Object(cause).code === '42501'
 }
 
 /** Returns the loopback URL of a node on this machine, where a replica asks for no token. */

@@ -1,9 +1,12 @@
 /** The options that identify the monitoring service of a node. */
 import type { Command } from 'commander'
+import { maskCredentials } from '../../../core/base/index.ts'
 import { MonitorClient } from '../monitoring/client.ts'
 import type { GivenOptions } from '../output/next-commands.ts'
 import { UsageError } from '../output/outcome.ts'
-import { defaultNodesOrWatched } from './default-nodes.ts'
+import { type Database, meantDatabase } from './database-target.ts'
+import { hasPassiveNode } from './database-use.ts'
+import { type DefaultNodes, defaultNodesOrWatched, nodeForDatabase } from './default-nodes.ts'
 import { firstNode, thoseThatAnswer } from './first-node.ts'
 import { textOfGivenFile } from './given-file.ts'
 import { isHttpUrl } from './http-url.ts'
@@ -26,8 +29,10 @@ export interface SeveralMonitoringFlags extends Omit<MonitoringFlags, 'url'> {
 type FoundService = { readonly url: string } & Pick<MonitoringFlags, 'token' | 'tokenFile'>
 
 const TIMEOUT_SECONDS = 30
+/** The URL of the database that a command got in `--url`, without its password. */
+const givenDatabases = new WeakMap<Command, string>()
 
-const SERVICE = 'node (ws://…) or its monitoring service (http://…);'
+const SERVICE = 'node (ws://…), its monitoring service (http://…) or a database (postgres://…);'
 const NO_SERVICE = 'default: MPREG_MONITORING_URL, or the node at MPREG_URL or DATABASE_URL'
 
 /** Adds the options for a command that queries one node. */
@@ -114,6 +119,8 @@ export function givenOptions(
   acting: Command,
   { tokenFile, url }: Partial<SeveralMonitoringFlags> | MonitoringFlags,
 ): GivenOptions {
+  const database = givenDatabases.get(acting)
+  if (database !== undefined) return { url: database, isDatabase: true }
   const isGiven = acting.getOptionValueSource('url') === 'cli'
   return { url: isGiven ? [url].flat()[0] : undefined, tokenFile }
 }
@@ -144,7 +151,9 @@ function monitoringUrl(given: string | undefined): string {
 export async function askNode(_command: Command, acting: Command): Promise<void> {
   const { url } = acting.opts<{ url?: string | readonly string[] }>()
   const timeoutMs = acting.opts<MonitoringFlags>().timeout * 1000
-  if (url !== undefined) {
+  const database = databaseIn(url)
+  if (database !== undefined) givenDatabases.set(acting, maskCredentials(database.url))
+  else if (url !== undefined) {
     const named = (one: string): Promise<string> => namedService(one, timeoutMs)
     acting.setOptionValueWithSource(
       'url',
@@ -155,11 +164,15 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
     )
     return
   }
-  const found = (await isRegistryMeant(acting)) ? undefined : await serviceOfDefaultNode(timeoutMs)
+  if (database === undefined && (await isRegistryMeant(acting))) return
+  const found = await (database ? serviceOfDatabase(database) : serviceOfDefaultNode(timeoutMs))
   if (found === undefined) return
   const isList = acting.options.find(({ long }) => long === '--url')?.parseArg !== undefined
   for (const [name, value] of Object.entries({ ...found, url: isList ? [found.url] : found.url }))
     acting.setOptionValue(name, value)
+  // A short time limit is meant for dead nodes. A passive one still has to load its code.
+  if (hasPassiveNode() && acting.getOptionValueSource('timeout') === 'default')
+    acting.setOptionValue('timeout', TIMEOUT_SECONDS)
 }
 
 /**
@@ -169,11 +182,31 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
  */
 export async function findMonitorClient(flags: MonitoringFlags): Promise<MonitorClient> {
   const timeoutMs = flags.timeout * 1000
+  const database = databaseIn(flags.url)
+  if (database !== undefined)
+    return monitorClient({ ...flags, ...(await serviceOfDatabase(database)) })
   const found =
     flags.url === undefined
       ? await serviceOfDefaultNode(timeoutMs)
       : { url: await namedService(flags.url, timeoutMs) }
   return monitorClient({ ...flags, ...found })
+}
+
+/** @throws {UsageError} If a database is given together with other URLs. */
+function databaseIn(given: string | readonly string[] | undefined): Database | undefined {
+  const urls = [given ?? []].flat()
+  const database = urls.map((url) => meantDatabase(url)).find(Boolean)
+  if (database !== undefined && urls.length > 1)
+    throw new UsageError('The URL of a database must be the only --url.')
+  return database
+}
+
+async function serviceOfDatabase(database: Database): Promise<FoundService | undefined> {
+  return passiveService(await nodeForDatabase(database))
+}
+
+function passiveService({ passive }: DefaultNodes): FoundService | undefined {
+  return passive && { url: passive.monitoringUrl, token: passive.token, tokenFile: undefined }
 }
 
 async function isRegistryMeant(acting: Command): Promise<boolean> {
@@ -194,7 +227,11 @@ async function serviceOfDefaultNode(timeoutMs: number): Promise<FoundService | u
   const found = isMonitoringNamed({}) ? undefined : await defaultNodesOrWatched()
   if (found === undefined) return undefined
   if ('urls' in found)
-    return { url: await serviceOfNodes(found.urls, timeoutMs, `${found.source}, `) }
+    return (
+      passiveService(found) ?? {
+        url: await serviceOfNodes(found.urls, timeoutMs, `${found.source}, `),
+      }
+    )
   // An address that only a note names gets no token but that of the note.
   return { url: found.url, token: found.token ?? '', tokenFile: undefined }
 }

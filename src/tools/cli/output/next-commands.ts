@@ -9,6 +9,8 @@ import { shellCommand } from '../../../core/telemetry/index.ts'
 export interface GivenOptions {
   /** The monitoring URL from `--url`, or undefined if it came from the environment. */
   readonly url?: string | undefined
+  /** Set if the URL is that of a database, which both kinds of command take. */
+  readonly isDatabase?: boolean
   readonly tokenFile?: string | undefined
 }
 
@@ -27,7 +29,7 @@ export type WithCommand = (name: string) => Promise<Command>
 export async function nextCommands(
   withCommand: WithCommand,
   commands: readonly string[],
-  { tokenFile, url }: GivenOptions,
+  { isDatabase, tokenFile, url }: GivenOptions,
   nodeUrl?: string,
 ): Promise<NextCommand> {
   if (url === undefined && tokenFile === undefined) return (command) => command
@@ -39,7 +41,7 @@ export async function nextCommands(
   return (command) => {
     const takes = options.get(command) ?? new Set()
     const asksService = takes.has('--token-file')
-    const address = asksService ? url : url && nodeUrl
+    const address = asksService || isDatabase ? url : url && nodeUrl
     const missing = [
       ['--url', address],
       ['--token-file', tokenFile],

@@ -129,6 +129,7 @@ export class PostgresEngine implements QueueEngine {
     this.followers = new PostgresFollowers(rows)
     this.shared = {
       id,
+      isPassive: store.isPassive,
       services: () => this.#services,
       acknowledgedMs: (consumer) => this.settlements.taken?.acknowledgedMs(consumer),
       lookFailure: () => this.#pollFailure,
@@ -332,6 +333,7 @@ export class PostgresEngine implements QueueEngine {
     if (ready > 0) this.wakeUps.wakeThisNode()
     else this.jobs.look()
     if (this.#fairShare?.isLooking === false) void this.#fairShare.look(ready)
+    if (this.#rows.store.isPassive) return
     await Promise.allSettled([this.#letters.polled(), this.#expire()])
   }
 

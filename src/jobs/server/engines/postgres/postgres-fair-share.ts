@@ -54,7 +54,7 @@ export class PostgresFairShare {
   }
 
   async #poll(ready: number): Promise<void> {
-    if (ready > 0) await this.#store.adoptKeyless(this.#queue)
+    if (ready > 0 && !this.#store.isPassive) await this.#store.adoptKeyless(this.#queue)
     if (this.held === undefined) return
     const found =
       ready > 0 ? await this.#store.heldKeys(this.#queue, this.#limits, HELD_KEYS_LISTED) : []

@@ -219,6 +219,14 @@ export const listConsumers = statement<Bounds & { cluster: string }, PostgresSer
   GROUP BY queue, node, consumer
   ORDER BY queue, taken DESC, node, consumer`)
 
+/** Says for how long each queue has at least had no consumer, if it has had one in the last hour. */
+export const listUnserved = statement<{ cluster: string }, { name: string; seconds: number }>(`
+  SELECT name, (extract(epoch FROM now() - max(since)) - ${PERIOD_SECONDS})::float8 AS seconds
+  FROM mpreg.served s
+  JOIN mpreg.queue ON number = s.queue
+  WHERE cluster = @cluster
+  GROUP BY name`)
+
 export const pruneDeliveryCounts = statement(`
   DELETE FROM mpreg.served
   WHERE since < now() - interval '1 hour'`)

@@ -1,0 +1,65 @@
+/** A node without keys shares a database with a worker that encrypts its events. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect } from '../../../src/postgres.ts'
+import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { newName, startNode, useDatabase } from '../database-client/database.ts'
+
+const encryption = { current: 'k1', keys: { k1: Buffer.alloc(32, 1) } }
+const PATIENTLY = { timeout: 60_000, interval: 100 }
+/** The node looks at the queue several times in this time. */
+const LOOKS_MS = 2_500
+
+describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
+  const database = useDatabase()
+
+  async function besideKeylessNode() {
+    const place = { databaseUrl: database.url, clusterId: newName() }
+    const worker = await connect({ ...place, defaults: '0.8', encryption })
+    onTestFinished(() => worker.close())
+    const welcomed: unknown[] = []
+    worker.workflow('welcome', (run, data) => run.step('mail', () => welcomed.push(data)), {
+      on: 'user.created',
+    })
+    await worker.setUp()
+    const node = await startNode(database.url, { clusterId: place.clusterId })
+    onTestFinished(() => node.stop())
+    await worker.events.send('user.created', 'first')
+    await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)
+    await worker.work({ forMs: 60_000 })
+    expect(welcomed).toEqual(['first'])
+    const rows = () =>
+      database.sql(
+        `SELECT m.xmin::text, due FROM mpreg.message m JOIN mpreg.queue q ON number = queue
+        WHERE cluster = $1 AND q.name = 'mpreg.events' ORDER BY m.id`,
+        [place.clusterId],
+      )
+    return { node, rows, welcomed, worker }
+  }
+
+  it('leaves encrypted events ready for the worker that has their key', async () => {
+    const { rows, welcomed, worker } = await besideKeylessNode()
+    for (const name of ['ada', 'bob', 'cy']) await worker.events.send('user.created', name)
+    const sent = await rows()
+    expect(sent).toMatchObject([{ due: null }, { due: null }, { due: null }])
+    await sleep(LOOKS_MS)
+    expect(await rows()).toEqual(sent)
+    await worker.work({ forMs: 60_000 })
+    expect(welcomed.toSorted()).toEqual(['ada', 'bob', 'cy', 'first'])
+  })
+
+  it.each([1, 150])('still delivers a plain event behind %i old encrypted ones', async (count) => {
+    const { node, worker } = await besideKeylessNode()
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 600_000 })
+    try {
+      for (let sent = 0; sent < count; sent++) await worker.events.send('user.created', sent)
+    } finally {
+      vi.useRealTimers()
+    }
+    await node.events.send('user.created', 'plain')
+    await vi.waitFor(async () => {
+      const { jobs } = await node.jobs.list('workflow.welcome', { state: 'waiting' })
+      expect(jobs).toHaveLength(1)
+    }, PATIENTLY)
+  })
+})
