@@ -137,7 +137,7 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
   })
 
   it('retries, cancels and sends for a user who may, and leaves the work to the worker', async () => {
-    const { url } = await workersDatabase(server)
+    const { sql, url } = await workersDatabase(server)
     const { mpreg } = project()
     for (const line of [
       'workflow retry import import-1',
@@ -147,11 +147,17 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     ])
       expect({ line, ...(await mpreg(`${line} --url ${url}`)) }).toMatchObject({ code: 0 })
     expect((await mpreg('audit list', { MPREG_URL: url })).stdout).toContain('user.created')
+    const waiting = `SELECT q.name, count(*)::int FROM mpreg.job JOIN mpreg.queue q ON number = queue
+      WHERE state NOT IN ('completed', 'blocked') GROUP BY 1 ORDER BY 1`
+    expect(await sql(waiting)).toEqual([
+      { name: 'mpreg.events', count: 2 },
+      { name: 'workflow.import', count: 6 },
+      { name: 'workflow.review', count: 1 },
+    ])
     const { state, worker } = await workerOn(url)
     onTestFinished(() => worker.close())
-    const count = async (workflow: string, state: 'waiting' | 'completed' | 'cancelled') =>
+    const count = async (workflow: string, state: 'completed' | 'cancelled') =>
       (await worker.jobs.list(`workflow.${workflow}`, { state })).jobs.length
-    expect([await count('import', 'waiting'), await count('welcome', 'waiting')]).toEqual([6, 0])
     state.isBroken = false
     await worker.work({ forMs: 30_000 })
     expect(await count('import', 'completed')).toBe(6)
@@ -248,7 +254,7 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
 
   it('leaves publications and deliveries to real nodes', async () => {
     const { mpreg } = project()
-    for (const line of ['client publish news 1', 'queue receive reports', 'node list']) {
+    for (const line of ['client publish news 1', 'queue receive reports', 'token list']) {
       expect(await mpreg(line, { DATABASE_URL: shop.url })).toMatchObject(
         failure('No node is running'),
       )
