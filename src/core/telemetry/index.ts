@@ -307,7 +307,6 @@ export {
   JUDGES_ROUTES_LABEL,
   labelsOf,
   nodeName,
-  PASSIVE_NODE_ID,
   reportIn,
 } from './node-name.ts'
 export { logOncePer, type OncePer } from './once-per.ts'

@@ -9,9 +9,6 @@ export function nodeName(name: string | undefined, nodeId: string): string {
     : name
 }
 
-/** The id of every passive node. Its port ends with its command, so no output may name that. */
-export const PASSIVE_NODE_ID = 'ws://database'
-
 /** Returns the configured name, or an empty string if the node has none. */
 export function givenName(name: string): string {
   return DEFAULTS.has(name.trim()) ? '' : name.slice(0, NAME_MAX)

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
 import { startNode, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../../node/storage/pgbouncer.ts'
@@ -31,6 +31,7 @@ const LOOKS: Readonly<Record<string, string>> = {
   'work list --kind run': 'import',
   'work open': 'review',
   'investigate import': 'import',
+  'workflow limits': '[]',
 }
 
 function project() {
@@ -90,12 +91,39 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
       expect(await mpreg(line, env)).toMatchObject(failure('may only read'))
   })
 
+  it('shows that user a failing step with its trace, and a stopped scheduler', async () => {
+    const { mpreg } = project()
+    const env = { DATABASE_URL: shop.readerUrl }
+    const failing = async () => (await mpreg('doctor', env)).stdout
+    await expect.poll(failing, { timeout: 60_000 }).toMatch(/no header[^]*work_failing/)
+    const [next = ''] = /(?<=\$ mpreg )trace show \w+/.exec(await failing()) ?? []
+    expect((await mpreg(next, env)).stdout).toMatch(/import\/save[^]*workers-database\.ts/)
+
+    const url = await server.another()
+    const { worker } = await workerOn(url)
+    onTestFinished(() => worker.close())
+    const nowMs = Date.now()
+    onTestFinished(() => void vi.useRealTimers())
+    for (const minutes of [34, 33, 32, 31, 30]) {
+      vi.useFakeTimers({ toFake: ['Date'], now: nowMs - minutes * 60_000 })
+      await worker.work({ forMs: 30_000, scheduled: true })
+    }
+    vi.useRealTimers()
+    for (const line of ['doctor', 'doctor --since 60'])
+      expect(await mpreg(line, { DATABASE_URL: url })).toMatchObject({
+        code: 1,
+        stdout: expect.stringContaining('scheduler_stopped'),
+      })
+  })
+
   it.skipIf(skipBrowser)('serves the dashboard to that user, and to no other', async () => {
     const dashboard = project().start('dashboard --print', { DATABASE_URL: shop.readerUrl })
     const [address] = await dashboard.printed(/^http:\S+(?=\n)/)
     expect((await fetch(new URL('/mgmt/v1/problems', address))).status).toBe(401)
     await using browser = await startChromium()
     const { complaints, page } = await visit(browser, address)
+    await page.getByRole('heading', { name: 'Serverless workers' }).waitFor()
+    expect(await page.getByRole('heading', { name: 'Nodes' }).count()).toBe(0)
     await page.goto(new URL('/ui/queues/default-cluster/workflow.import/jobs', address).href)
     await page.getByRole('link', { name: 'import-1' }).click()
     await page.getByText('the sheet has no header').first().waitFor()
@@ -183,6 +211,9 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     await sql("UPDATE mpreg.message SET sent = sent - interval '1 hour'")
     expect((await mpreg('doctor', { MPREG_URL: url })).stdout).not.toContain('queue_unattended')
     await sql("UPDATE mpreg.served SET since = since - interval '1 hour'")
+    // The worker that has this workflow is expected back, until its calls have been forgotten.
+    expect((await mpreg('doctor', { MPREG_URL: url })).stdout).not.toContain('queue_unattended')
+    await sql("DELETE FROM mpreg.pair WHERE namespace LIKE '%worker_calls'")
     const secret = Object.assign(new URL(url), { password: 'hunter2' }).href
     const { code, stdout } = await mpreg(`doctor --url ${secret}`)
     expect(stdout).toContain("Workflow 'review' has had no worker")
@@ -249,7 +280,9 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
       expect(await mpreg('doctor', { [name]: stranger })).toMatchObject(failure('SELECT on all'))
     const { readerUrl, sql } = await workersDatabase(server)
     await sql('REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA mpreg FROM PUBLIC')
-    expect(await mpreg('doctor', { MPREG_URL: readerUrl })).toMatchObject(failure('grant it EXECUTE'))
+    expect(await mpreg('doctor', { MPREG_URL: readerUrl })).toMatchObject(
+      failure('grant it EXECUTE'),
+    )
   })
 
   it('leaves publications and deliveries to real nodes', async () => {

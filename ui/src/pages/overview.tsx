@@ -3,6 +3,7 @@
  * about it.
  */
 import type { ClusterRow, FabricHealth } from '../../../src/core/wire/monitoring/management.ts'
+import { PASSIVE_NODE_ID } from '../../../src/core/wire/monitoring/passive-node-id.ts'
 import { link } from '../address.ts'
 import { clusters, faults, health, nodes, now, openFaults } from '../data/fabric.ts'
 import { connection } from '../data/live.ts'
@@ -42,7 +43,7 @@ export function Overview() {
       </ProblemList>
       <ApplicationCharts />
       <WorkerTable />
-      <Members rows={clusters.value} />
+      {!isPassive() && <Members rows={clusters.value} />}
     </>
   )
 }
@@ -99,7 +100,7 @@ function Verdict({
       <p class="lead">
         <Counts />
         {recentText(work, isWell)}
-        {(isWell || well !== all) && healthyOf(well, all)}
+        {(isWell || well !== all) && !isPassive() && healthyOf(well, all)}
         {isWell && last !== null && (
           <>
             {' Last trouble: '}
@@ -112,6 +113,11 @@ function Verdict({
       </p>
     </>
   )
+}
+
+/** Whether a command serves the dashboard from a database. Its node does no work. */
+function isPassive(): boolean {
+  return nodes.value.some((node) => node.value.node_id === PASSIVE_NODE_ID)
 }
 
 /** Returns a sentence that says how many nodes are healthy. */

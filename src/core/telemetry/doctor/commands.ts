@@ -4,7 +4,7 @@
  */
 
 import type { ProblemWork } from '../../wire/index.ts'
-import { PASSIVE_NODE_ID } from '../node-name.ts'
+import { PASSIVE_NODE_ID } from '../../wire/index.ts'
 import type { WantedFunction } from '../refusals.ts'
 import { isPastable, shellCommand } from './shell-command.ts'
 

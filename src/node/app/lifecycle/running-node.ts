@@ -53,7 +53,7 @@ import {
 } from '../../../core/rpc/index.ts'
 import type { Settings, SettingsFormat } from '../../../core/settings/index.ts'
 import type { Log, WorkFeed } from '../../../core/telemetry/index.ts'
-import { labelsOf, PASSIVE_NODE_ID } from '../../../core/telemetry/index.ts'
+import { labelsOf } from '../../../core/telemetry/index.ts'
 import {
   createSocketNetwork,
   isWildcardHost,
@@ -64,6 +64,7 @@ import {
   copyValue,
   type GoodbyeReason,
   InvalidOptionError,
+  PASSIVE_NODE_ID,
   type Problem,
 } from '../../../core/wire/index.ts'
 import type { ServerMethods } from '../../../jobs/api/server-methods.ts'

@@ -33,8 +33,9 @@ export class BucketStore {
     return new Map(pairs.map(({ key, value }) => [key, bucketIn(value)]))
   }
 
-  /** Without a shared storage, two calls must not overlap. */
+  /** Without a shared storage, two calls must not overlap. A passive node stores nothing. */
   async add(write: BucketWrite): Promise<void> {
+    if (this.#storage.passive) return
     const { key, shelf } = write
     const change = adding(write, this.#clock.wall())
     const shared = this.#shared(shelf)

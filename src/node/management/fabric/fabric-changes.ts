@@ -18,6 +18,7 @@ import {
   type ClusterEdge,
   errorLine,
   type NodeRow,
+  PASSIVE_NODE_ID,
   type Problem,
 } from '../../../core/wire/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
@@ -141,7 +142,7 @@ export class FabricChanges {
    * this node.
    */
   #noteNewNode({ instance, row }: KnownNode): void {
-    if (row.status === 'unavailable') return
+    if (row.status === 'unavailable' || row.node_id === PASSIVE_NODE_ID) return
     const now = this.#clock.wall()
     const startAt =
       instance !== undefined && isUlid(instance) ? decodeUlidTime(instance) / 1000 : undefined

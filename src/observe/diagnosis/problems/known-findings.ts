@@ -13,6 +13,12 @@ import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../doctor/root
 import { type Crowd, crowded } from './crowds.ts'
 import { findingId } from './problem-id.ts'
 
+const CODES_WITHOUT_FACTS: readonly string[] = [
+  ...DETECTOR_CODES,
+  'scheduler_stopped',
+  'worker_killed',
+]
+
 export interface ComparedFindings {
   /** The node's problems, in the node's order. */
   readonly known: readonly ListedFinding[]
@@ -52,9 +58,9 @@ export function comparedFindings(
     )
     const effects = found.filter(({ finding }) => isConsequence(problem, finding))
     for (const one of [...same, ...causes, ...effects]) others.delete(one)
-    // The facts never show what the detectors find. Such problems are kept, because they are listed
-    // only while they last.
-    const isMeasured = DETECTOR_CODES.some((code) => code === problem.code)
+    // The facts never show what the detectors or the judge of workers find. Such problems are kept,
+    // because they are listed only while they last.
+    const isMeasured = CODES_WITHOUT_FACTS.includes(problem.code)
     if (onlyShown && !isMeasured && same.length + causes.length === 0) continue
     known.push(knownFinding(problem, same[0]?.finding, causes))
   }

@@ -12,6 +12,7 @@ import {
   type OfferedFunction,
   shellCommand,
 } from '../../../core/telemetry/index.ts'
+import { PASSIVE_NODE_ID } from '../../../core/wire/index.ts'
 import { systemDoctors } from '../../../node/host/systems/definitions.ts'
 import { comparedFindings, findingsOf } from '../../../observe/diagnosis/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
@@ -78,7 +79,10 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
         onlyShown: flags.since !== undefined,
         hasHeardOf: (nodeId) => known?.pending === 0 && named.knows(nodeId),
       })
-      const others = await withSilences(compared.others, named.client, walk)
+      // A passive node has judged its facts together with the calls of the workers.
+      const unlisted =
+        named.nodeId === PASSIVE_NODE_ID && known !== undefined ? [] : compared.others
+      const others = await withSilences(unlisted, named.client, walk)
       const findings = [...compared.known, ...others]
       const problems = known?.problems ?? []
       printReport({

@@ -3,9 +3,9 @@
  * its evidence, a remedy, and the command to run next.
  */
 
-import { commands, type ListedFinding, PASSIVE_NODE_ID } from '../../../core/telemetry/index.ts'
+import { commands, type ListedFinding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
-import { headlineOf, specificCommand } from '../../../core/wire/index.ts'
+import { headlineOf, PASSIVE_NODE_ID, specificCommand } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, type ComparedFindings } from '../../../observe/diagnosis/index.ts'
 import { bodyText, type FormatFlags, printJson } from '../output/body-output.ts'
 import { printable } from '../output/lines.ts'

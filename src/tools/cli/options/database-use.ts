@@ -11,7 +11,9 @@ type DatabaseUse = 'none' | 'reads' | 'changes'
 
 /** A subcommand without an entry has that of its group. */
 const USES: ReadonlyMap<string, DatabaseUse> = new Map([
-  ...['doctor', 'explain queue', 'investigate', 'logs', 'trace', 'what', 'work'].map(using('reads')),
+  ...['doctor', 'explain queue', 'investigate', 'logs', 'trace', 'what', 'work'].map(
+    using('reads'),
+  ),
   ...['act', 'audit', 'console', 'dashboard', 'event', 'job', 'mcp'].map(using('changes')),
   ...['queue', 'workflow'].map(using('changes')),
   ...['queue receive', 'trace call'].map(using('none')),

@@ -219,7 +219,9 @@ export const listConsumers = statement<Bounds & { cluster: string }, PostgresSer
   GROUP BY queue, node, consumer
   ORDER BY queue, taken DESC, node, consumer`)
 
-/** Says for how long each queue has at least had no consumer, if it has had one in the last hour. */
+/**
+ * Says for how long each queue has at least had no consumer, if it has had one in the last hour.
+ */
 export const listUnserved = statement<{ cluster: string }, { name: string; seconds: number }>(`
   SELECT name, (extract(epoch FROM now() - max(since)) - ${PERIOD_SECONDS})::float8 AS seconds
   FROM mpreg.served s
