@@ -1,6 +1,7 @@
 /** A node without keys shares a database with a worker that encrypts its events. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { Node, ServerMethods } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { newName, startNode, useDatabase } from '../database-client/database.ts'
@@ -22,7 +23,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       on: 'user.created',
     })
     await worker.setUp()
-    const node = await startNode(database.url, { clusterId: place.clusterId })
+    const node = (await startNode(database.url, { clusterId: place.clusterId })) as Node &
+      ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)

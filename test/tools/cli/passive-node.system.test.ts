@@ -95,9 +95,9 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     const { mpreg } = project()
     const env = { DATABASE_URL: shop.readerUrl }
     const failing = async () => (await mpreg('doctor', env)).stdout
-    await expect.poll(failing, { timeout: 60_000 }).toMatch(/no header[^]*work_failing/)
+    await expect.poll(failing, { timeout: 60_000 }).toMatch(/no header.*work_failing/s)
     const [next = ''] = /(?<=\$ mpreg )trace show \w+/.exec(await failing()) ?? []
-    expect((await mpreg(next, env)).stdout).toMatch(/import\/save[^]*workers-database\.ts/)
+    expect((await mpreg(next, env)).stdout).toMatch(/import\/save.*workers-database\.ts/s)
 
     const url = await server.another()
     const { worker } = await workerOn(url)

@@ -6,7 +6,7 @@ import * as present from '../../../src/postgres.ts'
 import type { TestDatabase } from '../../jobs/database-client/database.ts'
 
 export const KEY = Buffer.alloc(32, 7).toString('base64')
-export const FAILED_RUNS = 6
+const FAILED_RUNS = 6
 
 export interface WorkersDatabase {
   readonly url: string

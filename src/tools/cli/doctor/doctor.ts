@@ -14,7 +14,11 @@ import {
 } from '../../../core/telemetry/index.ts'
 import { PASSIVE_NODE_ID } from '../../../core/wire/index.ts'
 import { systemDoctors } from '../../../node/host/systems/definitions.ts'
-import { comparedFindings, findingsOf } from '../../../observe/diagnosis/index.ts'
+import {
+  type ComparedFindings,
+  comparedFindings,
+  findingsOf,
+} from '../../../observe/diagnosis/index.ts'
 import { bodyIfAny } from '../monitoring/answers.ts'
 import { MonitorClient } from '../monitoring/client.ts'
 import {
@@ -73,16 +77,13 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       const isWhole = isExamined(walk)
       const known = await knownProblems(named.client, found.length === 0 && !isWhole)
       if (known !== undefined) adviseIfBusy(walk)
-      else if (walk.nodes.length === 0 && walk.unreachable.some(isDashboard))
+      else if (needsList(walk, named))
         throw new CommandFailure(`${named.client.url} did not list its problems. Try again.`)
       const compared = comparedFindings(found, known?.problems ?? [], {
         onlyShown: flags.since !== undefined,
         hasHeardOf: (nodeId) => known?.pending === 0 && named.knows(nodeId),
       })
-      // A passive node has judged its facts together with the calls of the workers.
-      const unlisted =
-        named.nodeId === PASSIVE_NODE_ID && known !== undefined ? [] : compared.others
-      const others = await withSilences(unlisted, named.client, walk)
+      const others = await withSilences(unlisted(compared, named), named.client, walk)
       const findings = [...compared.known, ...others]
       const problems = known?.problems ?? []
       printReport({
@@ -108,6 +109,16 @@ export function declareDoctor(command: Command, withCommand: WithCommand): void 
       })
       if (!isHealthy(findings)) process.exitCode = EXIT_FAILURE
     })
+}
+
+/** A passive node has already judged its facts, together with the calls of the workers. */
+function unlisted({ others }: ComparedFindings, { nodeId }: NamedNode): ComparedFindings['others'] {
+  return nodeId === PASSIVE_NODE_ID ? [] : others
+}
+
+/** Whether only the node's own list of problems can say what is wrong. */
+function needsList({ nodes, unreachable }: FabricWalk, { nodeId }: NamedNode): boolean {
+  return nodeId === PASSIVE_NODE_ID || (nodes.length === 0 && unreachable.some(isDashboard))
 }
 
 function isUnexamined({ nodes, unreachable }: FabricWalk): boolean {
