@@ -247,7 +247,8 @@ export class ServedQueues implements QueueApi {
       return (await Promise.all([open.levels(), ...looks]))[0]
     }
     this.#absences = absences
-    await levels()
+    this.#notices = new DeploymentNotices(env.clock, shared.clusterKeys)
+    await Promise.all([levels(), this.#notices.firstRead])
     this.#levels = work && new PolledLevels(env, work, { ...open, levels })
     const stored = { queues: this.registry, limits: this.#limits, isShared: true }
     this.#stopWaits = work?.waits.add(new StoredWaits(stored))

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
+import { connect } from '../../../src/postgres.ts'
 import { startNode, useDatabase } from '../../jobs/database-client/database.ts'
 import { isPgBouncerNeeded, startPgBouncer } from '../../node/storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
@@ -219,6 +220,16 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     expect(stdout).toContain("Workflow 'review' has had no worker")
     expect(stdout).toMatch(/mpreg queue info workflow\.review --url '?postgres:/)
     expect([code, stdout.includes('hunter2')]).toEqual([1, false])
+  })
+
+  it('names a preview that has worked on the database, at its first look', async () => {
+    const { readerUrl, url } = await workersDatabase(server)
+    const preview = await connect({ databaseUrl: url, deployment: { preview: true } })
+    onTestFinished(() => preview.close())
+    preview.workflow('draft', () => null)
+    await preview.work({ forMs: 5_000 })
+    const { stdout } = await project().mpreg('doctor', { DATABASE_URL: readerUrl })
+    expect(stdout).toContain('preview_shares_database')
   })
 
   it('decrypts with keys from the environment, and does not miss them otherwise', async () => {

@@ -21,6 +21,8 @@ export function storeNotice(
 }
 
 export class DeploymentNotices {
+  /** Resolves after the first reading, and never rejects. */
+  readonly firstRead: Promise<void>
   readonly #clock: Clock
   readonly #keys: Promised<KeyValueStore>
   #notices: readonly DeploymentNotice[] = []
@@ -29,7 +31,7 @@ export class DeploymentNotices {
   constructor(clock: Clock, keys: Promised<KeyValueStore>) {
     this.#clock = clock
     this.#keys = keys
-    void this.#read()
+    this.firstRead = this.#read()
   }
 
   /** Returns the last reading, and begins the next one if that is due. */
