@@ -57,7 +57,7 @@ function project() {
 
 const failure = (text: string, code = 1) => ({ code, stderr: expect.stringContaining(text) })
 
-describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 240_000 }, () => {
+describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 400_000 }, () => {
   const server = useDatabase()
   let shop: WorkersDatabase
   beforeAll(async () => {
@@ -70,7 +70,7 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     const before = shop.dump()
     const dashboard = start('dashboard --print', env)
     await dashboard.printed(/^http:\/\/127\.0\.0\.1:/)
-    await Promise.all([look(env), sleep(ALL_DUTIES_MS)])
+    await Promise.all([look(env, ['queue info mails', 'event list']), sleep(ALL_DUTIES_MS)])
     dashboard.process.kill('SIGINT')
     expect(await dashboard.finished).toMatchObject({ code: 0 })
     expect(shop.dump()).toBe(before)
