@@ -4,3 +4,4 @@
  */
 export { ClientDatabase } from './postgres/client/client-database.ts'
 export { isRefusalOfUser } from './postgres/client/client-errors.ts'
+export { useOfDatabase } from './postgres/deployments.ts'

@@ -45,14 +45,7 @@ export { createMemoryData, openMemoryStorage } from './memory/storage.ts'
 export { sentMsOf } from './message-id.ts'
 export type { PostgresPool } from './postgres/client/borrowed-connection.ts'
 export type { ClientStore, FoundQueue } from './postgres/client/client-store.ts'
-export {
-  type DatabaseUse,
-  DEPLOYMENT_RECORDS,
-  type DeploymentRow,
-  type RecordSwap,
-  TRIGGER_LEASES,
-  useOfDatabase,
-} from './postgres/deployments.ts'
+export type { DatabaseUse, DeploymentRow, RecordSwap } from './postgres/deployments.ts'
 export type { Absorption } from './postgres/job-followers.ts'
 export type { NewJobSignal, PostgresKeptRun } from './postgres/job-signals.ts'
 export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.ts'
@@ -92,3 +85,4 @@ export type {
   TakenMessage,
 } from './queue-store.ts'
 export { TagIndex } from './tag-index.ts'
+export { DEPLOYMENT_RECORDS, TRIGGER_LEASES } from './trigger-namespaces.ts'

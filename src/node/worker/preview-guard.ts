@@ -7,11 +7,8 @@ import type { Query } from '../../core/storage/index.ts'
 import { PreviewRefusedError } from '../../jobs/database-client/index.ts'
 import type { OwnDeployment } from '../../jobs/server/for-clients.ts'
 import { storeNotice } from '../../jobs/server/for-workers.ts'
-import {
-  type DatabaseUse,
-  type PostgresQueueStorage,
-  useOfDatabase,
-} from '../../jobs/storage/index.ts'
+import { useOfDatabase } from '../../jobs/storage/for-clients.ts'
+import type { DatabaseUse, PostgresQueueStorage } from '../../jobs/storage/index.ts'
 
 const CAUSE =
   'is a preview, and no preview is known to have set up its database, which may be that of production or a copy of it'

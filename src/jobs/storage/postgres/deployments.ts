@@ -2,9 +2,8 @@
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
 import { statement } from '../../../core/storage/postgres/statement.ts'
+import { DEPLOYMENT_RECORDS, TRIGGER_LEASES } from '../trigger-namespaces.ts'
 
-export const DEPLOYMENT_RECORDS = 'queue.deployments'
-export const TRIGGER_LEASES = 'queue.triggers'
 /** A key in this namespace names a cluster whose first queue a preview has created. */
 const PREVIEWS = '@/previews'
 /** The record of a queue that no worker has changed for this long is deleted. */
