@@ -145,6 +145,7 @@ export {
   type SlowPart,
   type StuckWork,
   vagueness,
+  WORKER_CODES,
 } from './doctor/finding.ts'
 export {
   FIRST_LOOK,

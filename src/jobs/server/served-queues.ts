@@ -81,6 +81,13 @@ export class ServedQueues implements QueueApi {
   #watch: ConsumerWatch | undefined
   /** A passive node has this in place of the watch. */
   #absences: StoredAbsences | undefined
+  #calledQueues: ReadonlySet<string> = new Set()
+  readonly #troubles: Pick<ConsumerWatch, 'of'> = {
+    of: (queue) => ({
+      ...(this.#watch ?? this.#absences)?.of(queue),
+      ...(this.#calledQueues.has(queue.name) && { has_called_worker: true }),
+    }),
+  }
   #notices: DeploymentNotices | undefined
   #stopWaits: Cancel | undefined
   #levels: PolledLevels | undefined
@@ -147,7 +154,11 @@ export class ServedQueues implements QueueApi {
   }
 
   faultsOf(queue: Queue): readonly QueueFault[] {
-    return faultsOf(factsOfQueue(queue, this.#watch ?? this.#absences))
+    return faultsOf(factsOfQueue(queue, this.#troubles))
+  }
+
+  noteCalledWorkers(queues: ReadonlySet<string>): void {
+    this.#calledQueues = queues
   }
 
   get sendsTestEvents(): boolean {
@@ -278,7 +289,7 @@ export class ServedQueues implements QueueApi {
   facts(): Readonly<Record<string, unknown>> {
     const queues = this.registry.list()
     return {
-      queues: queueFacts(queues, this.#watch ?? this.#absences),
+      queues: queueFacts(queues, this.#troubles),
       divided_queues: this.merging?.divided() ?? [],
       held_queues: this.merging?.held() ?? [],
       ...(this.claims?.mergesOnRequest && { set_aside_queues: this.merging?.aside.list() ?? [] }),

@@ -124,6 +124,7 @@ export async function startModel(
   function actionsAnswer(pathname: string, query: URLSearchParams): object | undefined {
     if (pathname === '/actions') return { actions: actions.list() }
     if (pathname === '/clients') return actions.clients()
+    if (pathname === '/workers') return { workers: [] }
     if (pathname === '/silences') return { silences: actions.silences }
     if (pathname === '/tokens')
       return { tokens: actions.tokens, asked: 1, answered: 1, page: { limit: 1, total: 1 } }

@@ -11,8 +11,8 @@ import { Listing } from './listing.tsx'
 import { isNarrow } from './width.ts'
 
 const EVERY_MS = 5_000
-const NARROW_CALLS = 6
-const CALLS = 20
+const NARROW_CALLS = 4
+const CALLS = 10
 
 const MARKS: Readonly<Record<WorkerCallRow['state'], Mark>> = {
   running: 'info',

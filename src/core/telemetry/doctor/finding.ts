@@ -211,6 +211,9 @@ export interface ListedFinding
   readonly silenced?: Silence
 }
 
+/** The codes of the findings about the calls of workers without a node. */
+export const WORKER_CODES = ['scheduler_stopped', 'worker_killed'] as const
+
 /**
  * The finding codes of the node itself. docs/reference/problems.md lists them, followed by the
  * codes of the systems.
@@ -267,9 +270,7 @@ export const FINDING_CODES = [
   'alert_undelivered',
   'log_lost',
   'route_unchecked',
-  // workers without a node
-  'scheduler_stopped',
-  'worker_killed',
+  ...WORKER_CODES,
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 

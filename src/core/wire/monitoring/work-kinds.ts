@@ -32,6 +32,8 @@ export const FIRST_BYTE = 'first_byte'
 /** The operation of the rows that count a dependency's requests again, by their statement. */
 export const STATEMENT = 'statement'
 
+/** The value of the label `reason` for a run that is ready. */
+export const WAIT_FOR_WORKER = 'a worker'
 /** The values of the label `reason` for waits that the application or an operator asked for. */
 export const WAIT_FOR_TIMER = 'a timer'
 /** The SQL function `hold_job` stores the same words. */

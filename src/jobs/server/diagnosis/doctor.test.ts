@@ -50,6 +50,10 @@ const CASES: Readonly<
     queue: { dead_letters: 0 },
     finds: [],
   },
+  'a queue with dead letters, between two calls of a serverless worker': {
+    queue: { has_called_worker: true },
+    finds: [],
+  },
   'a queue with dead letters and a consumer': { queue: { consumers: 1 }, finds: [] },
   'a queue with dead letters and a consumer that asks again and again': {
     queue: { idle_seconds: 1 },
@@ -461,6 +465,7 @@ describe('the doctor on queues', () => {
         faults.loopStalled('b'),
         faults.linkBroken('a', 'b'),
         faults.deliveriesStopped('a'),
+        faults.workerFailing('oak', 'orders'),
       ],
       seenAt: [1_041],
     })

@@ -123,6 +123,8 @@ function consumerFault(queue: QueueFacts): QueueFault | undefined {
 }
 
 function unattendedFault(queue: QueueFacts): QueueFault | undefined {
+  // Such a worker is absent between its calls.
+  if (queue.has_called_worker) return undefined
   const { dead_letters: dead, delivered, lost_consumers: lost = [] } = queue
   const seconds = queue.unattended_seconds ?? 0
   const fault = { code: 'queue_unattended', seconds } as const

@@ -34,6 +34,11 @@ export interface QueueApi extends Pick<QueueRegistry, 'get' | 'list'> {
   asked(queue: string): readonly KnownConsumer[]
   /** Returns the problems of a queue, with the root cause first. */
   faultsOf(queue: Queue): readonly QueueFault[]
+  /**
+   * Takes the queues of the serverless workers that are called in time, which need no other
+   * consumer.
+   */
+  noteCalledWorkers(queues: ReadonlySet<string>): void
   /** Retries a job. Resolves with false unless it had failed, expired or been cancelled. */
   retryJob(queue: Queue, id: string): Promise<boolean>
   /** Runs a send that is not part of a call, and records it as this process's own. */

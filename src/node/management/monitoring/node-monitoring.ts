@@ -8,6 +8,7 @@ import { type Cancel, defaultFlagsOf } from '../../../core/base/index.ts'
 import type { Finding, Log, ProcessProbe } from '../../../core/telemetry/index.ts'
 import { type AlertHistoryRecord, graded, problemOfAlert } from '../../../core/telemetry/index.ts'
 import type { Silence } from '../../../core/wire/index.ts'
+import { queueSystem } from '../../../jobs/server/index.ts'
 import type { Audit } from '../../../observe/audit/index.ts'
 import { auditSystem } from '../../../observe/audit/system.ts'
 import {
@@ -140,7 +141,8 @@ export class NodeMonitoring {
     this.#log = new LogSwitches(log, env)
     const given = { node, running, meters, telemetry, problems, log: this.#log }
     const place = { nodeId, clusterId: settings.clusterId }
-    this.#workers = new WatchedWorkers({ env, problems, keeper }, place)
+    const queues = () => systems.of(queueSystem).api
+    this.#workers = new WatchedWorkers({ env, problems, keeper, queues }, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)

@@ -28,7 +28,7 @@ export function findKilledCalls(worker: Worker, now: number, place: Place): Find
   const [first, last] = [killed[0], killed.at(-1)]
   if (first === undefined || last === undefined) return undefined
   const recent = killed.slice(-JUDGED_MAX)
-  const [task, seconds] = [commonestTask(recent), medianSeconds(recent)]
+  const [task, seconds] = [commonestTask(recent), longestSeconds(recent)]
   // An idle call returns at once, which says nothing about the busy ones.
   const hasSurvived = (call: CallRecord): boolean =>
     call.end !== undefined &&
@@ -127,8 +127,9 @@ function commonestTask(killed: readonly CallRecord[]): Task | undefined {
   return [...Map.groupBy(precise, taskText).values()].sort((a, b) => b.length - a.length)[0]?.[0]
 }
 
-function medianSeconds(calls: readonly CallRecord[]): number {
-  return calls.map(secondsOf).sort((a, b) => a - b)[Math.floor(calls.length / 2)] ?? 0
+/** A cold start uses up a part of the host's limit before `work` is called. */
+function longestSeconds(calls: readonly CallRecord[]): number {
+  return Math.max(...calls.map(secondsOf))
 }
 
 function isSameTask(one: Task, other: Task): boolean {

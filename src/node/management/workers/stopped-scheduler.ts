@@ -51,9 +51,10 @@ export function findStoppedScheduler(
     found.some((one) => takenAt(one) === null)
   const [largest] = overdue
   if (largest === undefined && !isMissed) return undefined
-  const usual = periodSeconds === undefined ? '' : `, and used to every ${duration(periodSeconds)}`
+  const usual =
+    periodSeconds === undefined ? '' : ` It used to call every ${duration(periodSeconds)}.`
   const silence = lastCall.is_scheduled
-    ? `The scheduler has not called work() of worker '${name}' for ${duration(silentSeconds)}${usual}.`
+    ? `The scheduler has not called work() of worker '${name}' for ${duration(silentSeconds)}.${usual}`
     : `No scheduler or request has called work() of worker '${name}' for ${duration(silentSeconds)}.`
   const named = overdue.slice(0, 1).map(({ queue }) => queue)
   return {
@@ -69,7 +70,7 @@ export function findStoppedScheduler(
         .map((one) => `${name}: ${dueText(one)}, for up to ${duration(now - (one.dueAt ?? now))}`),
     ],
     remedy:
-      "Check that the host's scheduler is turned on for the current deployment, and look in the host's log at what its requests are answered with. A wrong secret or path, or a login page in front of the route, refuses them.",
+      "Check that the host's scheduler is turned on for the current deployment, and look up the status of its requests in the host's log. A wrong secret, a wrong path or a login page in front of the route makes them fail.",
     command: largest
       ? commands.jobList(`${place.clusterId}/${largest.queue}`, 'waiting')
       : commands.workList,

@@ -3,9 +3,11 @@ import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { NodeStorage } from '../../../core/storage/index.ts'
 import type { Finding } from '../../../core/telemetry/index.ts'
 import { errorLine, type WorkerRow } from '../../../core/wire/index.ts'
+import type { QueueApi } from '../../../jobs/server/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import type { Place } from './about-worker.ts'
+import { calledInTime, withoutWaitsForCalls } from './waits-for-calls.ts'
 import { WorkerJudge } from './worker-judge.ts'
 import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-source.ts'
 
@@ -13,6 +15,7 @@ export interface WatchedWorkersDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
   readonly problems: Pick<NodeProblems, 'examineNow' | 'marked'>
   readonly keeper: Pick<EvidenceKeeper, 'store'>
+  queues(): Pick<QueueApi, 'noteCalledWorkers'> | undefined
 }
 
 const PAUSE_MS = 5_000
@@ -23,6 +26,7 @@ export class WatchedWorkers {
   readonly #deps: WatchedWorkersDeps
   readonly #judge: WorkerJudge
   #findings: readonly Finding[] = []
+  #called: readonly WorkerRow[] = []
   #cancel: Cancel | undefined
   #isStopped = false
 
@@ -35,19 +39,9 @@ export class WatchedWorkers {
     return this.#judge.workers
   }
 
-  /**
-   * Adds the findings about workers to those of the node. A worker is absent between its calls, so
-   * a queue without a consumer is a fault only if the judge finds one in those calls.
-   */
+  /** Adds the findings about workers to those of the node. */
   addTo(own: readonly Finding[]): readonly Finding[] {
-    if (this.#judge.isIdle) return own
-    const troubled = new Set(this.#findings.map(({ subject }) => subject))
-    const served = new Set(
-      this.rows().flatMap(({ name, queues }) => (troubled.has(name) ? [] : queues)),
-    )
-    const isExpected = ({ code, subject }: Finding) =>
-      code === 'queue_unattended' && served.has(subject)
-    return [...own.filter((finding) => !isExpected(finding)), ...this.#findings]
+    return [...withoutWaitsForCalls(own, this.#called), ...this.#findings]
   }
 
   /** Resolves after the first reading. It never rejects. */
@@ -67,6 +61,8 @@ export class WatchedWorkers {
       const hadFindings = this.#findings.length > 0
       judge.acceptAcknowledged((finding) => problems.marked(finding))
       this.#findings = await judge.refresh(source)
+      this.#called = calledInTime(judge.workers, this.#findings)
+      this.#deps.queues()?.noteCalledWorkers(new Set(this.#called.flatMap(({ queues }) => queues)))
       if (!this.#isStopped && (hadFindings || this.#findings.length > 0)) problems.examineNow()
       for (const write of judge.takeTraceCopies()) await keeper.store?.add(write)
     } catch (error) {

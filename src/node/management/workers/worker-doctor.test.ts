@@ -120,7 +120,7 @@ const CASES: Readonly<Record<string, Case>> = {
       world.now += 125
     },
     finds: ['critical scheduler_stopped worker'],
-    says: /for 3 min, and used to every 60 s\. 1 run of workflow 'invoice' is overdue/,
+    says: /for 3 min\. It used to call every 60 s\. 1 run of workflow 'invoice' is overdue/,
   },
   'a scheduler that stops while nothing is due': {
     async play(world) {

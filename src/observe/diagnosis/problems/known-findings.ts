@@ -6,7 +6,7 @@
  * Findings that no problem covers are listed separately.
  */
 
-import { DETECTOR_CODES, type Finding, type ListedFinding } from '../../../core/telemetry/index.ts'
+import { DETECTOR_CODES, type Finding, type ListedFinding, WORKER_CODES } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { isFigure } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../doctor/root-causes.ts'
@@ -15,8 +15,7 @@ import { findingId } from './problem-id.ts'
 
 const CODES_WITHOUT_FACTS: readonly string[] = [
   ...DETECTOR_CODES,
-  'scheduler_stopped',
-  'worker_killed',
+  ...WORKER_CODES,
 ]
 
 export interface ComparedFindings {

@@ -62,6 +62,8 @@ const trouble = {
   unattended_seconds: optional(number),
   /** How long the queue may be without a consumer, judging by how it has been consumed. */
   grace_seconds: optional(number),
+  /** Set if a serverless worker serves the queue, and is called in time. */
+  has_called_worker: optional(flag),
   /** The queue's option of this name. It is set only while the queue has no consumer. */
   consumer_interval_seconds: optional(number),
   /**

@@ -7,6 +7,7 @@ import {
   WAIT_FOR_RETRY,
   WAIT_FOR_STEP,
   WAIT_FOR_TIMER,
+  WAIT_FOR_WORKER,
   workflowOfQueue,
 } from '../../../../core/wire/index.ts'
 import type { Queue } from '../queue.ts'
@@ -31,7 +32,7 @@ const OF_MESSAGES = {
 
 const OF_RUNS = {
   ...OF_MESSAGES,
-  ready: 'a worker',
+  ready: WAIT_FOR_WORKER,
   behind_key: WAIT_FOR_EARLIER_RUN,
   in_flight: WAIT_FOR_STEP,
   delayed: WAIT_FOR_TIMER,

@@ -1,0 +1,42 @@
+/**
+ * A worker is absent between its calls, so a node sees its queues without a consumer, and their
+ * work waiting. That is no fault, unless the judge of workers finds one in those calls.
+ */
+import { type Finding, WORKER_CODES } from '../../../core/telemetry/index.ts'
+import { WAIT_FOR_WORKER, type WorkerRow, workflowQueue } from '../../../core/wire/index.ts'
+
+/** A call whose `nextDueAt` is no later than this after its end has left work behind. */
+const LEFT_SECONDS = 1
+
+/** Returns the workers in whose calls the judge has found no fault. */
+export function calledInTime(
+  workers: readonly WorkerRow[],
+  found: readonly Finding[],
+): WorkerRow[] {
+  const ofCalls = found.filter(({ code }) => WORKER_CODES.some((one) => one === code))
+  return workers.filter(({ name }) => !ofCalls.some(({ subject }) => subject === name))
+}
+
+/** Removes a node's findings about the work that only waits for the next call of these workers. */
+export function withoutWaitsForCalls(
+  own: readonly Finding[],
+  called: readonly WorkerRow[],
+): Finding[] {
+  const emptied = new Set(called.filter(keepsUp).flatMap(({ queues }) => queues))
+  return own.filter((finding) => !emptied.has(queueOfLine(finding) ?? ''))
+}
+
+function keepsUp({ calls, next_due_at: dueAt }: WorkerRow): boolean {
+  const last = calls.find(({ state }) => state !== 'running')
+  if (last?.state !== 'returned') return false
+  return dueAt === null || dueAt > last.started_at + last.seconds + LEFT_SECONDS
+}
+
+/** Returns the queue whose work a finding shows to be waiting for a consumer. */
+function queueOfLine({ cases, code, subject, work }: Finding): string | undefined {
+  if (code !== 'work_stuck') return undefined
+  if (work?.kind === 'message') return subject
+  return work?.kind === 'run' && cases?.wait === WAIT_FOR_WORKER
+    ? workflowQueue(subject)
+    : undefined
+}

@@ -1,0 +1,252 @@
+/** The records, traces and problems of real workers, with and without a node that watches. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
+import type { Problem } from '../../../src/core/wire/index.ts'
+import { CALL_LIMITS, type CallRecord } from '../../../src/node/management/workers/call-record.ts'
+import { WorkerJudge } from '../../../src/node/management/workers/worker-judge.ts'
+import { workerSourceOf } from '../../../src/node/management/workers/worker-source.ts'
+import { openPostgresStorage } from '../../../src/node/storage/postgres/storage.ts'
+import { ProblemBook } from '../../../src/observe/diagnosis/index.ts'
+import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
+import { newName, poolOf, useDatabase } from '../../jobs/database-client/database.ts'
+import { startMonitored } from '../../support/monitored-node.ts'
+import { isPostgresNeeded } from '../storage/postgres-server.ts'
+
+const CALL = { forMs: 60_000, scheduled: true }
+const PATIENTLY = { timeout: 90_000, interval: 250 }
+
+describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 }, () => {
+  const database = useDatabase()
+
+  async function newWorker(options: DatabaseWorkerOptions = {}) {
+    const { clusterId = newName() } = options
+    const worker = await connect({ databaseUrl: database.url, ...options, clusterId })
+    onTestFinished(() => worker.close())
+    return { worker, clusterId }
+  }
+
+  async function pairs(clusterId: string, namespace: string): Promise<string[]> {
+    const rows = await database.sql<{ value: string }>(
+      'SELECT value FROM mpreg.pair WHERE namespace LIKE $1 ORDER BY expires',
+      [`%${clusterId}/%${namespace}%`],
+    )
+    return rows.map(({ value }) => value)
+  }
+
+  const callsOf = async (clusterId: string): Promise<CallRecord[]> =>
+    (await pairs(clusterId, 'worker_calls')).map((text) => JSON.parse(text))
+
+  function storageOf(cluster: string) {
+    const storage = openPostgresStorage({ url: database.url, cluster, node: 'judge' })
+    onTestFinished(() => storage.close())
+    return storage
+  }
+
+  /** Asks a new judge, whose clock is ahead by some seconds. */
+  async function problemsIn(seconds: number, clusterId: string): Promise<readonly Problem[]> {
+    const real = createRealEnv({ log: silentLog })
+    const env = { ...real, clock: { ...real.clock, wall: () => real.clock.wall() + seconds } }
+    const book = new ProblemBook(env)
+    const source = workerSourceOf(storageOf(clusterId))
+    book.update(await new WorkerJudge(env, { clusterId }).refresh(source))
+    return book.present()
+  }
+
+  async function watch(clusterId: string) {
+    const settings = { databaseUrl: database.url, clusterId, port: 0, monitoringPort: 0 }
+    const node = await startMonitored({ ...settings, defaults: '0.8', development: true })
+    onTestFinished(() => node.stop())
+    const get = async (path: string) => (await node.json(`/mgmt/v1${path}`)).body
+    const takeOne = (queue: string) =>
+      node.node.callWith({ kwargs: { queue_name: queue, subscriber_id: 'once' } }, 'queue_receive')
+    return {
+      get,
+      takeOne,
+      problems: async (): Promise<Problem[]> => (await get('/problems')).problems,
+    }
+  }
+
+  it('record each call once, with its options and its result', async () => {
+    const { clusterId, worker } = await newWorker({ name: 'shop', release: 'r7' })
+    worker.workflow('nap', async (run) => {
+      await run.step('yawn', () => 1)
+      await run.sleep('rest', 3_600_000)
+    })
+    await worker.work(CALL)
+    await worker.workflows.start('nap', null)
+    const { nextDueAt } = await worker.work({ forMs: 30_000 })
+    const common = { name: 'shop', release: 'r7', queues: ['workflow.nap'], running: [] }
+    expect(await callsOf(clusterId)).toMatchObject([
+      { ...common, is_scheduled: true, for_ms: 60_000, tasks: 0, end: {} },
+      {
+        ...{ ...common, is_scheduled: false, for_ms: 30_000 },
+        begun: expect.arrayContaining([{ queue: 'workflow.nap', step: 'yawn' }]),
+        end: { next_due_at: Number(nextDueAt) / 1000 },
+      },
+    ])
+  })
+
+  it('write the record of an idle call only at its start and its end', async () => {
+    const databaseUrl = await database.another()
+    const { worker } = await newWorker({ databaseUrl })
+    worker.consume('mails', () => {})
+    await worker.work(CALL)
+    const pool = poolOf(databaseUrl)
+    await pool.query(`
+      CREATE TABLE public.written (namespace text);
+      CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN INSERT INTO public.written VALUES (NEW.namespace); RETURN NULL; END';
+      CREATE TRIGGER noting AFTER INSERT OR UPDATE ON mpreg.pair FOR EACH ROW EXECUTE FUNCTION note()`)
+    await worker.work(CALL)
+    const { rows } = await pool.query(
+      "SELECT FROM public.written WHERE namespace LIKE '%worker_calls'",
+    )
+    expect(rows).toHaveLength(2)
+  })
+
+  it("record the scheduler's call that overlaps that of a request", async () => {
+    const { clusterId, worker } = await newWorker()
+    const [begun, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    worker.consume('mails', () => [begun.resolve(), mayEnd.promise][1])
+    await worker.submit('mails', 1)
+    const first = worker.work({ forMs: 60_000 })
+    await begun.promise
+    const second = worker.work(CALL)
+    await vi.waitFor(async () => expect(await callsOf(clusterId)).toHaveLength(2), PATIENTLY)
+    mayEnd.resolve()
+    await Promise.all([first, second])
+    expect(await callsOf(clusterId)).toMatchObject([
+      { is_scheduled: false, end: {} },
+      { is_scheduled: true, end: {} },
+    ])
+  })
+
+  it('keep a bounded number of records, and a busy lane displaces no other', async () => {
+    const { workerCalls } = storageOf(newName())
+    const limits = { perLane: 5, total: 12 }
+    let count = 0
+    const write = (lane: string) =>
+      workerCalls.write({ key: `${lane}/${++count}`, value: lane, expiresMs: 9 + count }, limits, 0)
+    await write('rare')
+    await Promise.all(Array.from({ length: CALL_LIMITS.perLane }, () => write('busy')))
+    await write('other')
+    const kept = (await workerCalls.expiringAfter(0)).sort()
+    expect(kept).toEqual([...Array(limits.perLane).fill('busy'), 'other', 'rare'])
+    for (let lane = 0; lane < 30; lane++) await write(`lane${lane}`)
+    expect(await workerCalls.expiringAfter(0)).toHaveLength(limits.total + 1)
+  })
+
+  it('name a stopped scheduler only once work is overdue', async () => {
+    const { clusterId, worker } = await newWorker()
+    worker.workflow('invoice', (run) => run.step('mail', () => 'sent'))
+    await worker.workflows.start('invoice', null)
+    for (let call = 0; call < 3; call++) await worker.work({ forMs: 60_000 })
+    expect(await problemsIn(600, clusterId)).toEqual([])
+    for (let run = 0; run < 2; run++) await worker.workflows.start('invoice', null)
+    expect(await problemsIn(60, clusterId)).toEqual([])
+    expect(await problemsIn(600, clusterId)).toMatchObject([
+      {
+        code: 'scheduler_stopped',
+        severity: 'critical',
+        summary: expect.stringMatching(/work\(\).*2 runs of workflow 'invoice' are overdue/),
+      },
+    ])
+  })
+
+  it('leave no queue unattended between two calls, although it has dead letters', async () => {
+    const { clusterId, worker } = await newWorker()
+    await worker.declareQueue('mails', { maxRetries: 0 })
+    worker.consume('mails', () => Promise.reject(new Error('no route')), { onError() {} })
+    await worker.submit('mails', 1)
+    await worker.work(CALL)
+    await worker.submit('mails', 2)
+    const node = await watch(clusterId)
+    await worker.declareQueue('forgotten', { defaultVisibilityTimeoutSeconds: 1, maxRetries: 0 })
+    for (const payload of [1, 2]) await worker.submit('forgotten', payload)
+    await node.takeOne('forgotten')
+    await vi.waitFor(async () => {
+      expect(await node.problems()).toMatchObject([
+        { code: 'queue_unattended', subject: 'forgotten' },
+      ])
+    }, PATIENTLY)
+  })
+
+  it('name the step in which they are killed, above what a node says about the queue', async () => {
+    const clusterId = newName()
+    const node = await watch(clusterId)
+    for (let kills = 0; kills < 2; kills++) {
+      const program = `${import.meta.dirname}/killed-worker.ts`
+      const child = spawn(process.execPath, [program, database.url, clusterId], { stdio: 'ignore' })
+      onTestFinished(() => void child.kill('SIGKILL'))
+      await vi.waitFor(async () => {
+        const {
+          running = [],
+          seen_at = 0,
+          started_at = 0,
+        } = (await callsOf(clusterId))[kills] ?? {}
+        expect([running[0]?.step, seen_at - started_at > 2]).toEqual(['render', true])
+      }, PATIENTLY)
+      child.kill('SIGKILL')
+      await once(child, 'exit')
+    }
+    const problem = {
+      code: 'worker_killed',
+      severity: 'critical',
+      summary: expect.stringMatching(/after about \d+ s, in step 'render' of workflow 'invoice'/),
+    }
+    expect(await problemsIn(60, clusterId)).toMatchObject([problem])
+    const consequences = expect.arrayContaining([
+      expect.objectContaining({ code: expect.stringMatching(/^(queue_|runs_failed)/) }),
+    ])
+    await vi.waitFor(
+      async () => expect(await node.problems()).toMatchObject([{ ...problem, consequences }]),
+      PATIENTLY,
+    )
+    expect((await node.get('/workers')).workers).toMatchObject([
+      { name: 'worker', calls: [{ state: 'killed' }, { state: 'killed' }] },
+    ])
+  })
+
+  it('have one critical problem for a step that always fails, with a trace', async () => {
+    const { clusterId, worker } = await newWorker({ defaults: '0.8' })
+    function charge(): never {
+      throw new Error('the account is suspended')
+    }
+    worker.workflow('invoice', (run) => run.step('charge', charge, { retryDelayMs: 1 }), {
+      onError() {},
+    })
+    for (let run = 0; run < 3; run++) await worker.workflows.start('invoice', null)
+    await worker.work(CALL)
+    const problem = {
+      severity: 'critical',
+      summary: expect.stringMatching(/charge.*the account is suspended/),
+      traces: { bad: expect.any(String) },
+    }
+    expect(await problemsIn(120, clusterId)).toMatchObject([problem])
+    const node = await watch(clusterId)
+    await vi.waitFor(async () => {
+      expect(await node.problems()).toMatchObject([problem])
+      expect(await pairs(clusterId, 'evidence.problems')).not.toEqual([])
+    }, PATIENTLY)
+    await database.sql("DELETE FROM mpreg.pair WHERE namespace LIKE '%evidence.failures'")
+    const [{ traces } = {}] = await node.problems()
+    const trace = await node.get(`/timelines/${traces?.bad}`)
+    expect(JSON.stringify(trace)).toMatch(/the account is suspended.*judged-workers/)
+    expect(trace.missing).toBeUndefined()
+  })
+
+  it.each([{ defaults: '0.7' }, { defaults: '0.8', storeEvidence: false }] as const)(
+    'store no trace with %j',
+    async (options) => {
+      const { clusterId, worker } = await newWorker(options)
+      worker.consume('mails', () => Promise.reject(new Error('no route')), { onError() {} })
+      await worker.declareQueue('mails', { maxRetries: 0 })
+      await worker.submit('mails', 1)
+      await worker.work(CALL)
+      expect(await pairs(clusterId, 'worker_history')).not.toEqual([])
+      expect(await pairs(clusterId, 'evidence')).toEqual([])
+    },
+  )
+})
