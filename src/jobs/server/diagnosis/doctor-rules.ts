@@ -172,9 +172,7 @@ const about = {
   effects: ({ cluster, isCause, nodes, queue }: Case) =>
     // A root cause may itself be due to a node that cannot read or store messages, and so delivers
     // none.
-    isCause
-      ? [...nodes.map(faults.deliveriesStopped), faults.workerFailing(cluster, queue.name)]
-      : [faults.consumersFailing(cluster, queue.name)],
+    isCause ? nodes.map(faults.deliveriesStopped) : [faults.consumersFailing(cluster, queue.name)],
   command: ({ node, queue }: Case) => commands.queueInfo(queue.name, node),
 } as const
 

@@ -465,7 +465,6 @@ describe('the doctor on queues', () => {
         faults.loopStalled('b'),
         faults.linkBroken('a', 'b'),
         faults.deliveriesStopped('a'),
-        faults.workerFailing('oak', 'orders'),
       ],
       seenAt: [1_041],
     })

@@ -2,11 +2,15 @@
  * A worker is absent between its calls, so a node sees its queues without a consumer, and their
  * work waiting. That is no fault, unless the judge of workers finds one in those calls.
  */
-import { type Finding, WORKER_CODES } from '../../../core/telemetry/index.ts'
+import { type Finding, faults, WORKER_CODES } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_WORKER, type WorkerRow, workflowQueue } from '../../../core/wire/index.ts'
 
 /** A call whose `nextDueAt` is no later than this after its end has left work behind. */
 const LEFT_SECONDS = 1
+const OF_CONSUMERS: ReadonlySet<string> = new Set([
+  ...['queue_unattended', 'queue_unacknowledged', 'queue_failing'],
+  ...['queue_full', 'queue_filling', 'queue_dead_letters'],
+])
 
 /** Returns the workers in whose calls the judge has found no fault. */
 export function calledInTime(
@@ -24,6 +28,13 @@ export function withoutWaitsForCalls(
 ): Finding[] {
   const emptied = new Set(called.filter(keepsUp).flatMap(({ queues }) => queues))
   return own.filter((finding) => !emptied.has(queueOfLine(finding) ?? ''))
+}
+
+/** Lets a fault in the calls of a worker explain what the rules of its queues have found. */
+export function withWorkerAsCause(finding: Finding, clusterId: string): Finding {
+  const { code, effects = [], subject } = finding
+  if (!OF_CONSUMERS.has(code)) return finding
+  return { ...finding, effects: [...effects, faults.workerFailing(clusterId, subject)] }
 }
 
 function keepsUp({ calls, next_due_at: dueAt }: WorkerRow): boolean {

@@ -7,7 +7,7 @@ import type { QueueApi } from '../../../jobs/server/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import type { Place } from './about-worker.ts'
-import { calledInTime, withoutWaitsForCalls } from './waits-for-calls.ts'
+import { calledInTime, withoutWaitsForCalls, withWorkerAsCause } from './waits-for-calls.ts'
 import { WorkerJudge } from './worker-judge.ts'
 import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-source.ts'
 
@@ -25,6 +25,7 @@ const UNUSED_PAUSE_MS = 30_000
 export class WatchedWorkers {
   readonly #deps: WatchedWorkersDeps
   readonly #judge: WorkerJudge
+  readonly #clusterId: string
   #findings: readonly Finding[] = []
   #called: readonly WorkerRow[] = []
   #cancel: Cancel | undefined
@@ -32,6 +33,7 @@ export class WatchedWorkers {
 
   constructor(deps: WatchedWorkersDeps, place: Place) {
     this.#deps = deps
+    this.#clusterId = place.clusterId
     this.#judge = new WorkerJudge(deps.env, place)
   }
 
@@ -41,7 +43,9 @@ export class WatchedWorkers {
 
   /** Adds the findings about workers to those of the node. */
   addTo(own: readonly Finding[]): readonly Finding[] {
-    return [...withoutWaitsForCalls(own, this.#called), ...this.#findings]
+    if (this.#judge.isIdle) return own
+    const unexcused = withoutWaitsForCalls(own, this.#called)
+    return [...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)), ...this.#findings]
   }
 
   /** Resolves after the first reading. It never rejects. */

@@ -3,11 +3,14 @@ import { describe, expect, it } from 'vitest'
 import {
   MemoryWorkers,
   type PlayedCall,
+  QUEUE,
   rowsOf,
 } from '../../../../test/node/workers/memory-workers.ts'
 import { createSeededRandom, type Env, silentLog } from '../../../core/base/index.ts'
+import type { Finding } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { ProblemBook } from '../../../observe/diagnosis/index.ts'
+import { withWorkerAsCause } from './waits-for-calls.ts'
 import { WorkerJudge } from './worker-judge.ts'
 
 const START = 1_800_000_000
@@ -36,9 +39,9 @@ class World {
     }
   }
 
-  async problems(judge = this.#kept): Promise<readonly Problem[]> {
+  async problems(judge = this.#kept, ofNode: readonly Finding[] = []): Promise<readonly Problem[]> {
     const book = new ProblemBook(this.#env)
-    book.update(await judge.refresh(this.workers))
+    book.update([...ofNode, ...(await judge.refresh(this.workers))])
     return book.present()
   }
 
@@ -223,6 +226,21 @@ describe('the judge of workers', () => {
     expect(await world.verdict()).toEqual(finds)
     expect(await world.words()).toMatch(says)
   })
+
+  it.each(['queue_unattended', 'queue_failing'])(
+    'explains the finding %s of a node',
+    async (code) => {
+      const world = new World()
+      await world.calls(2, killed)
+      const texts = { summary: '', remedy: '', command: '', subjects: [], evidence: [] }
+      const own = (subject: string) =>
+        withWorkerAsCause({ ...texts, code, severity: 'warning', node: 'a', subject }, 'shop')
+      expect(await world.problems(undefined, [own(QUEUE), own('mails')])).toMatchObject([
+        { code: 'worker_killed', consequences: [{ code }] },
+        { code, subject: 'mails' },
+      ])
+    },
+  )
 
   it.each(['every minute', 'when work is due'])(
     'finds nothing in a day with late calls and idle hours, if the scheduler calls %s',
