@@ -29,6 +29,7 @@ export class WatchedWorkers {
   #findings: readonly Finding[] = []
   #called: readonly WorkerRow[] = []
   #cancel: Cancel | undefined
+  #mayWrite = false
   #isStopped = false
 
   constructor(deps: WatchedWorkersDeps, place: Place) {
@@ -50,7 +51,9 @@ export class WatchedWorkers {
 
   /** Resolves after the first reading. It never rejects. */
   async start(storage: NodeStorage | undefined): Promise<void> {
-    if (mayHaveWorkers(storage)) await this.#look(workerSourceOf(storage))
+    if (!mayHaveWorkers(storage)) return
+    this.#mayWrite = !storage.passive
+    await this.#look(workerSourceOf(storage))
   }
 
   stop(): void {
@@ -68,7 +71,8 @@ export class WatchedWorkers {
       this.#called = calledInTime(judge.workers, this.#findings)
       this.#deps.queues()?.noteCalledWorkers(new Set(this.#called.flatMap(({ queues }) => queues)))
       if (!this.#isStopped && (hadFindings || this.#findings.length > 0)) problems.examineNow()
-      for (const write of judge.takeTraceCopies()) await keeper.store?.add(write)
+      const copies = judge.takeTraceCopies()
+      if (this.#mayWrite) for (const write of copies) await keeper.store?.add(write)
     } catch (error) {
       // A database that fails is a problem of its own.
       env.log.scope('core.persistence').debug(`the workers were not judged: ${errorLine(error)}`)

@@ -6,17 +6,19 @@
  * Findings that no problem covers are listed separately.
  */
 
-import { DETECTOR_CODES, type Finding, type ListedFinding, WORKER_CODES } from '../../../core/telemetry/index.ts'
+import {
+  DETECTOR_CODES,
+  type Finding,
+  type ListedFinding,
+  WORKER_CODES,
+} from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { isFigure } from '../../../core/wire/index.ts'
 import { ALSO_AFFECTS, listed, type RootCause, rootCauses } from '../doctor/root-causes.ts'
 import { type Crowd, crowded } from './crowds.ts'
 import { findingId } from './problem-id.ts'
 
-const CODES_WITHOUT_FACTS: readonly string[] = [
-  ...DETECTOR_CODES,
-  ...WORKER_CODES,
-]
+const CODES_WITHOUT_FACTS: readonly string[] = [...DETECTOR_CODES, ...WORKER_CODES]
 
 export interface ComparedFindings {
   /** The node's problems, in the node's order. */
