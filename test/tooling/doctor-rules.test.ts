@@ -18,7 +18,7 @@ describe('the rules of the doctor', () => {
 
   it('each have a test that finds a fault', () => {
     const tests = globSync(
-      ['src/observe/diagnosis/doctor/diagnose.test.ts', 'src/**/*doctor.test.ts'],
+      ['src/observe/diagnosis/doctor/diagnose.test.ts', '{src,test/node}/**/*doctor.test.ts'],
       {
         cwd: root,
       },

@@ -8,9 +8,9 @@ import { type CallRecord, storedCall } from '../../../src/node/management/worker
 import type { WorkerSource } from '../../../src/node/management/workers/worker-source.ts'
 import { row, timed } from '../../support/judge-bench.ts'
 
-export const WORKFLOW = 'invoice'
+const WORKFLOW = 'invoice'
 export const QUEUE = workflowQueue(WORKFLOW)
-export const STEP = { queue: QUEUE, step: 'charge' }
+const STEP = { queue: QUEUE, step: 'charge' }
 
 export interface PlayedCall extends Partial<CallRecord> {
   readonly started_at: number

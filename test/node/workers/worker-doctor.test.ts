@@ -1,17 +1,12 @@
 /** What the judge says about workers, both after watching all along and when it is new. */
 import { describe, expect, it } from 'vitest'
-import {
-  MemoryWorkers,
-  type PlayedCall,
-  QUEUE,
-  rowsOf,
-} from '../../../../test/node/workers/memory-workers.ts'
-import { createSeededRandom, type Env, silentLog } from '../../../core/base/index.ts'
-import type { Finding } from '../../../core/telemetry/index.ts'
-import type { Problem } from '../../../core/wire/index.ts'
-import { ProblemBook } from '../../../observe/diagnosis/index.ts'
-import { withWorkerAsCause } from './waits-for-calls.ts'
-import { WorkerJudge } from './worker-judge.ts'
+import { createSeededRandom, type Env, silentLog } from '../../../src/core/base/index.ts'
+import type { Finding } from '../../../src/core/telemetry/index.ts'
+import type { Problem } from '../../../src/core/wire/index.ts'
+import { withWorkerAsCause } from '../../../src/node/management/workers/waits-for-calls.ts'
+import { WorkerJudge } from '../../../src/node/management/workers/worker-judge.ts'
+import { ProblemBook } from '../../../src/observe/diagnosis/index.ts'
+import { MemoryWorkers, type PlayedCall, QUEUE, rowsOf } from './memory-workers.ts'
 
 const START = 1_800_000_000
 const HOUR = 3_600
