@@ -11,6 +11,7 @@ export { Alerts } from './alerts/alerts.ts'
 export type { AlertSubscriber } from './alerts/feed.ts'
 export type { Incident } from './alerts/incidents.ts'
 export { Notifier } from './alerts/notifier.ts'
+export { RoundNotifier } from './alerts/round-notifier.ts'
 export { ThresholdWatch } from './alerts/threshold-watch.ts'
 /** @internal Tests of other modules use this. */
 export { upperMedian } from './alerts/throughput-baseline.ts'

@@ -44,25 +44,13 @@ export class Alerts {
     this.#feed = createAlertFeed({ timers, log: this.#log })
   }
 
-  /** The metric of a problem's alert is the problem's code, which routing rules can match. */
   showProblem(problem: Problem, clusterId: string): void {
-    const { acknowledged, code, id, nodes, remedy, severity, until } = problem
-    const alertId = problemAlertId(problem)
-    const isShown = until === null && severity !== 'info' && !THRESHOLD_CODES.has(code)
-    if (!isShown || this.#live.get(id)?.alert_id !== alertId) this.show(id, undefined)
-    if (!isShown) return
+    const { acknowledged, id } = problem
     const now = this.#clock.wall()
-    const cause: AlertCause = {
-      alert_id: alertId,
-      severity,
-      metric: code,
-      cluster_id: clusterId,
-      node_id: nodes.length === 1 ? (nodes[0] ?? null) : null,
-      current_value: 1,
-      threshold_value: 1,
-      message: `${headlineOf(problem)} ${remedy}`.trim(),
-      since: now,
-    }
+    const cause = causeOf(problem, clusterId, now)
+    if (cause === undefined || this.#live.get(id)?.alert_id !== cause.alert_id)
+      this.show(id, undefined)
+    if (cause === undefined) return
     // The log and the events also show a problem that is acknowledged when this node learns of it.
     if (!this.#live.has(id)) this.show(id, cause)
     this.show(id, acknowledged ? { ...cause, acknowledged: { ...acknowledged, at: now } } : cause)
@@ -111,12 +99,10 @@ export class Alerts {
     this.#feed.stop()
   }
 
-  #begin({ acknowledged, metric, since, ...cause }: AlertCause, replaces?: string): Entry {
+  #begin(cause: AlertCause, replaces?: string): Entry {
+    const { acknowledged } = cause
     const entry: Entry = {
-      ...cause,
-      metric_name: metric,
-      timestamp: since,
-      resolved: false,
+      ...alertOf(cause),
       state: 'firing',
       ...(replaces !== undefined && { replaces }),
       ...(acknowledged && acknowledgedFields(acknowledged)),
@@ -165,6 +151,37 @@ export class Alerts {
   #publish(type: AlertEvent['type'], entry: Entry): void {
     this.#feed.publish({ type, alert: { ...entry } })
   }
+}
+
+/** Returns the alert that a problem raises now, unless it raises none. */
+export function alertOfProblem(
+  problem: Problem,
+  clusterId: string,
+  now: number,
+): Alert | undefined {
+  const cause = causeOf(problem, clusterId, now)
+  return cause && alertOf(cause)
+}
+
+/** The metric of a problem's alert is the problem's code, which routing rules can match. */
+function causeOf(problem: Problem, clusterId: string, now: number): AlertCause | undefined {
+  const { code, nodes, remedy, severity, until } = problem
+  if (until !== null || severity === 'info' || THRESHOLD_CODES.has(code)) return undefined
+  return {
+    alert_id: problemAlertId(problem),
+    severity,
+    metric: code,
+    cluster_id: clusterId,
+    node_id: nodes.length === 1 ? (nodes[0] ?? null) : null,
+    current_value: 1,
+    threshold_value: 1,
+    message: `${headlineOf(problem)} ${remedy}`.trim(),
+    since: now,
+  }
+}
+
+function alertOf({ acknowledged: _, metric, since, ...cause }: AlertCause): Alert {
+  return { ...cause, metric_name: metric, timestamp: since, resolved: false }
 }
 
 function acknowledgedFields({ at, by, note }: NonNullable<AlertCause['acknowledged']>) {

@@ -24,6 +24,7 @@ import {
   severityRank,
 } from '../../../core/telemetry/index.ts'
 import type { Alert, AlertSeverity } from '../../../core/wire/index.ts'
+import type { Sending } from './alert-ledger.ts'
 import { deliver } from './delivery.ts'
 import { Incidents } from './incidents.ts'
 import { createRateLimit, type RateLimit } from './rate-limit.ts'
@@ -127,8 +128,7 @@ export class Dispatcher {
    * delivery round and never rejects.
    */
   async resolve(alert: Alert, aggregate: AlertAggregate | null): Promise<void> {
-    const message = aggregate === null ? `Resolved: ${alert.message}` : alert.message
-    const ended = { ...alert, message, resolved: true }
+    const ended = aggregate === null ? endOf(alert) : { ...alert, resolved: true }
     const end = async (channelId: string, opened: Promise<boolean>): Promise<void> => {
       // Wait until the incident is open, or it would stay open forever. Resolving bypasses the rate
       // limit, because it only closes incidents that the limit let through.
@@ -144,6 +144,19 @@ export class Dispatcher {
     }
     const opened = [...this.incidents.take(alert.alert_id)]
     await Promise.all(opened.map(([channelId, isOpen]) => end(channelId, isOpen)))
+  }
+
+  /**
+   * Makes one delivery round, for a caller that keeps track of incidents and redeliveries itself.
+   * Resolves with whether nothing is left to do, and never rejects.
+   */
+  async sendOnce({ action, alert, channelId }: Sending): Promise<boolean> {
+    const isEnd = action === 'resolve'
+    const outlet = isEnd ? this.#outlets.get(channelId) : this.#admit(channelId, alert)
+    if (outlet === undefined) return false
+    if (isEnd && !this.#sendsResolved(outlet)) return true
+    const notification = this.#format(outlet, action, isEnd ? endOf(alert) : alert, null)
+    return (await this.#attempt(outlet, notification)).success
   }
 
   /** Whether some of these channels accept an alert, and none of those has missed it. */
@@ -300,6 +313,10 @@ function filterReason(channel: AlertChannel, severity: AlertSeverity): string | 
   const { enabled, min_severity: least } = channel
   if (!enabled) return 'the channel is disabled'
   return severityRank(severity) < severityRank(least) ? `${severity} is below ${least}` : null
+}
+
+function endOf(alert: Alert): Alert {
+  return { ...alert, message: `Resolved: ${alert.message}`, resolved: true }
 }
 
 function noteMissed({ missed }: Outlet, { alert_id: id }: Alert, isMissed: boolean): void {

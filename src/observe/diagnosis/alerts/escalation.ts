@@ -67,3 +67,10 @@ export function channelsOf(policy: EscalationPolicy, level: EscalationLevel): re
   const channels = policy.escalation_levels[level]
   return channels?.length === 0 ? policy.default_channels : (channels ?? [])
 }
+
+/** Returns the channels of all levels that an alert reaches within this time. */
+export function channelsAfter(policy: EscalationPolicy, seconds: number): readonly string[] {
+  return ESCALATION_LEVELS.filter((level) => ESCALATION_MINUTES[level] * 60 <= seconds).flatMap(
+    (level) => channelsOf(policy, level),
+  )
+}

@@ -65,7 +65,7 @@ export const PROBLEMS_KEPT_SECONDS = 30 * 86_400
  * A problem that recurs within this time is treated as never having ended. Refused calls count as
  * current for the same time.
  */
-const FLICKER_SECONDS = 300
+export const FLICKER_SECONDS = 300
 /**
  * A problem that disappears for less than this keeps its start time, because two checks may simply
  * miss it.

@@ -1,0 +1,124 @@
+/**
+ * The alerts of processes that run only now and then, with what each channel has been told. It is a
+ * stored value, and these functions change it. Unlike the notifier it has no timers, so whatever is
+ * due later is found by a later round.
+ */
+import type { Alert } from '../../../core/wire/index.ts'
+import { FLICKER_SECONDS } from '../problems/problem-book.ts'
+
+export interface LedgerEntry {
+  /** The id of the problem's finding. It is the same in every round, and a problem's id is not. */
+  readonly finding: string
+  readonly alert: Alert
+  /** When a round has last found the problem. All times are Unix seconds. */
+  readonly seen_at: number
+  readonly is_over: boolean
+  readonly channels: Readonly<Record<string, ChannelState>>
+}
+
+interface ChannelState {
+  /** Whether the channel has accepted the alert. */
+  readonly is_told: boolean
+  /** Until then, one process is sending the alert or its end, and no other does. */
+  readonly claimed_until?: number | undefined
+}
+
+export type Ledger = readonly LedgerEntry[]
+
+export interface FoundAlert {
+  readonly alert: Alert
+  /** The problem's own finding comes first, and then those that it explains. */
+  readonly findings: readonly string[]
+}
+
+export interface Sending {
+  readonly action: 'trigger' | 'resolve'
+  readonly alert: Alert
+  readonly channelId: string
+}
+
+/** The channels of one process. Another application on the same database may have others. */
+export interface Audience {
+  /** Returns the channels that should know of an alert by now. */
+  channelsOf(alert: Alert): readonly string[]
+  has(channelId: string): boolean
+}
+
+/** A warning is sent only if a later round finds it too, because it may be about to be critical. */
+const WARNING_HOLD_SECONDS = 10
+/** The end of an alert is given up if no process has delivered it for this long. */
+const OVER_KEPT_SECONDS = 3 * 86_400
+const ENTRIES_MAX = 200
+
+/** Returns the ledger after a round has found these alerts. */
+export function withFound(ledger: Ledger, found: readonly FoundAlert[], now: number): Ledger {
+  const lasting = new Set(found.flatMap(({ findings }) => findings))
+  const entries = ledger.map((entry): LedgerEntry => {
+    if (entry.is_over) return entry
+    const present = found.find(({ findings }) => findings[0] === entry.finding)?.alert
+    if (present?.severity === 'critical' && entry.alert.severity !== 'critical')
+      return { ...entry, is_over: true }
+    if (!lasting.has(entry.finding))
+      return { ...entry, is_over: now - entry.seen_at > FLICKER_SECONDS }
+    const message = present?.message ?? entry.alert.message
+    return { ...entry, alert: { ...entry.alert, message }, seen_at: now }
+  })
+  const open = new Set(entries.filter(({ is_over }) => !is_over).map(({ finding }) => finding))
+  const added = found.flatMap(({ alert, findings: [finding = ''] }) =>
+    open.has(finding) ? [] : { finding, alert, seen_at: now, is_over: false, channels: {} },
+  )
+  return [...entries.filter((entry) => isNeeded(entry, now)), ...added].slice(0, ENTRIES_MAX)
+}
+
+/**
+ * Returns what is to be sent now, and no other process is sending.
+ * @param present The findings of the problems that are neither over, explained nor muted.
+ */
+export function dueSendings(
+  ledger: Ledger,
+  audience: Audience,
+  present: ReadonlySet<string>,
+  now: number,
+): Sending[] {
+  return ledger.flatMap(({ alert, channels, finding, is_over }): Sending[] => {
+    const isFree = (id: string) => (channels[id]?.claimed_until ?? 0) <= now
+    if (is_over)
+      return Object.keys(channels)
+        .filter((id) => channels[id]?.is_told && isFree(id) && audience.has(id))
+        .map((channelId) => ({ action: 'resolve', alert, channelId }))
+    const isHeld = alert.severity !== 'critical' && now - alert.timestamp < WARNING_HOLD_SECONDS
+    if (isHeld || !present.has(finding)) return []
+    return audience
+      .channelsOf(alert)
+      .filter((id) => !channels[id]?.is_told && isFree(id))
+      .map((channelId) => ({ action: 'trigger', alert, channelId }))
+  })
+}
+
+export function withClaims(ledger: Ledger, sendings: readonly Sending[], until: number): Ledger {
+  return sendings.reduce(
+    (before, sending) =>
+      withState(before, sending, { is_told: sending.action === 'resolve', claimed_until: until }),
+    ledger,
+  )
+}
+
+/** Ends the claim. What has not been delivered is due again in the next round. */
+export function withOutcome(ledger: Ledger, sending: Sending, isDelivered: boolean): Ledger {
+  return withState(ledger, sending, { is_told: isDelivered === (sending.action === 'trigger') })
+}
+
+function withState(ledger: Ledger, sending: Sending, state: ChannelState): Ledger {
+  const { alert_id: id, timestamp } = sending.alert
+  return ledger.map((entry) =>
+    entry.alert.alert_id === id && entry.alert.timestamp === timestamp
+      ? { ...entry, channels: { ...entry.channels, [sending.channelId]: state } }
+      : entry,
+  )
+}
+
+function isNeeded({ channels, is_over, seen_at }: LedgerEntry, now: number): boolean {
+  if (!is_over) return true
+  const isOpen = ({ claimed_until = 0, is_told }: ChannelState) => is_told || claimed_until > now
+  return now - seen_at < OVER_KEPT_SECONDS && Object.values(channels).some(isOpen)
+}

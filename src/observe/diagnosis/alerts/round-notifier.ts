@@ -1,0 +1,122 @@
+/**
+ * Sends the alerts of problems in rounds, for processes that are frozen or ended in between. They
+ * share one stored ledger, so each channel gets each alert once, whichever of them makes the round.
+ * Only a process that dies between a delivery and its record causes a second one.
+ */
+import type { Env } from '../../../core/base/index.ts'
+import { readIntact, type SharedPairs } from '../../../core/storage/index.ts'
+import type {
+  AlertBackend,
+  AlertBackendName,
+  Finding,
+  NotifierConfig,
+} from '../../../core/telemetry/index.ts'
+import type { Problem } from '../../../core/wire/index.ts'
+import { ProblemBook } from '../problems/problem-book.ts'
+import {
+  type Audience,
+  dueSendings,
+  type FoundAlert,
+  type Ledger,
+  type Sending,
+  withClaims,
+  withFound,
+  withOutcome,
+} from './alert-ledger.ts'
+import { alertOfProblem } from './alerts.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { channelsAfter } from './escalation.ts'
+import { createRouter, type Router } from './routing.ts'
+
+export interface RoundNotifierDeps {
+  readonly env: Env
+  readonly backends: Readonly<Partial<Record<AlertBackendName, AlertBackend>>>
+  readonly config: NotifierConfig
+  readonly clusterId: string
+  /** The notifications name it as their sender. */
+  readonly sender: string
+}
+
+export interface Round {
+  readonly findings: readonly Finding[]
+  readonly pairs: Pick<SharedPairs, 'read' | 'update'>
+  /** Deliveries are given up after this time, and are then left to the next round. */
+  readonly deliverForMs: number
+  /** Returns those of the problems that an operator has acknowledged or silenced. */
+  muted(problems: readonly Problem[]): Promise<readonly Problem[]>
+}
+
+const KEY = 'ledger'
+/** A claim lasts longer than its delivery, so that the outcome can be stored. */
+const RECORDING_SECONDS = 5
+
+export class RoundNotifier {
+  readonly #deps: RoundNotifierDeps
+  readonly #route: Router
+
+  constructor(deps: RoundNotifierDeps) {
+    this.#deps = deps
+    this.#route = createRouter(deps.config.routing_rules, deps.config.escalation_policies)
+  }
+
+  /** A round without any alert makes one statement. Rejects with `StorageError`. */
+  async notify({ deliverForMs, findings, muted, pairs }: Round): Promise<void> {
+    const { backends, config, env, sender } = this.#deps
+    const book = new ProblemBook(env)
+    book.update(findings)
+    const found = this.#alertsIn(book)
+    if (found.length === 0 && this.#read((await pairs.read([KEY]))[0]?.value).length === 0) return
+    const quiet = found.length === 0 ? [] : await muted(found.map(({ problem }) => problem))
+    const present = new Set(
+      found.flatMap(({ findings: [own = ''], problem }) => (quiet.includes(problem) ? [] : own)),
+    )
+    const dispatcher = new Dispatcher(env, backends, config, sender)
+    const cancel = env.timers.after(Math.max(0, Math.ceil(deliverForMs)), () => dispatcher.stop())
+    const change = (to: (ledger: Ledger) => Ledger) =>
+      pairs.update(KEY, (text) => JSON.stringify(to(this.#read(text))))
+    const now = env.clock.wall()
+    let sendings: readonly Sending[] = []
+    try {
+      await change((before) => {
+        const ledger = withFound(before, found, now)
+        sendings = dueSendings(ledger, this.#audience(dispatcher, now), present, now)
+        return withClaims(ledger, sendings, now + deliverForMs / 1000 + RECORDING_SECONDS)
+      })
+      const outcomes = await Promise.allSettled(
+        sendings.map(async (sending) => {
+          const isDelivered = await dispatcher.sendOnce(sending)
+          await change((ledger) => withOutcome(ledger, sending, isDelivered))
+        }),
+      )
+      for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+    } finally {
+      cancel()
+    }
+  }
+
+  #alertsIn(book: ProblemBook): (FoundAlert & { readonly problem: Problem })[] {
+    const { clusterId, env } = this.#deps
+    return book.present().flatMap((problem) => {
+      const alert = alertOfProblem(problem, clusterId, env.clock.wall())
+      return alert === undefined ? [] : { alert, findings: book.faultIdsOf(problem.id), problem }
+    })
+  }
+
+  #audience(dispatcher: Dispatcher, now: number): Audience {
+    const { channels, max_escalation_seconds: secondsMax } = this.#deps.config
+    return {
+      channelsOf: (alert) => {
+        const { channels: routed, policy } = this.#route(alert)
+        const seconds = Math.min(secondsMax, now - alert.timestamp)
+        const all = new Set([...routed, ...(policy ? channelsAfter(policy, seconds) : [])])
+        return [...all].filter((channelId) => dispatcher.reaches([channelId], alert))
+      },
+      has: (id) => channels.some(({ channel_id }) => channel_id === id),
+    }
+  }
+
+  #read(text: string | undefined): Ledger {
+    const log = this.#deps.env.log.scope('core.persistence')
+    return readIntact(log, 'the ledger of alerts', () => [...JSON.parse(text ?? '[]')]) ?? []
+  }
+}
