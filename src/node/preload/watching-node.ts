@@ -1,5 +1,5 @@
 /** Starts the node that watches a process, and tells the user and the command line where it is. */
-import { onProcessEnd } from '../../core/base/index.ts'
+import { disabledPatches, onProcessEnd, patchSwitchWarnings } from '../../core/base/index.ts'
 import { leaveWatchNote } from '../../core/files/index.ts'
 import { ownProgram } from '../../core/platform/program-name.ts'
 import { createOperatedNode } from '../app/index.ts'
@@ -29,8 +29,9 @@ export async function startWatchingNode({ isChild, servers }: Watched) {
     if (node.state === 'running') leaveWatchNote({ ...note, listens: true })
   })
   const stopListening = onProcessEnd('exit', removeNote)
-  const watching = `watching ${program} (pid ${process.pid}). The dashboard is at ${url}/ui/`
-  say([watching, ...remarks].join(' - '))
+  const parent = isChild ? `, a child of ${process.ppid} with a dashboard of its own` : ''
+  const watching = `watching ${program} (pid ${process.pid}${parent}). The dashboard is at ${url}/ui/`
+  say([watching, ...remarks, ...patchRemarks()].join(' - '))
   return {
     async stop(): Promise<void> {
       if (node.state !== 'running') return
@@ -40,4 +41,10 @@ export async function startWatchingNode({ isChild, servers }: Watched) {
       await node.stop()
     },
   }
+}
+
+function patchRemarks(): string[] {
+  const warnings = patchSwitchWarnings()
+  if (warnings.length > 0 || disabledPatches().length === 0) return warnings
+  return [`it misses what these disabled patches would measure: ${disabledPatches().join(', ')}`]
 }

@@ -5,7 +5,7 @@
 import type { ClusterRow, FabricHealth } from '../../../src/core/wire/monitoring/management.ts'
 import { PASSIVE_NODE_ID } from '../../../src/core/wire/monitoring/passive-node-id.ts'
 import { link } from '../address.ts'
-import { clusters, faults, health, nodes, now, openFaults } from '../data/fabric.ts'
+import { clusters, faults, health, nodes, now, openFaults, problems } from '../data/fabric.ts'
 import { connection } from '../data/live.ts'
 import { isUnused, measuredKinds, useRecentWork } from '../data/usage.ts'
 import { Charts } from '../parts/charts.tsx'
@@ -87,7 +87,7 @@ function Verdict({
     )
   const { value: heard } = connection
   const when = `since ${clock(since, now.value)}`
-  const doubt = isWell ? doubtIn(work) : undefined
+  const doubt = isWell ? doubtIn(work, problems.value) : undefined
   const verdict = outage ?? doubt ?? `${isWell ? '' : 'not '}healthy ${when}`
   return (
     <>

@@ -1,4 +1,5 @@
 /** Says how the application's requests, runs and calls have fared in the last minute. */
+import type { Problem } from '../../../src/core/wire/monitoring/management.ts'
 import type { WorkSummary } from '../../../src/core/wire/monitoring/management-work.ts'
 import { UNKNOWN_OUTCOME } from '../../../src/core/wire/monitoring/work-kinds.ts'
 import { counted, joined, named, whole } from '../words.ts'
@@ -28,12 +29,20 @@ export function outageIn(work: readonly Row[]): string | undefined {
   return worst && `most ${NOUNS.get(worst.kind)}s of '${named(worst.name)}' have just failed`
 }
 
-/** Returns a headline about a route whose failures may go unnoticed, if there is one. */
-export function doubtIn(work: readonly Row[]): string | undefined {
+/**
+ * Returns a headline about a route whose failures may go unnoticed, if there is one. The doctor's
+ * note comes later than the measurements, and outlasts them.
+ */
+export function doubtIn(
+  work: readonly Row[],
+  problems: readonly Pick<Problem, 'code' | 'silenced' | 'subject'>[],
+): string | undefined {
   const [row] = work
     .filter(({ answers }) => answers?.some(({ kind }) => kind === UNKNOWN_OUTCOME))
     .sort((a, b) => b.count - a.count)
-  return row && `no known problem, but failures of '${named(row.name)}' may go unnoticed`
+  const note = problems.find(({ code, silenced }) => code === 'route_unchecked' && !silenced)
+  const name = row?.name ?? note?.subject
+  return name && `no known problem, but failures of '${named(name)}' may go unnoticed`
 }
 
 /**

@@ -9,7 +9,7 @@ const SET_UP =
 
 const REMEDIES: Readonly<Record<string, string>> = {
   not_instrumented: `Run "npm install ${PACKAGES}", and start the application with "node --require ./otel.cjs", where otel.cjs is: "${SET_UP}". If you have an SDK already, add only the instrumentation. See ${PAGE}.`,
-  no_spans: `The instrumentation of GraphQL has made no span for them. Let your SDK sample these requests, and let a server with its own executor, such as Yoga, use that of graphql-js. See ${PAGE}.`,
+  no_spans: `The instrumentation of GraphQL has made no span for them. Let your SDK sample these requests, and let a server with its own executor, such as Yoga, or Mercurius with jit, use that of graphql-js. Check that MPREG_DISABLED_PATCHES leaves the patch opentelemetry on. See ${PAGE}.`,
   unreadable: `Its answers are streamed or compressed. Send them whole, and leave their compression to a proxy. For GraphQL, also turn off ignoreResolveSpans. See ${PAGE}.`,
 }
 
