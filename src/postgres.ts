@@ -68,9 +68,12 @@ export type {
   DatabaseWorkerOptions,
   DeploymentOptions,
   UntypedDatabaseWorker,
+  WorkHealth,
   WorkOptions,
+  WorkProblem,
   WorkResult,
 } from './node/worker/index.ts'
+export { workHealth } from './node/worker/index.ts'
 
 /**
  * Creates a client that can also be a worker. It connects at its first call, so this

@@ -295,6 +295,13 @@ export const DEFAULT_FLAGS = {
     on: "The triggers of the current deployment count, and a replaced one takes no work. Neither does a preview on production's database.",
     off: 'Any instance takes work, and its triggers replace those of a deployment that has been idle for a minute. It logs a warning, and the doctor reports it.',
   },
+  alertsWithoutNode: {
+    since: '0.8',
+    subject:
+      'The setting `alerting` of a [serverless application](serverless.md#alerts) in Next.js',
+    on: "The scheduler's requests send alerts to its channels.",
+    off: 'It has no effect, and a warning says so.',
+  },
   disconnectsBeforeFreezes: {
     since: '0.8',
     subject:

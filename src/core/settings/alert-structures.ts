@@ -1,7 +1,7 @@
 /** The setting that says whom a node notifies of its alerts. */
 import { type NotifierConfig, NotifierConfigError, readNotifierConfig } from '../telemetry/index.ts'
 import { isObject, type Kind } from './kinds.ts'
-import { type Place, snakeCase } from './report.ts'
+import { Place, snakeCase } from './report.ts'
 
 /**
  * The kind of the alerting configuration. The notifier reads it with the snake_case keys of the
@@ -37,6 +37,17 @@ export function notifierConfig(): Kind<NotifierConfig | null, object> {
         channels: value.channels.map(({ backend, channel_id }) => ({ channel_id, backend })),
       },
   }
+}
+
+/**
+ * Reads the option `alerting` of a worker, which has no other settings.
+ * @throws {SettingsError}
+ */
+export function readAlertingOption(given: object): NotifierConfig | undefined {
+  const place = new Place('code')
+  const config = notifierConfig().check(given, place.field('alerting'))
+  place.throwProblems()
+  return config?.enabled ? config : undefined
 }
 
 /**

@@ -41,6 +41,8 @@ export interface ServerlessOptions {
    * refuses all requests.
    */
   readonly secret: string | undefined
+  /** An uptime monitor may send it to `PATH/work/health`, in place of `secret`. */
+  readonly healthSecret?: string | undefined
   /**
    * How long one request may work. Choose about ten seconds less than `maxDuration`. In your own
    * routes, it counts from the last start or signal.

@@ -20,6 +20,7 @@ import {
   type PostgresWorker,
   TimeBudget,
   type WorkResult,
+  workHealth,
 } from '../../node/worker/index.ts'
 import { NO_NODE_IN_BUILD, NodeUnavailableError, notRunning } from './errors.ts'
 import { handlerFor, type KeptOptions, settingsIn } from './kept-options.ts'
@@ -39,10 +40,12 @@ const RULES: OptionRules<ServerlessOptions> = {
   after: is.callback,
   // A message about a wrong value would show the secret.
   secret: is.anything,
+  healthSecret: is.anything,
   forMs: is.anything,
   stepMs: is.anything,
   deployment: is.object,
 }
+const NO_STORE = { 'cache-control': 'no-store' }
 const KEEPER = Symbol.for('mpreg.next-node.serverless')
 const holder = globalThis as { [KEEPER]?: ServerlessKeeper }
 
@@ -88,29 +91,33 @@ class ServerlessKeeper {
   async handle(request: Request): Promise<Response> {
     // The URL may lack the `basePath` that the option has.
     const folder = (this.#options.path ?? '/mpreg').replace(/\/$/, '').split('/').at(-1)
-    const isWork = new URL(request.url).pathname.replace(/\/$/, '').endsWith(`/${folder}/work`)
-    if (isWork && !this.#isScheduler(request)) return this.#refusal()
+    const path = new URL(request.url).pathname.replace(/\/$/, '')
+    if (path.endsWith(`/${folder}/work/health`) && this.#options.separateWorkers !== true)
+      return this.#health(request)
+    const isWork = path.endsWith(`/${folder}/work`)
+    if (isWork && !hasToken(request, this.#options.serverless.secret)) return this.#refusal()
     const budget = this.#newBudget({ scheduled: isWork })
     try {
       const { handle, worker } = await this.#open()
       if (!isWork) return this.#requestBudget.run(budget, () => handle(request))
-      return Response.json(await this.#work(worker, budget), {
-        headers: { 'cache-control': 'no-store' },
-      })
+      return Response.json(await this.#work(worker, budget), { headers: NO_STORE })
     } catch (error) {
       console.error(`mpreg: ${errorLine(error)}`)
       return notRunning()
     }
   }
 
-  #isScheduler({ headers }: Request): boolean {
-    const { secret } = this.#options.serverless
-    const digest = (text: string) => hash('sha256', text, 'buffer')
-    const isEqual = timingSafeEqual(
-      digest(headers.get('authorization') ?? ''),
-      digest(`Bearer ${secret}`),
-    )
-    return typeof secret === 'string' && secret !== '' && isEqual
+  async #health(request: Request): Promise<Response> {
+    const { healthSecret, secret } = this.#options.serverless
+    if (![healthSecret, secret].some((one) => hasToken(request, one)))
+      return unauthorized("send healthSecret or the scheduler's secret as a bearer token")
+    try {
+      const health = await workHealth((await this.#open()).worker)
+      return Response.json(health, { status: health.isHealthy ? 200 : 503, headers: NO_STORE })
+    } catch (error) {
+      console.error(`mpreg: ${errorLine(error)}`)
+      return notRunning()
+    }
   }
 
   #refusal(): Response {
@@ -118,8 +125,7 @@ class ServerlessKeeper {
       console.error(
         "mpreg: the scheduler's request was refused, because serverless.secret is empty. Sleeps, retries and schedules wait until you set its variable, such as CRON_SECRET",
       )
-    const error = { code: 'unauthorized', message: "send the scheduler's secret as a bearer token" }
-    return Response.json({ error }, { status: 401, headers: { 'www-authenticate': 'Bearer' } })
+    return unauthorized("send the scheduler's secret as a bearer token")
   }
 
   #newBudget({ scheduled } = { scheduled: false }): TimeBudget {
@@ -198,4 +204,18 @@ class ServerlessKeeper {
     }
     return { node, worker, handle }
   }
+}
+
+function hasToken({ headers }: Request, secret: unknown): boolean {
+  const digest = (text: string) => hash('sha256', text, 'buffer')
+  const isEqual = timingSafeEqual(
+    digest(headers.get('authorization') ?? ''),
+    digest(`Bearer ${secret}`),
+  )
+  return typeof secret === 'string' && secret !== '' && isEqual
+}
+
+function unauthorized(message: string): Response {
+  const error = { code: 'unauthorized', message }
+  return Response.json({ error }, { status: 401, headers: { 'www-authenticate': 'Bearer' } })
 }

@@ -8,6 +8,7 @@ import {
   consoleLogWith,
   createLiteEnv,
   createSystemRandom,
+  defaultFlagsOf,
   unlessAborted,
 } from '../../core/base/index.ts'
 import {
@@ -96,6 +97,13 @@ export async function createServerlessNode(
     { contract, encryption, env, network: NO_NETWORK },
   )
   const { clusterId, defaults, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
+  const { alertsWithoutNode } = defaultFlagsOf(defaults ?? undefined)
+  if (given.alerting && !alertsWithoutNode)
+    env.log
+      .scope('fabric.alerting')
+      .warn(
+        "a serverless application sends the alerts of its setting alerting only with defaults: '0.8'",
+      )
   const worker = await connectWorker(
     {
       ...{
@@ -110,6 +118,7 @@ export async function createServerlessNode(
         withholdErrorMessages: alone.settings.withholdErrorMessages ?? undefined,
       },
       databaseConnectionsMax: databaseConnectionsMax ?? undefined,
+      alerting: (alertsWithoutNode && given.alerting) || undefined,
       defaults: defaults ?? undefined,
       detectDependencies: alone.settings.detectDependencies,
       release: release ?? undefined,

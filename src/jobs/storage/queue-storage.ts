@@ -41,6 +41,8 @@ export interface PostgresQueueStorage extends PostgresStorage {
   readonly workerHistory: NonNullable<PostgresStorage['workerHistory']>
   /** The records of the latest calls of those workers. */
   readonly workerCalls: RecentRecords
+  /** What those workers have told the channels of alerts. */
+  readonly workerAlerts: PostgresQueueStorage['workerHistory']
   readonly shared: PostgresQueueStore
   /** The queues that existed when the storage was opened. */
   readonly found: readonly PostgresQueueState[]

@@ -22,6 +22,11 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly detectDependencies?: boolean | undefined
   /** Whether the traces of failed and slow work are stored. The default is that of `defaults`. */
   readonly storeEvidence?: boolean | undefined
+  /**
+   * The channels and routing rules for alerts, as in a node's setting of this name. The calls of
+   * `work` with `scheduled: true` send them.
+   */
+  readonly alerting?: object | undefined
   /** How long ended jobs are kept. Give the same value as on your nodes, because both prune. */
   readonly jobOutcomeSeconds?: number | undefined
   /** How many ended jobs each queue keeps. Give the same value as on your nodes. */
@@ -65,6 +70,22 @@ export interface WorkResult {
    * signal can bring further work.
    */
   readonly nextDueAt: Date | null
+}
+
+export interface WorkHealth {
+  /** It is false if a problem is critical, or if the scheduler has stopped. */
+  readonly isHealthy: boolean
+  /** When the scheduler has last called this worker, if that is on record. */
+  readonly scheduledAt: Date | null
+  /** The problems of all workers on the database, with the most severe first. */
+  readonly problems: readonly WorkProblem[]
+}
+
+export interface WorkProblem {
+  readonly code: string
+  readonly severity: 'critical' | 'warning'
+  readonly summary: string
+  readonly remedy: string
 }
 
 /** What a worker has besides the methods of a client and those that define its work. */

@@ -42,14 +42,16 @@ import { checkWorkflow } from '../../jobs/workflows/check-workflow-options.ts'
 import type { TriggerOptions } from '../../jobs/workflows/event-api.ts'
 import { triggersOf } from '../../jobs/workflows/triggers.ts'
 import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
-import type { DatabaseWorkerOptions, WorkOptions, WorkResult } from './api.ts'
+import type { DatabaseWorkerOptions, WorkHealth, WorkOptions, WorkResult } from './api.ts'
 import { Definition } from './definition.ts'
 import { HostContext } from './host-context.ts'
 import { identityOf, isServerlessHost } from './host-deployment.ts'
 import { IdleConnection } from './idle-connection.ts'
 import type { Invocation } from './invocation.ts'
 import { TimeBudget } from './time-budget.ts'
+import { WORK_HEALTH } from './work-health.ts'
 import type { SessionOptions, WorkerSession } from './worker-session.ts'
+import type { WorkerWatch } from './worker-watch.ts'
 
 const DECLARING_MS = 30_000
 const CHANGES_SCHEDULE = /^queue_(?:un)?schedule/
@@ -72,6 +74,7 @@ const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions
   jobOutcomeSeconds: is.count,
   jobOutcomesMax: is.count,
   deployment: is.object,
+  alerting: is.object,
 }
 
 export async function connectWorker(
@@ -82,7 +85,11 @@ export async function connectWorker(
   const [env, program, database] = await clientParts(options, RULES)
   const isTracked = defaultFlagsOf(program.defaults).tracksDeployments
   const own = new OwnDeployment(env, identityOf(options), { isTracked })
-  return new PostgresWorker([env, { ...program, own }, database], { ...options, callFunction, own })
+  const notifierConfig =
+    options.alerting &&
+    (await import('../../core/settings/alert-structures.ts')).readAlertingOption(options.alerting)
+  const given = { ...options, callFunction, notifierConfig, own }
+  return new PostgresWorker([env, { ...program, own }, database], given)
 }
 
 export class PostgresWorker extends PostgresClient {
@@ -104,11 +111,12 @@ export class PostgresWorker extends PostgresClient {
   #stopIntercepting: Cancel | undefined
   /** A preview that may not work on the database goes on as a client. */
   #refusal: PreviewRefusedError | undefined
+  #watch: WorkerWatch | undefined
   #isClosing = false
 
   constructor(
     parts: ConstructorParameters<typeof PostgresClient>,
-    options: Omit<SessionOptions, 'program'>,
+    options: Omit<SessionOptions, 'program' | 'watch'>,
   ) {
     super(...parts)
     const [env, program] = parts
@@ -117,6 +125,7 @@ export class PostgresWorker extends PostgresClient {
     this.idle = new IdleConnection(env.timers, () => this.disconnect())
     this.#options = {
       ...options,
+      watch: () => this.#loadWatch(),
       declared: new Map(),
       evidenceBudgets: new Map(),
       keyring: program.keyring,
@@ -251,6 +260,18 @@ export class PostgresWorker extends PostgresClient {
     }
     await this.#workflowsDeclared()
     return result
+  }
+
+  async [WORK_HEALTH](): Promise<WorkHealth> {
+    this.#checkUsable()
+    return this.#inSession((session) => session.health())
+  }
+
+  async #loadWatch(): Promise<WorkerWatch> {
+    const { WorkerWatch } = await import('./worker-watch.ts')
+    const { clusterId = 'default-cluster', name = 'worker', notifierConfig } = this.#options
+    this.#watch ??= new WorkerWatch(this.#env, { alerting: notifierConfig, clusterId, name })
+    return this.#watch
   }
 
   /** Only a call of `work` stores measurements, so this measures only its steps and handlers. */

@@ -7,9 +7,12 @@ export type {
   DatabaseWorkerOptions,
   DeploymentOptions,
   UntypedDatabaseWorker,
+  WorkHealth,
   WorkOptions,
+  WorkProblem,
   WorkResult,
 } from './api.ts'
 export { connectWorker, type PostgresWorker } from './database-worker.ts'
 export { checkDeployment } from './host-deployment.ts'
 export { TimeBudget } from './time-budget.ts'
+export { workHealth } from './work-health.ts'

@@ -11,6 +11,7 @@ import { WorkTimeLimitError } from '../../jobs/client/job-errors.ts'
 import type { TimeLimit } from '../../jobs/client/run-handler.ts'
 import { callError } from '../../jobs/database-client/index.ts'
 import { LATE_ATTEMPTS_MAX } from '../../jobs/workflows/step-retries.ts'
+import type { AlertRounds } from './alert-rounds.ts'
 import type { WorkResult } from './api.ts'
 import type { Definition } from './definition.ts'
 import type { TimeBudget } from './time-budget.ts'
@@ -20,6 +21,8 @@ import { type SessionOptions, WorkerSession } from './worker-session.ts'
 const CHECK_MS = 50
 /** How often a worker that waits for due work asks whether that is still due. */
 const WAIT_MS = { min: 200, max: 2_000 }
+/** Work waits for the alerts during at most this part of its time. */
+const HEAD_START = { share: 0.25, msMax: 5_000 }
 /** How long `close` waits for running steps, as a node that stops does. */
 const STOP_MS = 30_000
 /**
@@ -118,6 +121,7 @@ export class Invocation implements TimeLimit {
     if (this.#state === 'working') this.#session.queues.wake()
     if (this.#state === 'opening') this.#early.push(budget)
     else this.#session.calls.join(budget)
+    if (this.#state === 'working') this.#session.alerts?.beginFor(budget)
     if (budget.outlasts(this.#budget)) this.#budget = budget
     const result = await this.#within(budget.leftMs, this.#result)
     return result ?? (budget === this.#budget ? this.#result : dueNow())
@@ -198,11 +202,14 @@ export class Invocation implements TimeLimit {
     const beganMs = clock.monotonic() - this.#budget.loadingMs
     await session.opened()
     if (this.#state !== 'opening') return true
-    this.#state = 'working'
+    const calls = this.#early.splice(0)
     session.calls.begin(
-      this.#early,
+      calls,
       [...this.#definitions].map(({ queue }) => queue),
     )
+    if (session.alerts !== undefined) await this.#alertFirst(session.alerts, calls)
+    if (this.#state !== 'opening') return true
+    this.#state = 'working'
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))
     this.#declared.resolve()
@@ -220,6 +227,17 @@ export class Invocation implements TimeLimit {
       pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
     }
     return this.#stopRequest.promise
+  }
+
+  /** The work may crash or block the process, and the alert about just that must still get out. */
+  async #alertFirst(alerts: AlertRounds, calls: readonly TimeBudget[]): Promise<void> {
+    for (const budget of calls) alerts.beginFor(budget)
+    const headStartMs = Math.min(HEAD_START.msMax, HEAD_START.share * this.#budget.beginsForMs)
+    if (alerts.round !== undefined) await this.#within(headStartMs, alerts.round)
+    for (const budget of this.#early) {
+      this.#session.calls.join(budget)
+      alerts.beginFor(budget)
+    }
   }
 
   /** Before it ends, an invocation does the searches that a node would do in the next seconds. */
@@ -241,6 +259,7 @@ export class Invocation implements TimeLimit {
         `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${budget.forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
       )
     const stopped = Promise.all([
+      session.alerts?.round,
       session.queues.dispatcher.finish(),
       ...[...this.#started].map((one) => one.stopOn(session)),
     ])

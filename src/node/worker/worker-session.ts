@@ -12,7 +12,7 @@ import {
 } from '../../core/base/index.ts'
 import { ownProgram, releaseIn } from '../../core/platform/program-name.ts'
 import { directAnswer } from '../../core/rpc/calls.ts'
-import { type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
+import { type NotifierConfig, type WorkOrigin, WorkTable } from '../../core/telemetry/index.ts'
 import { errorLine, InvalidOptionError, type WorkInterval } from '../../core/wire/index.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import { callError } from '../../jobs/database-client/index.ts'
@@ -26,13 +26,19 @@ import { InProcessClient, type OwnNode } from '../client/in-process-client.ts'
 import { storeInterval } from '../management/work/worker-history.ts'
 import { WorkerEvidence } from '../management/workers/worker-evidence.ts'
 import { openPostgresStorage } from '../storage/postgres/storage.ts'
-import type { DatabaseWorkerOptions, WorkResult } from './api.ts'
+import { AlertRounds } from './alert-rounds.ts'
+import type { DatabaseWorkerOptions, WorkHealth, WorkResult } from './api.ts'
 import { CallRecorder } from './call-recorder.ts'
 import { PreviewGuard } from './preview-guard.ts'
+import type { WorkerWatch } from './worker-watch.ts'
 
 export interface SessionOptions extends DatabaseWorkerOptions {
   readonly program: ProgramOptions
   readonly own: OwnDeployment
+  /** It is set if the scheduler's calls send alerts. */
+  readonly notifierConfig?: NotifierConfig | undefined
+  /** Loads the detectors, which outlast the session. */
+  watch(): Promise<WorkerWatch>
   readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
@@ -54,6 +60,8 @@ export class WorkerSession implements OwnNode {
   readonly queues: WorkerQueues
   readonly dependencies: DependencyMeters
   readonly calls: CallRecorder
+  readonly alerts: AlertRounds | undefined
+  readonly #watch: SessionOptions['watch']
   readonly #evidence: WorkerEvidence | undefined
   readonly #env: Env
   readonly #timers: SessionTimers
@@ -92,6 +100,8 @@ export class WorkerSession implements OwnNode {
     this.#storage = storage
     this.#work = work
     this.calls = new CallRecorder(env, storage.workerCalls, { name, release })
+    this.#watch = options.watch
+    this.alerts = options.notifierConfig && new AlertRounds(env, (ms) => this.#sendAlerts(ms))
     if (options.storeEvidence ?? defaultFlagsOf(options.program.defaults).storesEvidence) {
       const { evidenceBudgets: budgets } = options
       this.#evidence = new WorkerEvidence({ env, storage, examples: work.examples, name, budgets })
@@ -135,6 +145,7 @@ export class WorkerSession implements OwnNode {
   }
 
   get hasWork(): boolean {
+    if (this.alerts?.round !== undefined) return true
     return this.queues.dispatcher.isBusy || this.client.consumers.some(({ running }) => running > 0)
   }
 
@@ -154,6 +165,20 @@ export class WorkerSession implements OwnNode {
   forgetStopped(): void {
     const served = new Set(this.client.consumers.map(({ queue }) => queue))
     for (const queue of this.#consumed) if (!served.has(queue)) this.#consumed.delete(queue)
+  }
+
+  async health(): Promise<WorkHealth> {
+    return (await this.#watch()).health(this.#storage).catch((error: unknown) => {
+      throw callError(error, 'lookup')
+    })
+  }
+
+  async #sendAlerts(withinMs: number): Promise<void> {
+    const { clock } = this.#env
+    const endMs = clock.monotonic() + withinMs
+    // Without the record of this call, the detectors would find that the scheduler has stopped.
+    const [watch] = await Promise.all([this.#watch(), this.calls.begun])
+    await watch.sendAlerts(this.#storage, endMs)
   }
 
   /** It never resolves if the session is closed first. */

@@ -2,4 +2,4 @@
  * The silences that keep problems from notifying anyone. Start reading at silences.ts.
  */
 
-export type { Silences } from './silences.ts'
+export { SILENCES_NAMESPACE, type Silences } from './silences.ts'

@@ -23,7 +23,7 @@ const SECONDS_MAX = SILENCE_MINUTES_MAX * 60
 const CLOCK_SKEW_SECONDS = 300
 /** The maximum number of subjects that can be silenced within a week. */
 const SILENCES_MAX = 1_000
-const NAMESPACE = 'silences'
+export const SILENCES_NAMESPACE = 'silences'
 
 export class Silences {
   readonly #host: Pick<SystemHost, 'env' | 'storage'>
@@ -91,7 +91,7 @@ export class Silences {
     const keys = this.#keys()
     if (keys === undefined) return
     const nowMs = this.#host.env.clock.wall() * 1000
-    const kept = await intactEntries<Silence>(keys, NAMESPACE, nowMs, this.#log)
+    const kept = await intactEntries<Silence>(keys, SILENCES_NAMESPACE, nowMs, this.#log)
     this.#learn(kept.map(({ value }) => value))
     this.#host.storage()?.onRestored?.(() => void this.#store([...this.#silences.values()]))
   }
@@ -166,7 +166,7 @@ export class Silences {
   async #store(silences: readonly Silence[]): Promise<void> {
     const keys = this.#keys()
     if (keys === undefined) return
-    const options = { namespace: NAMESPACE, subject: 'a silence', log: this.#log }
+    const options = { namespace: SILENCES_NAMESPACE, subject: 'a silence', log: this.#log }
     this.#writes ??= new RetriedWrites(this.#host.env, keys, options)
     await Promise.all(
       silences.map((one) => {

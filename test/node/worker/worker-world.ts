@@ -16,7 +16,13 @@ export function onWorkers(databaseUrl: string, second: 'node' | 'worker'): OpenW
     async function start(index: number): Promise<Node> {
       if (index === 1 && second === 'node') return startNode(databaseUrl, { clusterId })
       const own = new OwnDeployment(env, identityOf({}), { isTracked: false })
-      const session = new WorkerSession(env, { databaseUrl, clusterId, own, program: {} })
+      const session = new WorkerSession(env, {
+        databaseUrl,
+        clusterId,
+        own,
+        program: {},
+        watch: () => Promise.reject(new Error('no alerts')),
+      })
       await session.opened()
       session.start()
       // Some programs call `echo` until it succeeds, and only nodes have that function.

@@ -11,7 +11,7 @@ import {
   readProblemId,
 } from '../../../observe/diagnosis/index.ts'
 
-const NAMESPACE = 'problems'
+export const PROBLEMS_NAMESPACE = 'problems'
 /** How often ongoing problems are stored again, to record that they lasted at least until then. */
 const CONFIRM_MS = 60_000
 const CONFIRMED_MAX = 100
@@ -31,7 +31,12 @@ export async function keepProblems(
   const log = root.scope('core.persistence')
   const { keys } = shared ?? own
   const read = async (storage: Pick<StateStorage, 'keys'>): Promise<Problem[]> => {
-    const found = await intactEntries<Problem>(storage.keys, NAMESPACE, clock.wall() * 1000, log)
+    const found = await intactEntries<Problem>(
+      storage.keys,
+      PROBLEMS_NAMESPACE,
+      clock.wall() * 1000,
+      log,
+    )
     return found.map(({ value }) => value)
   }
   const stored = await read(own)
@@ -40,7 +45,12 @@ export async function keepProblems(
   async function store(problem: Problem): Promise<void> {
     const expiresMs = ((problem.until ?? problem.last_at) + PROBLEMS_KEPT_SECONDS) * 1000
     try {
-      await keys.put(NAMESPACE, problem.id, maskCredentials(JSON.stringify(problem)), expiresMs)
+      await keys.put(
+        PROBLEMS_NAMESPACE,
+        problem.id,
+        maskCredentials(JSON.stringify(problem)),
+        expiresMs,
+      )
     } catch (error) {
       // The problem is stored with its next change. Failing that, it is missing from the history
       // after a restart.

@@ -192,7 +192,11 @@ function stateIn(home: string, query: Query): NonNullable<PostgresQueueStorage['
 export function sharedPairsIn(home: string, query: Query) {
   const sharedPairs = (namespace: string) => new SharedPairs(query, home + namespace)
   const workerCalls = new RecentRecords(query, `${home}worker_calls`)
-  return { sharedPairs, workerCalls, workerHistory: sharedPairs('worker_history') }
+  const [workerAlerts, workerHistory] = [
+    sharedPairs('worker_alerts'),
+    sharedPairs('worker_history'),
+  ]
+  return { sharedPairs, workerAlerts, workerCalls, workerHistory }
 }
 
 export function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {

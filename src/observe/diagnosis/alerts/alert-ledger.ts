@@ -9,6 +9,8 @@ import { FLICKER_SECONDS } from '../problems/problem-book.ts'
 export interface LedgerEntry {
   /** The id of the problem's finding. It is the same in every round, and a problem's id is not. */
   readonly finding: string
+  /** The findings that the problem has explained. They may outlast it without being news. */
+  readonly explained: readonly string[]
   readonly alert: Alert
   /** When a round has last found the problem. All times are Unix seconds. */
   readonly seen_at: number
@@ -49,25 +51,37 @@ const WARNING_HOLD_SECONDS = 10
 /** The end of an alert is given up if no process has delivered it for this long. */
 const OVER_KEPT_SECONDS = 3 * 86_400
 const ENTRIES_MAX = 200
+const EXPLAINED_MAX = 50
 
 /** Returns the ledger after a round has found these alerts. */
 export function withFound(ledger: Ledger, found: readonly FoundAlert[], now: number): Ledger {
-  const lasting = new Set(found.flatMap(({ findings }) => findings))
-  const entries = ledger.map((entry): LedgerEntry => {
-    if (entry.is_over) return entry
-    const present = found.find(({ findings }) => findings[0] === entry.finding)?.alert
-    if (present?.severity === 'critical' && entry.alert.severity !== 'critical')
-      return { ...entry, is_over: true }
-    if (!lasting.has(entry.finding))
-      return { ...entry, is_over: now - entry.seen_at > FLICKER_SECONDS }
-    const message = present?.message ?? entry.alert.message
-    return { ...entry, alert: { ...entry.alert, message }, seen_at: now }
-  })
-  const open = new Set(entries.filter(({ is_over }) => !is_over).map(({ finding }) => finding))
-  const added = found.flatMap(({ alert, findings: [finding = ''] }) =>
-    open.has(finding) ? [] : { finding, alert, seen_at: now, is_over: false, channels: {} },
-  )
+  const entries = ledger.map((entry) => (entry.is_over ? entry : afterRound(entry, found, now)))
+  const added = found
+    .filter((one) => !entries.some((entry) => !entry.is_over && standsFor(entry, one)))
+    .map(({ alert, findings: [finding = '', ...explained] }) => {
+      return { finding, explained, alert, seen_at: now, is_over: false, channels: {} }
+    })
   return [...entries.filter((entry) => isNeeded(entry, now)), ...added].slice(0, ENTRIES_MAX)
+}
+
+function afterRound(entry: LedgerEntry, found: readonly FoundAlert[], now: number): LedgerEntry {
+  const own = found.find(({ findings }) => findings[0] === entry.finding)
+  if (own === undefined) {
+    const lasts = found.some((one) => one.findings.includes(entry.finding) || standsFor(entry, one))
+    if (lasts) return { ...entry, seen_at: now }
+    return { ...entry, is_over: now - entry.seen_at > FLICKER_SECONDS }
+  }
+  if (!standsFor(entry, own)) return { ...entry, is_over: true }
+  const explained = [...new Set([...own.findings.slice(1), ...entry.explained])]
+  const alert = { ...entry.alert, message: own.alert.message }
+  return { ...entry, alert, explained: explained.slice(0, EXPLAINED_MAX), seen_at: now }
+}
+
+/** Whether the entry makes a further alert needless. */
+function standsFor(entry: LedgerEntry, { alert, findings: [own = ''] }: FoundAlert): boolean {
+  if (alert.severity === 'critical' && entry.alert.severity !== 'critical') return false
+  const isTold = Object.values(entry.channels).some(({ is_told }) => is_told)
+  return own === entry.finding || (isTold && entry.explained.includes(own))
 }
 
 /**
