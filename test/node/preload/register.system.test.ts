@@ -370,6 +370,14 @@ describe('the settings', () => {
     expect(stderr).toMatch(/^mpreg: watching .*MPREG_DATABASE_URL.*did you mean MPREG_NAME\?\n$/)
     expect(readdirSync(app.folder)).toEqual(['app.cjs'])
   })
+
+  it.for([
+    ['pg', /disabled patches would measure: pg\n$/],
+    ['pq', /the unknown name "pq"/],
+  ] as const)('says at its start that the patch %s is to be off', async ([name, remark]) => {
+    const { stderr } = await new App('').start({ MPREG_DISABLED_PATCHES: name }).finished
+    expect(stderr).toMatch(remark)
+  })
 })
 
 describe('an inherited preload', () => {
