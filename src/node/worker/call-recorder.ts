@@ -23,6 +23,7 @@ type Identity = Pick<CallRecord, 'name' | 'release'>
 
 /** What has happened in one call. It may need several invocations, one after another. */
 interface Call extends Pick<CallRecord, 'for_ms' | 'id' | 'is_scheduled' | 'started_at'> {
+  busy_at?: number
   tasks: number
   readonly begun: Map<string, Task>
 }
@@ -72,6 +73,7 @@ export class CallRecorder {
     if (this.#call === undefined || !budget.isScheduled || calls.get(budget) === this.#call) return
     void this.#write({ next_due_at: this.#env.clock.wall() })
     this.#call = this.#callOf(budget)
+    if (this.#cancelSign !== undefined) this.keepSigning()
     this.begun = this.#write()
   }
 
@@ -90,7 +92,9 @@ export class CallRecorder {
 
   /** Makes the call give signs of life until its end. */
   keepSigning(): void {
-    if (this.#call !== undefined && this.#cancelSign === undefined) this.#signIn(FIRST_SIGN_MS)
+    if (this.#call === undefined) return
+    this.#call.busy_at ??= this.#env.clock.wall()
+    if (this.#cancelSign === undefined) this.#signIn(FIRST_SIGN_MS)
   }
 
   /**

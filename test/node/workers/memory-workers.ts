@@ -49,6 +49,7 @@ export class MemoryWorkers implements WorkerSource {
       ...{ id: String(this.#calls.length), name: 'worker', queues: [QUEUE] },
       ...{ is_scheduled: true, for_ms: 50_000, seen_at: given.started_at + seconds },
       ...{ tasks: begun.length, begun, running: isKilled ? [STEP] : [] },
+      busy_at: given.started_at,
       ...(!isKilled && { end: {} }),
       ...given,
     }

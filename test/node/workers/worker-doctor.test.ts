@@ -106,6 +106,11 @@ const CASES: Readonly<Record<string, Case>> = {
     play: async (world) => [await world.calls(3, killed), await world.calls(20)],
     finds: [],
   },
+  'calls that crash after a slow start, before any sign of life': {
+    play: (world) => world.calls(2, { isKilled: true, seconds: 4, busy_at: undefined }),
+    finds: ['critical worker_killed worker'],
+    says: /crashes or is blocked/,
+  },
   'calls that crash at once': {
     play: (world) => world.calls(2, { isKilled: true, seconds: 0.25 }),
     finds: ['critical worker_killed worker'],

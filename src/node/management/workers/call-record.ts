@@ -17,6 +17,8 @@ export interface CallRecord {
   /** Absent for a call that goes on until its worker is closed. */
   readonly for_ms?: number | undefined
   readonly started_at: number
+  /** When it began to work, or to wait for work. A cold start may come before that. */
+  readonly busy_at?: number | undefined
   /** When the record was written. */
   readonly seen_at: number
   /** The number of steps and handlers that the call has begun. */
@@ -77,6 +79,7 @@ const callRecord = record<CallRecord>({
   is_scheduled: flag,
   for_ms: optional(number),
   started_at: number,
+  busy_at: optional(number),
   seen_at: number,
   tasks: number,
   begun: tasks,

@@ -47,13 +47,14 @@ export function findKilledCalls(worker: Worker, now: number, place: Place): Find
   if (killed.length === 1 && (survivors.length > 0 || !provesLimit(last, calls, now)))
     return undefined
   const isOutage = 2 * kills.length > judged.length || judged.slice(-2).every(({ end }) => !end)
+  const isAtOnce = 2 * recent.filter(hasDiedAtOnce).length > recent.length
   const queue = task?.queue ?? last.queues[0] ?? ''
   return {
     ...aboutWorker(worker, task === undefined ? [] : [queue], place),
     code: 'worker_killed',
     severity: isOutage ? 'critical' : 'warning',
     since: first.started_at,
-    ...wordsFor({ kills: kills.length, judged: judged.length, last, seconds, task }),
+    ...wordsFor({ kills: kills.length, judged: judged.length, last, seconds, task, isAtOnce }),
     evidence: kills.slice(-EVIDENCE_MAX).map(evidenceOf),
     command: commands.jobList(`${place.clusterId}/${queue}`, 'running'),
   }
@@ -67,11 +68,15 @@ function provesLimit(killed: CallRecord, calls: readonly CallRecord[], now: numb
     call.release === killed.release && secondsOf(call) > seconds + signPauseSeconds(seconds)
   return (
     killed.for_ms !== undefined &&
-    seconds >= LIMIT_SECONDS_MIN &&
+    !hasDiedAtOnce(killed) &&
     later.length > 0 &&
     now - killed.started_at >= RETRIED_SECONDS &&
     !calls.some(isLonger)
   )
+}
+
+function hasDiedAtOnce({ seen_at, busy_at = seen_at }: CallRecord): boolean {
+  return seen_at - busy_at < LIMIT_SECONDS_MIN
 }
 
 interface Kills {
@@ -79,6 +84,7 @@ interface Kills {
   readonly judged: number
   readonly last: CallRecord
   readonly seconds: number
+  readonly isAtOnce: boolean
   readonly task: Task | undefined
 }
 
@@ -90,7 +96,7 @@ function wordsFor(found: Kills): Pick<Finding, 'remedy' | 'summary'> {
     kills < judged
       ? `${kills} of its last ${judged} busy calls of work()`
       : `Its last ${kills === 1 ? 'busy call' : counted(kills, 'busy call')} of work()`
-  if (seconds < LIMIT_SECONDS_MIN)
+  if (found.isAtOnce)
     return {
       summary: `Worker '${name}' crashes or is blocked as soon as it begins to work${during}. ${which} never returned.`,
       remedy:
