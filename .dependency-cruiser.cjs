@@ -39,6 +39,7 @@ const faces = [
   // A process loads only the database that it uses.
   '^src/node/storage/(?:postgres|sqlite)/storage\\.ts$',
   // The worker that needs only PostgreSQL loads these without the rest of their modules.
+  '^src/node/management/evidence/bucket-store\\.ts$',
   '^src/node/management/work/worker-history\\.ts$',
   '^src/node/management/workers/(?:call-record|worker-(?:evidence|judge|source))\\.ts$',
   '^src/observe/recording/(?:dependency-meters|drivers/watch-drivers)\\.ts$',

@@ -16,7 +16,6 @@ import {
 } from '../../observe/diagnosis/index.ts'
 import { SILENCES_NAMESPACE } from '../../observe/silences/index.ts'
 import { PROBLEMS_NAMESPACE } from '../diagnosis/index.ts'
-import { standardOutput } from '../host/index.ts'
 import { BucketStore } from '../management/evidence/bucket-store.ts'
 import { WorkerJudge } from '../management/workers/worker-judge.ts'
 import { workerSourceOf } from '../management/workers/worker-source.ts'
@@ -35,7 +34,7 @@ export class WorkerWatch {
   readonly #notifier: RoundNotifier | undefined
 
   constructor(env: Env, { alerting: config, clusterId, name }: WorkerWatchOptions) {
-    const backends = createAlertBackends(standardOutput)
+    const backends = createAlertBackends(print)
     this.#env = env
     this.#name = name
     this.#judge = new WorkerJudge(env, { clusterId })
@@ -97,6 +96,12 @@ export class WorkerWatch {
         stored.some((known) => acknowledges(known, problem, now)),
     )
   }
+}
+
+/** Hosts collect the console's output, with the request that has caused it. */
+function print(record: string): boolean {
+  console.log(record)
+  return true
 }
 
 /** An acknowledgement ends with its time, with its problem, or when that gets worse. */

@@ -4,7 +4,6 @@
  * application has not loaded `pg` yet, MPREG therefore keeps its copy out of the module cache.
  */
 import type { Client } from 'pg'
-import { IS_NODE } from '../../../platform/runtime.ts'
 
 /** The other packages of the driver stay shared, and with them the class `DatabaseError`. */
 const INSTRUMENTED = /[\\/]node_modules[\\/]pg(?:-pool)?[\\/](?!node_modules)/
@@ -18,7 +17,7 @@ export async function driverClass(): Promise<typeof Client> {
 
 /** Returns undefined in an application's bundle, beside which another version of `pg` may lie. */
 function uncachedClass(): typeof Client | undefined {
-  if (!IS_NODE) return undefined
+  if (process.versions.bun !== undefined || process.versions.deno !== undefined) return undefined
   const { pathToFileURL } = process.getBuiltinModule('node:url')
   try {
     const load = process.getBuiltinModule('node:module').createRequire(import.meta.url)
