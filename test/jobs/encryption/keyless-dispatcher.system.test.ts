@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node, ServerMethods } from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
+import { startMonitored } from '../../support/monitored-node.ts'
 import { newName, startNode, useDatabase } from '../database-client/database.ts'
 
 const encryption = { current: 'k1', keys: { k1: Buffer.alloc(32, 1) } }
@@ -36,7 +37,7 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
         WHERE cluster = $1 AND q.name = 'mpreg.events' ORDER BY m.id`,
         [place.clusterId],
       )
-    return { node, rows, welcomed, worker }
+    return { node, place, rows, welcomed, worker }
   }
 
   it('leaves encrypted events ready for the worker that has their key', async () => {
@@ -48,6 +49,15 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     expect(await rows()).toEqual(sent)
     await worker.work({ forMs: 60_000 })
     expect(welcomed.toSorted()).toEqual(['ada', 'bob', 'cy', 'first'])
+  })
+
+  it('reports no fault for the ended events that it only lists', async () => {
+    const { node, place } = await besideKeylessNode()
+    await node.stop()
+    const later = await startMonitored({ ...place, port: 0 })
+    onTestFinished(later.stop)
+    expect(JSON.stringify((await later.json('/mgmt/v1/workflow-events')).body)).toContain('encrypted')
+    expect(later.node.diagnosis().key_faults).toBeUndefined()
   })
 
   it.each([1, 150])('still delivers a plain event behind %i old encrypted ones', async (count) => {

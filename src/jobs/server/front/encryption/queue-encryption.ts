@@ -7,6 +7,7 @@ import { ciphertextIn, errorLine, workflowOfQueue } from '../../../../core/wire/
 import {
   ENCRYPTED_JSON,
   type EncryptionError,
+  EVENTS_QUEUE,
   type JobHistoryPage,
   type JobReport,
   type ReceivedQueueMessage,
@@ -182,7 +183,10 @@ export class QueueEncryption {
     let ciphertext = unreadIn({ signals, steps })
     if (message !== undefined && isEncrypted(message)) ciphertext = ciphertextOf(message)
     if (result?.text.startsWith(ENCRYPTED_JSON)) ciphertext = ciphertextInJson(result.text)
-    return ciphertext === undefined ? undefined : this.cipher.refusal(id, ciphertext)
+    if (ciphertext === undefined) return undefined
+    // Only operators read the result of an event, so no work waits for its key.
+    const isEndedEvent = Boolean(result) && this.cipher.queue === EVENTS_QUEUE
+    return isEndedEvent ? this.cipher.explain(ciphertext) : this.cipher.refusal(id, ciphertext)
   }
 
   /** @throws {EncryptionError} If {@link refusalOf} has a reason. */
