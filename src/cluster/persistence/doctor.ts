@@ -11,7 +11,7 @@ import {
   faults,
   rule,
 } from '../../core/telemetry/index.ts'
-import { OWN_DATABASE } from '../../core/wire/index.ts'
+import { OWN_DATABASE, PASSIVE_NODE_ID } from '../../core/wire/index.ts'
 
 const { flag, number, optional, record, text, time } = factsOf
 
@@ -150,7 +150,9 @@ export const storageDoctor = doctorOf(facts, [
     severity: 'critical',
     subject: ({ place }) => place,
     summary: ({ error, lock_remedy: lock, node, place }) =>
-      `Node ${node} cannot use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
+      node === PASSIVE_NODE_ID
+        ? `This command cannot read ${place}, so what it shows is out of date.`
+        : `Node ${node} cannot use ${place}: ${lock === undefined ? 'its queues accept and deliver no messages' : error}.`,
     evidence: ({ error, node }) => [`${node}: ${error}`],
     remedy: ({ lock_remedy: lock = 'Check the database, and the network to it' }) =>
       `${lock}. The node recovers automatically when the database is available again.`,

@@ -56,7 +56,9 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     await node.stop()
     const later = await startMonitored({ ...place, port: 0 })
     onTestFinished(later.stop)
-    expect(JSON.stringify((await later.json('/mgmt/v1/workflow-events')).body)).toContain('encrypted')
+    expect(JSON.stringify((await later.json('/mgmt/v1/workflow-events')).body)).toContain(
+      'encrypted',
+    )
     expect(later.node.diagnosis().key_faults).toBeUndefined()
   })
 
