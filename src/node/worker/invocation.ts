@@ -226,6 +226,7 @@ export class Invocation implements TimeLimit {
       session.calls.keepSigning()
       pauseMs = Math.min(WAIT_MS.max, Math.max(WAIT_MS.min, inMs))
     }
+    session.calls.keepSigning()
     return this.#stopRequest.promise
   }
 

@@ -123,6 +123,18 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     ])
   })
 
+  it('give signs of life in an idle call without forMs', async () => {
+    const { clusterId, worker } = await newWorker()
+    worker.consume('mails', () => {})
+    const working = worker.work()
+    await vi.waitFor(async () => {
+      const [{ seen_at = 0, started_at = 0 } = {}] = await callsOf(clusterId)
+      expect(seen_at - started_at).toBeGreaterThan(3)
+    }, PATIENTLY)
+    await Promise.all([worker.close(), working])
+    expect(await callsOf(clusterId)).toMatchObject([{ end: {} }])
+  })
+
   it('keep a bounded number of records, and a busy lane displaces no other', async () => {
     const { workerCalls } = storageOf(newName())
     const limits = { perLane: 5, total: 12 }

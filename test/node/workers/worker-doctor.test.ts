@@ -111,6 +111,22 @@ const CASES: Readonly<Record<string, Case>> = {
     finds: ['critical worker_killed worker'],
     says: /crashes or is blocked/,
   },
+  'two processes without forMs that were killed after hours': {
+    play: (world) => world.calls(2, { ...killed, for_ms: undefined, seconds: HOUR }, HOUR + 60),
+    finds: [],
+  },
+  'a process without forMs that has run for an hour since two crashes': {
+    async play(world) {
+      await world.calls(2, { ...killed, for_ms: undefined })
+      await world.call({ for_ms: undefined, seconds: HOUR, end: undefined }, HOUR)
+    },
+    finds: [],
+  },
+  'two calls without forMs that the host kills': {
+    play: (world) => world.calls(2, { ...killed, for_ms: undefined }),
+    finds: ['critical worker_killed worker'],
+    says: /work\(\) has no forMs/,
+  },
   'calls that crash at once': {
     play: (world) => world.calls(2, { isKilled: true, seconds: 0.25 }),
     finds: ['critical worker_killed worker'],

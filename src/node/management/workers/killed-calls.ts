@@ -15,16 +15,13 @@ const RECOVERED_CALLS = 3
 const RETRIED_SECONDS = 100
 /** No host has a shorter limit, so a call that falls silent sooner has crashed or is blocked. */
 const LIMIT_SECONDS_MIN = 1
+/** A call without `forMs` that has lasted longer has run in a server, and not in a function. */
+const LIMIT_SECONDS_MAX = 1_000
 const EVIDENCE_MAX = 5
 
 export function findKilledCalls(worker: Worker, now: number, place: Place): Finding | undefined {
   const { calls } = worker
-  const lastStart = calls.at(-1)?.started_at ?? now
-  const killed = calls.filter(
-    (call, at) =>
-      stateOf(call, now) === 'killed' &&
-      (calls.length - at <= FORGOTTEN.calls || lastStart - call.seen_at < FORGOTTEN.seconds),
-  )
+  const killed = recentKills(worker, now)
   const [first, last] = [killed[0], killed.at(-1)]
   if (first === undefined || last === undefined) return undefined
   const recent = killed.slice(-JUDGED_MAX)
@@ -58,6 +55,15 @@ export function findKilledCalls(worker: Worker, now: number, place: Place): Find
     evidence: kills.slice(-EVIDENCE_MAX).map(evidenceOf),
     command: commands.jobList(`${place.clusterId}/${queue}`, 'running'),
   }
+}
+
+function recentKills({ calls, latest }: Worker, now: number): CallRecord[] {
+  return calls.filter((call, at) => {
+    if (stateOf(call, now) !== 'killed') return false
+    const isRecent = latest.seen_at - call.seen_at < FORGOTTEN.seconds
+    if (call.for_ms === undefined) return isRecent && secondsOf(call) < LIMIT_SECONDS_MAX
+    return isRecent || calls.length - at <= FORGOTTEN.calls
+  })
 }
 
 /** One kill may be an accident, unless no call of its release has ever lasted longer. */
