@@ -122,6 +122,7 @@ export async function createServerlessNode(
       defaults: defaults ?? undefined,
       detectDependencies: alone.settings.detectDependencies,
       release: release ?? undefined,
+      storeEvidence: alone.settings.storeEvidence ?? undefined,
     },
     // The step itself keeps to its timeout.
     ({ signal, timeoutMs: _, ...target }, ...call) =>

@@ -31,6 +31,9 @@ import { limitOperations } from './service/limit-operations.ts'
 import { operation } from './service/operation.ts'
 import { triggerOperation } from './service/trigger-operation.ts'
 
+export { DeploymentNotices } from './deployments/deployment-notices.ts'
+export { deploymentFindings } from './diagnosis/deployment-doctor.ts'
+
 export interface WorkerQueuesInit {
   readonly env: Env
   readonly storage: PostgresQueueStorage

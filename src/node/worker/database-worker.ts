@@ -112,6 +112,7 @@ export class PostgresWorker extends PostgresClient {
   /** A preview that may not work on the database goes on as a client. */
   #refusal: PreviewRefusedError | undefined
   #watch: WorkerWatch | undefined
+  #checking: Promise<WorkHealth> | undefined
   #isClosing = false
 
   constructor(
@@ -264,7 +265,15 @@ export class PostgresWorker extends PostgresClient {
 
   async [WORK_HEALTH](): Promise<WorkHealth> {
     this.#checkUsable()
-    return this.#inSession((session) => session.health())
+    const queues = [...this.#definitions].map(({ queue }) => queue)
+    // The client's calls wait for the sessions of declarations, and must not wait for this one.
+    this.#checking ??= this.#withSession(
+      (session) => session.health(queues),
+      this.#options,
+    ).finally(() => {
+      this.#checking = undefined
+    })
+    return this.#checking
   }
 
   async #loadWatch(): Promise<WorkerWatch> {
@@ -292,7 +301,7 @@ export class PostgresWorker extends PostgresClient {
     this.#isClosing = true
     if (this.#invocations.length > 0) await Promise.all(this.#invocations.map((one) => one.stop()))
     this.#stopIntercepting?.()
-    await Promise.all([super.close(), this.#declaring])
+    await Promise.all([super.close(), this.#declaring, this.#checking?.catch(() => {})])
   }
 
   protected override async beforeCall(fun?: string): Promise<void> {
@@ -352,18 +361,23 @@ export class PostgresWorker extends PostgresClient {
     use: (session: WorkerSession) => Promise<T>,
     options: SessionOptions = this.#options,
   ): Promise<T> {
-    const using = this.#declaring.then(async () => {
-      const { WorkerSession } = await import('./worker-session.ts')
-      const session = new WorkerSession(this.#env, options)
-      try {
-        await session.opened()
-        return await withTimeLimit(this.#env.timers, DECLARING_MS, () => use(session), noAnswer)
-      } finally {
-        await session.close()
-      }
-    })
+    const using = this.#declaring.then(() => this.#withSession(use, options))
     this.#declaring = using.catch(() => {})
     return using
+  }
+
+  async #withSession<T>(
+    use: (session: WorkerSession) => Promise<T>,
+    options: SessionOptions,
+  ): Promise<T> {
+    const { WorkerSession } = await import('./worker-session.ts')
+    const session = new WorkerSession(this.#env, options)
+    try {
+      await session.opened()
+      return await withTimeLimit(this.#env.timers, DECLARING_MS, () => use(session), noAnswer)
+    } finally {
+      await session.close()
+    }
   }
 
   #consumer(queue: string, start: (client: QueueClient) => Consumer): Consumer {

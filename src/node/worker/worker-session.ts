@@ -167,8 +167,8 @@ export class WorkerSession implements OwnNode {
     for (const queue of this.#consumed) if (!served.has(queue)) this.#consumed.delete(queue)
   }
 
-  async health(): Promise<WorkHealth> {
-    return (await this.#watch()).health(this.#storage).catch((error: unknown) => {
+  async health(queues: readonly string[]): Promise<WorkHealth> {
+    return (await this.#watch()).health(this.#storage, queues).catch((error: unknown) => {
       throw callError(error, 'lookup')
     })
   }

@@ -4,8 +4,9 @@
  */
 import type { Env } from '../../core/base/index.ts'
 import { intactEntries } from '../../core/storage/index.ts'
-import type { NotifierConfig } from '../../core/telemetry/index.ts'
+import type { Finding, NotifierConfig } from '../../core/telemetry/index.ts'
 import type { Problem, Silence } from '../../core/wire/index.ts'
+import { DeploymentNotices, deploymentFindings } from '../../jobs/server/for-workers.ts'
 import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
 import {
   createAlertBackends,
@@ -30,6 +31,7 @@ export interface WorkerWatchOptions {
 export class WorkerWatch {
   readonly #env: Env
   readonly #name: string
+  readonly #clusterId: string
   readonly #judge: WorkerJudge
   readonly #notifier: RoundNotifier | undefined
 
@@ -37,6 +39,7 @@ export class WorkerWatch {
     const backends = createAlertBackends(print)
     this.#env = env
     this.#name = name
+    this.#clusterId = clusterId
     this.#judge = new WorkerJudge(env, { clusterId })
     this.#notifier = config && new RoundNotifier({ env, backends, config, clusterId, sender: name })
   }
@@ -47,7 +50,7 @@ export class WorkerWatch {
    */
   async sendAlerts(storage: PostgresQueueStorage, endMs: number): Promise<void> {
     const { clock } = this.#env
-    const findings = await this.#judge.refresh(workerSourceOf(storage))
+    const findings = await this.#findings(storage)
     await this.#notifier?.notify({
       findings,
       pairs: storage.workerAlerts,
@@ -58,16 +61,19 @@ export class WorkerWatch {
       await new BucketStore(storage, clock).add(copy)
   }
 
-  /** It only reads. Rejects with `StorageError`. */
-  async health(storage: PostgresQueueStorage): Promise<WorkHealth> {
+  /**
+   * It only reads. Rejects with `StorageError`.
+   * @param queues They tell this worker from that of another application with the same name.
+   */
+  async health(storage: PostgresQueueStorage, queues: readonly string[]): Promise<WorkHealth> {
     const book = new ProblemBook(this.#env)
-    book.update(await this.#judge.refresh(workerSourceOf(storage)))
+    book.update(await this.#findings(storage))
     const found = book
       .present()
       .flatMap(({ code, remedy, severity, summary }): WorkProblem[] =>
         severity === 'info' ? [] : [{ code, severity, summary, remedy }],
       )
-    const scheduledAt = this.#judge.workers.find(({ name }) => name === this.#name)?.scheduled_at
+    const scheduledAt = this.#judge.scheduledAt({ name: this.#name, queues })
     const problems = scheduledAt ? found : [neverScheduled(this.#name), ...found]
     const isFault = ({ code, severity }: WorkProblem) =>
       severity === 'critical' || code === 'scheduler_stopped'
@@ -76,6 +82,17 @@ export class WorkerWatch {
       scheduledAt: scheduledAt ? new Date(1000 * scheduledAt) : null,
       problems,
     }
+  }
+
+  async #findings(storage: PostgresQueueStorage): Promise<Finding[]> {
+    const { clock } = this.#env
+    const notices = new DeploymentNotices(clock, storage.shared.clusterKeys)
+    const [judged] = await Promise.all([
+      this.#judge.refresh(workerSourceOf(storage)),
+      notices.firstRead,
+    ])
+    const by = { node_id: this.#name, cluster_id: this.#clusterId, wall_clock: clock.wall() }
+    return [...judged, ...deploymentFindings({ ...by, ...notices.facts() })]
   }
 
   async #muted({ shared }: PostgresQueueStorage, problems: readonly Problem[]): Promise<Problem[]> {

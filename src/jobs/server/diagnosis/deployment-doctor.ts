@@ -4,6 +4,7 @@ import {
   duration,
   type Examination,
   type FactsOf,
+  type Finding,
   factsOf,
   rule,
   subjects,
@@ -28,8 +29,13 @@ export interface DeploymentFacts {
   readonly deployment_notices?: readonly DeploymentNotice[]
 }
 
+type Reader = Pick<
+  Examination<DeploymentFacts>['nodes'][number],
+  'cluster_id' | 'deployment_notices' | 'node_id' | 'wall_clock'
+>
+
 /** All replicas read the same notices. */
-function noticesOf(exam: Examination<DeploymentFacts>, kind: 'preview' | 'undone') {
+function noticesOf(exam: { readonly nodes: readonly Reader[] }, kind: 'preview' | 'undone') {
   const all = exam.nodes.flatMap((by) =>
     (by.deployment_notices ?? [])
       .filter((one) => one.kind === kind)
@@ -78,3 +84,9 @@ const triggerUndone = rule({
 })
 
 export const deploymentRules = [previewSharesDatabase, triggerUndone]
+
+/** Applies the rules in a worker, which has none of the other facts of a node. */
+export function deploymentFindings(reader: Reader): Finding[] {
+  const exam = { nodes: [reader] } as unknown as Examination<DeploymentFacts>
+  return deploymentRules.flatMap((one) => one.examine(exam))
+}

@@ -53,6 +53,17 @@ export class WorkerJudge {
     return this.#workers.map((worker) => rowOf(worker, this.#readAt ?? 0))
   }
 
+  /**
+   * Returns when the scheduler has last called a worker, in Unix seconds. Without any queue, the
+   * name alone identifies it.
+   */
+  scheduledAt({ name, queues }: Pick<Worker, 'name' | 'queues'>): number | undefined {
+    const isOwn = ({ latest }: Worker) =>
+      latest.name === name &&
+      (queues.length === 0 || latest.queues.some((one) => queues.includes(one)))
+    return this.#workers.find(isOwn)?.calls.findLast(({ is_scheduled }) => is_scheduled)?.started_at
+  }
+
   /** Whether no worker has left a call or a measurement. */
   get isIdle(): boolean {
     return this.#workers.length === 0 && !this.#degradations.hasWork

@@ -15,6 +15,7 @@ export interface LedgerEntry {
   /** When a round has last found the problem. All times are Unix seconds. */
   readonly seen_at: number
   readonly is_over: boolean
+  /** The keys are destinations: the id of a channel, with a digest of its address. */
   readonly channels: Readonly<Record<string, ChannelState>>
 }
 
@@ -36,14 +37,14 @@ export interface FoundAlert {
 export interface Sending {
   readonly action: 'trigger' | 'resolve'
   readonly alert: Alert
-  readonly channelId: string
+  readonly destination: string
 }
 
 /** The channels of one process. Another application on the same database may have others. */
 export interface Audience {
-  /** Returns the channels that should know of an alert by now. */
-  channelsOf(alert: Alert): readonly string[]
-  has(channelId: string): boolean
+  /** Returns the destinations that should know of an alert by now. */
+  destinationsOf(alert: Alert): readonly string[]
+  has(destination: string): boolean
 }
 
 /** A warning is sent only if a later round finds it too, because it may be about to be critical. */
@@ -99,13 +100,13 @@ export function dueSendings(
     if (is_over)
       return Object.keys(channels)
         .filter((id) => channels[id]?.is_told && isFree(id) && audience.has(id))
-        .map((channelId) => ({ action: 'resolve', alert, channelId }))
+        .map((destination) => ({ action: 'resolve', alert, destination }))
     const isHeld = alert.severity !== 'critical' && now - alert.timestamp < WARNING_HOLD_SECONDS
     if (isHeld || !present.has(finding)) return []
     return audience
-      .channelsOf(alert)
+      .destinationsOf(alert)
       .filter((id) => !channels[id]?.is_told && isFree(id))
-      .map((channelId) => ({ action: 'trigger', alert, channelId }))
+      .map((destination) => ({ action: 'trigger', alert, destination }))
   })
 }
 
@@ -126,7 +127,7 @@ function withState(ledger: Ledger, sending: Sending, state: ChannelState): Ledge
   const { alert_id: id, timestamp } = sending.alert
   return ledger.map((entry) =>
     entry.alert.alert_id === id && entry.alert.timestamp === timestamp
-      ? { ...entry, channels: { ...entry.channels, [sending.channelId]: state } }
+      ? { ...entry, channels: { ...entry.channels, [sending.destination]: state } }
       : entry,
   )
 }

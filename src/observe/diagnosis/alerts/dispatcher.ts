@@ -150,7 +150,10 @@ export class Dispatcher {
    * Makes one delivery round, for a caller that keeps track of incidents and redeliveries itself.
    * Resolves with whether nothing is left to do, and never rejects.
    */
-  async sendOnce({ action, alert, channelId }: Sending): Promise<boolean> {
+  async sendOnce(
+    channelId: string,
+    { action, alert }: Pick<Sending, 'action' | 'alert'>,
+  ): Promise<boolean> {
     const isEnd = action === 'resolve'
     const outlet = isEnd ? this.#outlets.get(channelId) : this.#admit(channelId, alert)
     if (outlet === undefined) return false

@@ -13,6 +13,7 @@ import type {
 } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { ProblemBook } from '../problems/problem-book.ts'
+import { hash } from '../problems/problem-id.ts'
 import {
   type Audience,
   dueSendings,
@@ -53,9 +54,17 @@ const RECORDING_SECONDS = 5
 export class RoundNotifier {
   readonly #deps: RoundNotifierDeps
   readonly #route: Router
+  /** The ids of the channels by their destination, because two applications may use the same id. */
+  readonly #channels: ReadonlyMap<string, string>
 
   constructor(deps: RoundNotifierDeps) {
     this.#deps = deps
+    this.#channels = new Map(
+      deps.config.channels.map(({ backend, channel_id: id, config }) => [
+        `${id} ${hash(JSON.stringify([backend, config])).toString(36)}`,
+        id,
+      ]),
+    )
     this.#route = createRouter(deps.config.routing_rules, deps.config.escalation_policies)
   }
 
@@ -84,7 +93,8 @@ export class RoundNotifier {
       })
       const outcomes = await Promise.allSettled(
         sendings.map(async (sending) => {
-          const isDelivered = await dispatcher.sendOnce(sending)
+          const channelId = this.#channels.get(sending.destination) as string
+          const isDelivered = await dispatcher.sendOnce(channelId, sending)
           await change((ledger) => withOutcome(ledger, sending, isDelivered))
         }),
       )
@@ -103,15 +113,17 @@ export class RoundNotifier {
   }
 
   #audience(dispatcher: Dispatcher, now: number): Audience {
-    const { channels, max_escalation_seconds: secondsMax } = this.#deps.config
+    const { max_escalation_seconds: secondsMax } = this.#deps.config
     return {
-      channelsOf: (alert) => {
-        const { channels: routed, policy } = this.#route(alert)
+      destinationsOf: (alert) => {
+        const { channels, policy } = this.#route(alert)
         const seconds = Math.min(secondsMax, now - alert.timestamp)
-        const all = new Set([...routed, ...(policy ? channelsAfter(policy, seconds) : [])])
-        return [...all].filter((channelId) => dispatcher.reaches([channelId], alert))
+        const routed = [...channels, ...(policy ? channelsAfter(policy, seconds) : [])]
+        return [...this.#channels].flatMap(([destination, id]) =>
+          routed.includes(id) && dispatcher.reaches([id], alert) ? destination : [],
+        )
       },
-      has: (id) => channels.some(({ channel_id }) => channel_id === id),
+      has: (destination) => this.#channels.has(destination),
     }
   }
 
