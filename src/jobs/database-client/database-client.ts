@@ -19,6 +19,7 @@ import {
   TooManyPendingError,
 } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
+import type { KeyValueStore, Promised } from '../../core/storage/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { type ProgramOptions, SendingClient } from '../api/sending-client.ts'
 import { type EraseOptions, type EraseTarget, erase } from '../client/erase.ts'
@@ -136,6 +137,13 @@ export class PostgresClient extends SendingClient {
   /** A worker sets up the schema and its queues before its first call. */
   protected async beforeCall(_fun?: string): Promise<void> {}
 
+  /** A worker answers the calls that its deployment may not make. Others get undefined. */
+  protected answerInstead?(
+    fun: string,
+    given: DirectCall,
+    keys: Promised<KeyValueStore>,
+  ): Promise<object | undefined> | undefined
+
   /** Closes the client's own connection, unless a call is under way. It never rejects. */
   protected async disconnect(): Promise<void> {
     if (this.#calls.size === 0) await this.#database.disconnect().catch(() => {})
@@ -205,6 +213,8 @@ export class PostgresClient extends SendingClient {
 
   async #run(options: CallOptions, fun: string, given: DirectCall): Promise<unknown> {
     await this.beforeCall(fun)
+    const instead = await this.answerInstead?.(fun, given, this.#database.store.tables.clusterKeys)
+    if (instead !== undefined) return instead
     const queues = await this.#queuesFor(options)
     const { after, queue_name: name = given.args[0] } = given.kwargs
     try {

@@ -82,7 +82,7 @@ export class ClientQueues {
     this.service = new JobService({ host, queues }, access, {
       onDemand: catalog,
     })
-    this.service.triggers.own = own?.triggersWith(store.tables.clusterKeys)
+    this.service.triggers.own = own
     this.#erasures = new Erasures({
       env,
       access,

@@ -41,6 +41,8 @@ export interface WorkerQueuesInit {
   readonly keyring?: Keyring | undefined
   readonly clusterId: string
   readonly own: OwnDeployment
+  /** See `WorkerCall.isSetUp`. */
+  readonly isSetUp?: boolean | undefined
   readonly defaults?: DefaultsRelease | undefined
   /** It stands in place of a node's id. */
   readonly name: string
@@ -133,9 +135,10 @@ export class WorkerQueues {
     const queues = this.#queues
     const keys = () => init.storage.shared.clusterKeys
     const store = init.storage.shared
-    const deployments = new DeploymentSession({ declared, env, own, queues, store })
+    const { isSetUp } = init
+    const deployments = new DeploymentSession({ declared, env, isSetUp, own, queues, store })
     this.deployments = deployments
-    this.service.triggers.own = own.triggersWith(keys())
+    this.service.triggers.own = own
     const declareEvents = () => queues.create(EVENTS_QUEUE, EVENTS_CONFIG)
     this.dispatcher = new EventDispatcher({
       env,

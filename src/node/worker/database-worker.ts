@@ -18,6 +18,7 @@ import { checkCallback, checkName } from '../../core/client/check-options.ts'
 import { ClientClosedError, RequestTimeoutError } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import { SHARED_WARNINGS } from '../../core/client/value-warnings.ts'
+import type { KeyValueStore, Promised } from '../../core/storage/index.ts'
 import {
   copyValue,
   InvalidOptionError,
@@ -31,6 +32,7 @@ import { HOOK_SLOT, type HookSlot } from '../../jobs/client/hooks/hook-slot.ts'
 import type { Job, SubmitOptions } from '../../jobs/client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-api.ts'
 import {
+  callError,
   clientParts,
   type DatabaseClientOptions,
   hasNews,
@@ -44,6 +46,7 @@ import { triggersOf } from '../../jobs/workflows/triggers.ts'
 import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
 import type { DatabaseWorkerOptions, WorkHealth, WorkOptions, WorkResult } from './api.ts'
 import { Definition } from './definition.ts'
+import { HeldDeclarations } from './held-declarations.ts'
 import { HostContext } from './host-context.ts'
 import { identityOf, isServerlessHost } from './host-deployment.ts'
 import { IdleConnection } from './idle-connection.ts'
@@ -55,11 +58,17 @@ import type { WorkerWatch } from './worker-watch.ts'
 
 const DECLARING_MS = 30_000
 const CHANGES_SCHEDULE = /^queue_(?:un)?schedule/
+const DECLARES_SCHEDULE = /^queue_(?:un)?schedule$/
 
 const LEFT_TO_CURRENT: DeclaredQueue = {
   status: 'deferred',
   changes: {},
   reason: 'another deployment has replaced this one',
+}
+
+const LEFT_TO_PRODUCTION: DeclaredQueue = {
+  ...LEFT_TO_CURRENT,
+  reason: 'this deployment is a preview, and the database may be that of production',
 }
 
 const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions>> = {
@@ -95,6 +104,9 @@ export async function connectWorker(
 export class PostgresWorker extends PostgresClient {
   readonly [HOOK_SLOT]: HookSlot = {}
   readonly idle: IdleConnection
+  /** A framework can tell the code that each instance runs at its start from that of a request. */
+  isInSetup: (() => boolean) | undefined
+  readonly #held: HeldDeclarations
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #host = new HostContext()
@@ -123,6 +135,7 @@ export class PostgresWorker extends PostgresClient {
     const [env, program] = parts
     for (const warning of patchSwitchWarnings()) env.log.scope('server').warn(warning)
     this.#env = env
+    this.#held = new HeldDeclarations(env.log.scope('server'))
     this.idle = new IdleConnection(env.timers, () => this.disconnect())
     this.#options = {
       ...options,
@@ -182,7 +195,17 @@ export class PostgresWorker extends PostgresClient {
       (await queues.deployments.admits(queue))
         ? client.declareQueue(queue, options)
         : LEFT_TO_CURRENT
-    return this.#inSession(declare, { ...this.#options, declared: undefined })
+    const ofSession = { ...this.#options, declared: undefined, isSetUp: true }
+    const answer = await this.#inSession(declare, ofSession).catch((error: unknown) => {
+      if (!this.#mayBeSetup) throw error
+      this.#noteRefusal(error)
+      return LEFT_TO_PRODUCTION
+    })
+    const subject = `the options of queue '${queue}'`
+    if (answer === LEFT_TO_CURRENT)
+      this.#held.hold(subject, () => this.declareQueue(queue, options))
+    else this.#held.forget(subject)
+    return answer
   }
 
   override callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
@@ -212,7 +235,7 @@ export class PostgresWorker extends PostgresClient {
   async setUp(): Promise<void> {
     this.#checkUsable()
     this.#options.declared?.clear()
-    await this.#declareAll()
+    await this.#declareAll({ ...this.#options, isSetUp: true })
     for (const { declared } of this.#definitions) await declared
   }
 
@@ -249,18 +272,20 @@ export class PostgresWorker extends PostgresClient {
         invocation = new Invocation(env, this.#options, budget, this.#definitions)
         this.#invocations = [invocation, ...this.#invocations.filter(({ isOver }) => !isOver)]
       }
+      const isNoted = !invocation.isFinishing
       try {
         result = await invocation.serve(budget)
       } catch (error) {
         // The rest of the time may have been too short to connect again.
         if (isFirst || !(error instanceof RequestTimeoutError)) throw error
       }
-      if (invocation.hasDeclined) return { nextDueAt: new Date() }
+      if (isNoted && invocation.hasDeclined) return { nextDueAt: new Date() }
       // Work may have come while the invocation was ending.
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
     await this.#workflowsDeclared()
-    return result
+    const isAdmitted = !this.#isClosing && this.#invocations[0]?.hasDeclined === false
+    return isAdmitted && (await this.#held.repeat()) ? { nextDueAt: new Date() } : result
   }
 
   async [WORK_HEALTH](): Promise<WorkHealth> {
@@ -314,9 +339,48 @@ export class PostgresWorker extends PostgresClient {
         })
       await this.#settingUp
     }
-    if (this.#refusal !== undefined && CHANGES_SCHEDULE.test(fun ?? '')) throw this.#refusal
     // An event would silently miss a workflow whose declaration was refused.
     if (fun === 'queue_event_send') await this.#workflowsDeclared()
+  }
+
+  protected override answerInstead(
+    fun: string,
+    { kwargs }: { readonly kwargs: Readonly<Record<string, unknown>> },
+    keys: Promised<KeyValueStore>,
+  ): Promise<object | undefined> | undefined {
+    return CHANGES_SCHEDULE.test(fun) ? this.#gateSchedule(fun, kwargs, keys) : undefined
+  }
+
+  /**
+   * Each instance declares its schedules again. That must neither fail, nor undo a later deploy.
+   */
+  async #gateSchedule(
+    fun: string,
+    kwargs: Readonly<Record<string, unknown>>,
+    keys: Promised<KeyValueStore>,
+  ): Promise<object | undefined> {
+    const { own } = this.#options
+    const declares = DECLARES_SCHEDULE.test(fun)
+    const isGated = declares && this.#mayBeSetup
+    const unchanged = { due_at: this.#env.clock.wall(), unscheduled: false }
+    if (this.#refusal !== undefined) {
+      if (isGated) return unchanged
+      throw this.#refusal
+    }
+    const subject = `schedule '${kwargs.schedule_name}' of queue '${kwargs.queue_name}'`
+    if (declares) this.#held.forget(subject)
+    if (!isGated) return undefined
+    const isReplaced = await own.isReplacedAt(`${kwargs.queue_name}`, keys).catch((error) => {
+      throw callError(error, 'lookup')
+    })
+    if (!isReplaced) return undefined
+    own.warnOfReplacement()
+    this.#held.hold(subject, () => this.callWith({ kwargs }, fun))
+    return unchanged
+  }
+
+  get #mayBeSetup(): boolean {
+    return !this.isCalledByWork && this.isInSetup?.() !== false
   }
 
   #noteRefusal(error: unknown): void {
@@ -349,12 +413,12 @@ export class PostgresWorker extends PostgresClient {
     if (this.#hasUndeclared) await this.#declareAll()
   }
 
-  #declareAll(): Promise<void> {
+  #declareAll(options?: SessionOptions): Promise<void> {
     return this.#inSession(async (session) => {
       const all = [...this.#definitions]
       await Promise.all(all.map((one) => one.startOn(session)))
       await Promise.all(all.map((one) => one.stopOn(session)))
-    })
+    }, options)
   }
 
   #inSession<T>(

@@ -16,7 +16,8 @@ export class IdleConnection {
   keepAwake: KeepAwake | undefined
   readonly #timers: Timers
   readonly #disconnect: () => Promise<void>
-  #calls = 0
+  #begun = 0
+  #ended = 0
 
   /** @param disconnect It does nothing while a call is under way. */
   constructor(timers: Timers, disconnect: () => Promise<void>) {
@@ -30,13 +31,16 @@ export class IdleConnection {
    * @param isFollowed Tells from the result whether another call will follow at once.
    */
   async after<T>(call: Promise<T>, isFollowed: (result: T) => boolean): Promise<T> {
-    const [number, ended] = [++this.#calls, Promise.allSettled([call])]
+    this.#begun++
+    const ended = Promise.allSettled([call])
+    const endedAs = ended.then(() => ++this.#ended)
     const isKept = Promise.withResolvers<boolean>()
     const closing = async (): Promise<void> => {
       if (!(await isKept.promise)) return
-      await ended
+      const number = await endedAs
       await pause(this.#timers, LINGER_MS)
-      if (number === this.#calls) await this.#disconnect()
+      // Any call that is still under way, or has ended later, closes the connection itself.
+      if (number === this.#begun) await this.#disconnect()
     }
     const keeps = this.#keep(closing())
     isKept.resolve(keeps)

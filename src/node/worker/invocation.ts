@@ -79,6 +79,11 @@ export class Invocation implements TimeLimit {
     return this.#state === 'over'
   }
 
+  /** A call that comes now only waits for the end, and is neither noted nor recorded. */
+  get isFinishing(): boolean {
+    return this.#state === 'finishing'
+  }
+
   /** Whether a further call need not wait for the steps that this invocation lets finish. */
   get takesCalls(): boolean {
     return !this.isOver && !(this.#state === 'finishing' && this.#hasWork)

@@ -42,6 +42,8 @@ export interface SessionOptions extends DatabaseWorkerOptions {
   readonly keyring?: Keyring | undefined
   /** See `WorkerQueuesInit.declared`. */
   readonly declared?: Map<string, string> | undefined
+  /** See `WorkerCall.isSetUp`. */
+  readonly isSetUp?: boolean | undefined
   /** See `WorkerEvidenceDeps.budgets`. */
   readonly evidenceBudgets?: Map<string, TokenBucket> | undefined
   /** Makes the calls of `run.call`, if the process has functions of its own. */

@@ -43,6 +43,7 @@ export class Deployment implements AsyncDisposable {
   readonly #init: DeploymentInit
   readonly #instances = new Set<Instance>()
   #lastId = 0
+  #leftMs: number | undefined
 
   constructor(init: DeploymentInit) {
     this.#init = init
@@ -62,7 +63,8 @@ export class Deployment implements AsyncDisposable {
     if (!this.#instances.has(instance)) return KILLED
     const id = ++this.#lastId
     const { promise, resolve } = Promise.withResolvers<Answer>()
-    const limit = setTimeout(() => this.#kill(instance) && seen.kills.atLimit++, limitMs)
+    const kill = () => this.#kill(instance) && seen.kills.atLimit++
+    let limit = setTimeout(kill, limitMs)
     const ended = () => {
       clearTimeout(limit)
       child.off('message', heard).off('exit', ended)
@@ -70,6 +72,11 @@ export class Deployment implements AsyncDisposable {
     }
     const heard = (message: InstanceMessage) => {
       if (message.kind === 'ready' || message.id !== id) return
+      if (message.kind === 'answer' && this.#leftMs !== undefined) {
+        clearTimeout(limit)
+        limit = setTimeout(kill, this.#leftMs)
+        this.#leftMs = undefined
+      }
       if (message.kind === 'answer') return resolve({ status: message.status, text: message.text })
       ended()
       if (--instance.requests > 0) return
@@ -98,6 +105,11 @@ export class Deployment implements AsyncDisposable {
       if (error) throw new Error(`${text}\n${this.#init.seen.log}`)
       return r.one
     }
+  }
+
+  /** The next request that is answered reaches its time limit this long afterwards. */
+  limitNextRequest(leftMs: number): void {
+    this.#leftMs = leftMs
   }
 
   /** Kills an instance that has a request, if there is one. */

@@ -5,7 +5,10 @@ import { rentDistantPostgres, ServerlessHost } from './serverless-host.ts'
 
 describe.runIf(isPostgresNeeded)('the deployments of an application on a serverless host', () => {
   it('give each event its effects once, through deploys, previews, thaws, kills and rollbacks', async () => {
-    expect(await sendThroughDeploys(1, 90)).toMatchObject({ events: 90 })
+    expect(await sendThroughDeploys(1, 90)).toMatchObject({
+      events: 90,
+      kills: { atLimit: expect.toSatisfy((count: number) => count > 0) },
+    })
   }, 600_000)
 
   it.each(['vercel', 'lambda'] as const)(

@@ -128,6 +128,8 @@ class Scene {
     await sleep(this.draw(fc.nat(600)))
     for (const one of this.#triggers.keys()) one.killOne()
     await emitting
+    // The events that follow are confirmed, but the time limit ends the work on them.
+    this.#host.production.limitNextRequest(20 + (this.events % 60))
   }
 
   /** A rollback takes effect with the scheduler's next call. */

@@ -1,6 +1,9 @@
 /** Several deployments of a worker share one database. Each instance lives in this process. */
+import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TriggerOptions } from '../../../src/jobs/workflows/event-api.ts'
+import { createNextNode } from '../../../src/next.ts'
+import { WorkerSession } from '../../../src/node/worker/worker-session.ts'
 import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
 import { poolOf, startNode, useDatabase } from '../../jobs/database-client/database.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
@@ -48,6 +51,10 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
       instance,
       pool,
       ran,
+      crons: async () =>
+        (await pool.query<{ row: string }>('SELECT s::text AS row FROM mpreg.schedule s')).rows.map(
+          ({ row }) => /\d+ \d+ 1 1 \*/.exec(row)?.[0],
+        ),
       log: () => logs.flatMap(({ mock }) => mock.calls).join('\n'),
       pass: (ms = MINUTES_MS) => ageDeployments(databaseUrl, ms),
       triggers: async (): Promise<string[]> =>
@@ -108,7 +115,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
 
     await old.work(SCHEDULER)
     await next.work(REQUEST)
-    expect([ran, await triggers()]).toEqual([['1'], ['created']])
+    expect([ran, await triggers()]).toEqual([['1', '1'], ['created']])
     expect((await configOf()).max_size).toBe(1_001)
   })
 
@@ -128,6 +135,111 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     await expect.poll(triggers).toEqual(['invited'])
     released.resolve()
     await Promise.all([ofRequest, ofScheduler])
+  })
+
+  it("roll back if the scheduler's call meets one that is just ending", async () => {
+    const { instance, triggers } = await project()
+    const old = await instance('1', ['created'])
+    await old.work(SCHEDULER)
+    await (await instance('2', ['invited'])).work(SCHEDULER)
+    const { close } = WorkerSession.prototype
+    let ofScheduler: Promise<unknown> | undefined
+    vi.spyOn(WorkerSession.prototype, 'close').mockImplementationOnce(async function (
+      this: WorkerSession,
+      result,
+    ) {
+      ofScheduler = old.work(SCHEDULER)
+      await turn()
+      return close.call(this, result)
+    })
+    await old.work(REQUEST)
+    await ofScheduler
+    expect(await triggers()).toEqual(['created'])
+  })
+
+  it('change no schedule once they are replaced, and restore theirs after a rollback', async () => {
+    const { crons, instance, log } = await project()
+    async function start(id: string) {
+      const worker = await instance(id, [])
+      await worker.workflows.schedule('welcome', 'yearly', { cron: `0 ${id} 1 1 *` })
+      return worker
+    }
+    for (const id of ['1', '2']) await (await start(id)).work(SCHEDULER)
+    expect(await (await instance('1', [])).workflows.unschedule('welcome', 'yearly')).toBe(false)
+    const cold = await start('1')
+    await cold.work(REQUEST)
+    expect(await crons()).toEqual(['0 2 1 1 *'])
+    expect(log()).toContain('changes no queue or schedule')
+    await cold.work(SCHEDULER)
+    expect(await crons()).toEqual(['0 1 1 1 *'])
+  })
+
+  it('gate only the schedules of setup in Next.js', async () => {
+    const { crons, databaseUrl, instance } = await project()
+    for (const id of ['1', '2']) await (await instance(id, [])).work(SCHEDULER)
+    async function start(deployment: DatabaseWorkerOptions['deployment']) {
+      Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
+      const mpreg = createNextNode({
+        databaseUrl,
+        settings: { defaults: '0.8' },
+        serverless: { after() {}, secret: 'unused', forMs: 60_000, deployment },
+        async setup(node) {
+          node.workflow('welcome', () => 1)
+          await node.declareQueue('mails')
+          await node.workflows.schedule('welcome', 'yearly', { cron: '0 1 1 1 *' })
+        },
+      })
+      const node = await mpreg.node()
+      onTestFinished(() => {
+        Reflect.deleteProperty(globalThis, Symbol.for('mpreg.next-node.serverless'))
+      })
+      return { node, [Symbol.asyncDispose]: () => node.stop() }
+    }
+    const ofUser = ['welcome', 'ada', { cron: '0 9 1 1 *' }] as const
+    {
+      await using preview = await start({ preview: true })
+      await expect(preview.node.workflows.schedule(...ofUser)).rejects.toThrow('is a preview')
+    }
+    await using old = await start({ id: '1' })
+    await old.node.workflows.schedule(...ofUser)
+    expect(await crons()).toEqual(['0 9 1 1 *'])
+  })
+
+  it('stay new from their set-up until they go live', async () => {
+    const { instance, pass, ran, triggers } = await project()
+    const old = await instance('1', ['created'])
+    await old.work(SCHEDULER)
+    await (await instance('2', ['invited'])).setUp()
+    await pass()
+    await old.work(SCHEDULER)
+    const next = await instance('2', ['invited'])
+    await next.events.send('invited', null)
+    await next.work(REQUEST)
+    expect(ran).toEqual(['2'])
+    await pass()
+    await old.work(SCHEDULER)
+    expect(await triggers()).toEqual(['created'])
+  })
+
+  it.each([[['created']], [undefined]])(
+    'give their own events an effect while they are replaced by one with the triggers %j',
+    async (on) => {
+      const { instance, ran } = await project()
+      await (await instance('2', on, { deployment: { number: 2 } })).work(SCHEDULER)
+      const restored = await instance('1', ['invited'], { deployment: { number: 1 } })
+      await restored.events.send('invited', null)
+      await restored.work(SCHEDULER)
+      expect(ran).toEqual(['1'])
+    },
+  )
+
+  it('warn once if no scheduler tells them apart', async () => {
+    const { instance, log } = await project()
+    await (await instance('1', [])).work(REQUEST)
+    expect(log()).toBe('')
+    const next = await instance('2', [])
+    for (const _ of [1, 2]) await next.work(REQUEST)
+    expect(log().match(/no scheduler has called.*scheduled: true/g)).toHaveLength(1)
   })
 
   it('undo nothing if an old one is called for the first time late', async () => {
@@ -216,7 +328,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     const REFUSED = { code: 'preview_refused' }
 
     it("are mere clients of production's database, and say why", async () => {
-      const { configOf, instance, log, pass, ran } = await project()
+      const { configOf, crons, instance, log, pass, ran } = await project()
       const production = await instance('main', ['paid'])
       await production.work(SCHEDULER)
       const before = await configOf()
@@ -227,11 +339,9 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
       expect(log()).toMatch(/deployment branch is a preview.*allowPreview/)
       await expect(preview.work(SCHEDULER)).rejects.toMatchObject(REFUSED)
       await expect(preview.setUp()).rejects.toMatchObject(REFUSED)
-      await expect(preview.declareQueue('mails')).rejects.toMatchObject(REFUSED)
-      await expect(
-        preview.workflows.schedule('welcome', 'often', { cron: '* * * * *' }),
-      ).rejects.toMatchObject(REFUSED)
-      expect([ran, await configOf()]).toEqual([[], before])
+      expect(await preview.declareQueue('mails')).toMatchObject({ status: 'deferred' })
+      await preview.workflows.schedule('welcome', 'often', { cron: '* * * * *' })
+      expect([ran, await configOf(), await crons()]).toEqual([[], before, []])
       await production.work(SCHEDULER)
       expect(ran).toEqual(['main'])
     })

@@ -121,6 +121,7 @@ describe('mpreg init', () => {
     expect(names).toEqual(['report'])
     expect(filesIn(folder)['workflows/handler.mjs']).toContain("from './report.mjs'")
     expect(filesIn(folder)['workflows/handler.mjs']).toContain('scheduled: true')
+    expect(filesIn(folder)['workflows/handler.mjs']).toMatch(/workNow.*\n.*\{ forMs: 50_000 \}/)
   })
 
   it.for([

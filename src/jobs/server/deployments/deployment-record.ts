@@ -20,8 +20,10 @@ export interface Deployment {
 }
 
 export interface LiveDeployment extends Deployment {
-  /** The time of its first call. */
+  /** The time of its first call, or that of its set-up while it is staged. */
   readonly seenMs: number
+  /** Set while it has only been set up, which may be long before it goes live. */
+  readonly isStaged?: true | undefined
   /** The time of a call of the scheduler within its last hour of such calls. */
   readonly scheduledMs?: number | undefined
 }
@@ -37,6 +39,8 @@ export interface WorkerCall {
   /** Unix milliseconds. */
   readonly beganMs: number
   readonly isScheduled: boolean
+  /** Set for a declaration that the script of a deploy may make. */
+  readonly isSetUp?: boolean | undefined
 }
 
 /** A record is written this often if nothing changes. */
@@ -63,13 +67,14 @@ export function recordAfter(
   // A slow call of the scheduler can arrive after its first call of the next deployment.
   const isOvertaken = rivals.some(({ scheduledMs = 0 }) => scheduledMs > call.beganMs)
   if (call.isScheduled && !isOvertaken) return withCurrent(record, caller, call.beganMs)
+  const seen: LiveDeployment = { ...caller, seenMs: call.beganMs }
+  if (!call.isSetUp && live.some(({ isStaged, key }) => isStaged && key === caller.key))
+    return { live: live.map((one) => (one.key === caller.key ? seen : one)), replaced }
   if (isLive(record, caller) || replaced.includes(caller.key)) return record
   if (rivals.some((one) => outnumbers(one, caller))) return withReplaced(record, [caller])
   const excess = live.filter(({ scheduledMs }) => scheduledMs === undefined).slice(0, 1 - NEW_MAX)
-  return {
-    live: [...live.filter((one) => !excess.includes(one)), { ...caller, seenMs: call.beganMs }],
-    replaced,
-  }
+  const own: LiveDeployment = call.isSetUp ? { ...seen, isStaged: true } : seen
+  return { live: [...live.filter((one) => !excess.includes(one)), own], replaced }
 }
 
 export function isLive({ live }: DeploymentRecord, { key }: Deployment): boolean {
@@ -78,6 +83,12 @@ export function isLive({ live }: DeploymentRecord, { key }: Deployment): boolean
 
 export function isCurrent({ live }: DeploymentRecord, { key }: Deployment): boolean {
   return live.some((one) => one.key === key && one.scheduledMs !== undefined)
+}
+
+/** Whether several deployments of this application have had calls, but none from a scheduler. */
+export function lacksScheduler({ live }: DeploymentRecord, caller: Deployment): boolean {
+  const called = live.filter((one) => areRivals(one, caller) && !one.isStaged)
+  return called.length > 1 && called.every(({ scheduledMs }) => scheduledMs === undefined)
 }
 
 /** Returns the live deployments that have come after this one. */
@@ -100,13 +111,14 @@ export function triggersIn({ live }: DeploymentRecord): string | undefined {
 function withCurrent(record: DeploymentRecord, caller: Deployment, atMs: number): DeploymentRecord {
   const known = record.live.find(({ key }) => key === caller.key)
   const isFresh = atMs - (known?.scheduledMs ?? Number.NEGATIVE_INFINITY) < RENEWAL_MS
-  const own = known && isFresh ? known : { seenMs: atMs, ...caller, ...known, scheduledMs: atMs }
+  const own =
+    known && isFresh ? known : { ...caller, seenMs: known?.seenMs ?? atMs, scheduledMs: atMs }
   const live = known ? record.live.map((one) => (one === known ? own : one)) : [...record.live, own]
   const hasEnded = (one: LiveDeployment, at: number): boolean => {
     if (one.scheduledMs !== undefined)
       return areRivals(one, own) || atMs - one.scheduledMs > SILENCE_MS
     const cameEarlier = known !== undefined && areRivals(one, own) && at < live.indexOf(own)
-    return cameEarlier || atMs - one.seenMs > SWITCH_MS
+    return cameEarlier || atMs - one.seenMs > (one.isStaged ? SILENCE_MS : SWITCH_MS)
   }
   return withReplaced(
     { live, replaced: record.replaced.filter((key) => key !== caller.key) },

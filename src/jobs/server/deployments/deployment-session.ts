@@ -7,7 +7,14 @@ import { backOff, type Env } from '../../../core/base/index.ts'
 import { StorageError } from '../../../core/storage/index.ts'
 import { CONSUMER_STOPPED, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { DeploymentRow, PostgresQueueStorage, RecordSwap } from '../../storage/index.ts'
-import { eventOriginIn, type ReceivedQueueMessage, readTriggers } from '../../wire/index.ts'
+import {
+  EVENTS_QUEUE,
+  eventOriginIn,
+  NO_TRIGGERS,
+  type ReceivedQueueMessage,
+  readTriggers,
+} from '../../wire/index.ts'
+import { EVENTS_CONFIG } from '../events/event-dispatcher.ts'
 import { shortDigest } from '../events/event-jobs.ts'
 import {
   mergedTriggers,
@@ -22,6 +29,7 @@ import {
   type DeploymentRecord,
   isCurrent,
   isLive,
+  lacksScheduler,
   RENEWAL_MS,
   readRecord,
   recordAfter,
@@ -39,6 +47,8 @@ export interface DeploymentSessionDeps {
   readonly own: OwnDeployment
   /** The options that the worker has declared, and will not declare again, by queue. */
   readonly declared: Map<string, string> | undefined
+  /** See `WorkerCall.isSetUp`. */
+  readonly isSetUp: boolean | undefined
 }
 
 export interface SessionCall extends WorkerCall {
@@ -69,9 +79,9 @@ export class DeploymentSession {
   #call: SessionCall
 
   constructor(deps: DeploymentSessionDeps) {
-    const { env, queues, store } = deps
+    const { env, isSetUp, queues, store } = deps
     this.#deps = deps
-    this.#call = { beganMs: this.#nowMs, isEndless: false, isScheduled: false }
+    this.#call = { beganMs: this.#nowMs, isEndless: false, isScheduled: false, isSetUp }
     const keys = () => store.clusterKeys
     this.#leases = new TriggerLeases({ env, queues, keys, isIntermittent: true })
   }
@@ -97,12 +107,16 @@ export class DeploymentSession {
       for (const [, one] of missing) this.#entering.set(one, entering)
     }
     await this.#entering.get(caller)
-    if (!this.#isReplaced(queue, caller)) return true
+    const record = this.#entered.get(queue)?.record
+    if (own.isTracked && record && lacksScheduler(record, caller))
+      own.warnOnce(
+        'no scheduler',
+        `no scheduler has called any deployment of ${caller.application}, so earlier deployments keep their triggers and still take work. Let your scheduler call work({ forMs, scheduled: true }), or request the route for work in Next.js`,
+      )
+    if (!record || !own.isReplacedIn(record, caller)) return true
     this.hasDeclined = true
-    own.warnOnce(
-      'replaced',
-      `${own.name} takes no work and changes no queue, because the scheduler calls another deployment. After a rollback, the scheduler's next call makes it the current one again`,
-    )
+    own.warnOfReplacement()
+    if (caller.triggers !== NO_TRIGGERS) await this.#openForEvents(queue)
     return false
   }
 
@@ -175,15 +189,12 @@ export class DeploymentSession {
     return Math.floor(this.#deps.env.clock.wall() * 1000)
   }
 
-  /**
-   * Without an id, a later deploy with the same triggers would look like the replaced one. And a
-   * function that no scheduler calls has no successor in that of another application.
-   */
-  #isReplaced(queue: string, caller: Deployment): boolean {
-    const { identity, isTracked } = this.#deps.own
-    const record = this.#entered.get(queue)?.record
-    if (!isTracked || identity.id === undefined || !record || isLive(record, caller)) return false
-    return record.live.some(({ application }) => application === caller.application)
+  /** Events reach only workflows that have or had triggers. See `OwnDeployment.amend`. */
+  async #openForEvents(queue: string): Promise<void> {
+    const { queues } = this.#deps
+    if (queues.get(queue)?.config.triggers) return
+    await queues.create(EVENTS_QUEUE, EVENTS_CONFIG)
+    await queues.update(queue, (now) => (now.triggers ? {} : { triggers: NO_TRIGGERS }))
   }
 
   /** It waits out an outage, for as long as the session lasts. */
@@ -221,7 +232,7 @@ export class DeploymentSession {
     const [key, before] = [shortDigest(queue), rows.find(isRecord)?.value]
     const earlier = readRecord(before)
     const isScheduled = call.isScheduled || call.isEndless
-    const record = recordAfter(earlier, caller, { beganMs: call.beganMs, isScheduled })
+    const record = recordAfter(earlier, caller, { ...call, isScheduled })
     // Another deployment may have changed the options since this one has declared them.
     if (own.isTracked && isCurrent(record, caller) && !isCurrent(earlier, caller))
       declared?.delete(queue)

@@ -6,9 +6,8 @@ import { DEPLOYMENT_RECORDS } from '../../storage/index.ts'
 import { NO_TRIGGERS } from '../../wire/index.ts'
 import { shortDigest } from '../events/event-jobs.ts'
 import { mergedTriggers } from '../events/trigger-leases.ts'
-import type { TriggerTable } from '../events/trigger-table.ts'
 import type { QueueTriggers } from '../registry/queue-catalog.ts'
-import { type Deployment, isLive, readRecord } from './deployment-record.ts'
+import { type Deployment, type DeploymentRecord, isLive, readRecord } from './deployment-record.ts'
 
 export interface DeploymentIdentity {
   readonly application: string
@@ -64,23 +63,45 @@ export class OwnDeployment {
     return true
   }
 
-  /**
-   * Returns a function that gives the triggers for an event that this deployment sends. A new
-   * deployment may not change a stored trigger yet, but its events already have the form that its
-   * own triggers expect.
-   */
-  triggersWith(keys: Promised<KeyValueStore>): TriggerTable['own'] {
-    if (!this.isTracked) return undefined
-    return (stored) => Promise.all(stored.map((one) => this.#amended(one, keys)))
+  warnOfReplacement(): void {
+    this.warnOnce(
+      'replaced',
+      `${this.name} takes no work and changes no queue or schedule, because the scheduler calls another deployment. After a rollback, the scheduler's next call makes it the current one again`,
+    )
   }
 
-  async #amended(stored: QueueTriggers, keys: Promised<KeyValueStore>): Promise<QueueTriggers> {
-    const own = this.#queues.get(stored.name)
-    if (own === undefined || own.triggers === stored.triggers || this.isRefused) return stored
-    const triggers = mergedTriggers([stored.triggers, own.triggers])
-    if (triggers === stored.triggers) return stored
-    const record = () => keys.get(DEPLOYMENT_RECORDS, shortDigest(stored.name), 0)
-    const counts = this.identity.preview || isLive(readRecord(await record()), own)
-    return counts ? { ...stored, triggers } : stored
+  /**
+   * Without an id, a later deploy with the same triggers would look like the replaced one. And a
+   * function that no scheduler calls has no successor in that of another application.
+   */
+  isReplacedIn(record: DeploymentRecord, entry: Deployment): boolean {
+    if (!this.#isReplaceable || isLive(record, entry)) return false
+    return record.live.some(({ application }) => application === entry.application)
+  }
+
+  /** For a queue that this deployment does not define, the first one that it defines decides. */
+  async isReplacedAt(queue: string, keys: Promised<KeyValueStore>): Promise<boolean> {
+    const [name = ''] = this.#queues.has(queue) ? [queue] : this.#queues.keys()
+    const entry = this.#queues.get(name)
+    if (entry === undefined || !this.#isReplaceable) return false
+    const record = readRecord(await keys.get(DEPLOYMENT_RECORDS, shortDigest(name), 0))
+    return this.isReplacedIn(record, entry)
+  }
+
+  /**
+   * Returns the triggers for an event that this deployment sends. Its own ones count even if it is
+   * replaced, because it may have gone live before the scheduler's next call. Its events also have
+   * the form that they expect.
+   */
+  amend(stored: readonly QueueTriggers[]): readonly QueueTriggers[] {
+    if (!this.isTracked || this.isRefused) return stored
+    return stored.map((one) => {
+      const own = this.#queues.get(one.name)?.triggers ?? one.triggers
+      return own === one.triggers ? one : { ...one, triggers: mergedTriggers([one.triggers, own]) }
+    })
+  }
+
+  get #isReplaceable(): boolean {
+    return this.isTracked && this.identity.id !== undefined && !this.identity.preview
   }
 }

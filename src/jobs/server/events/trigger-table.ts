@@ -9,7 +9,7 @@ export type TriggersByEvent = ReadonlyMap<string, readonly WorkflowTrigger[]>
 
 export class TriggerTable {
   /** A worker without a node sets it, to add the triggers of its own deployment. */
-  own: ((stored: readonly QueueTriggers[]) => Promise<readonly QueueTriggers[]>) | undefined
+  own: { amend(stored: readonly QueueTriggers[]): readonly QueueTriggers[] } | undefined
   readonly #access: QueueAccess
   #known: { readonly text: string; readonly triggers: TriggersByEvent } | undefined
   #reading: Promise<unknown> = Promise.resolve()
@@ -33,7 +33,7 @@ export class TriggerTable {
 
   async #read(): Promise<TriggersByEvent> {
     const found = (await this.#access.triggers()).sort((a, b) => (a.name < b.name ? -1 : 1))
-    const stored = this.own ? await this.own(found) : found
+    const stored = this.own?.amend(found) ?? found
     const text = JSON.stringify(stored)
     if (this.#known?.text === text) return this.#known.triggers
     // Before a merge, two queues can have the same name.

@@ -78,6 +78,11 @@ defineReport(worker)
 export function handler() {
   return worker.work({ forMs: 50_000, scheduled: true })
 }
+
+// A request can invoke this one to begin its run at once. It cannot hide a stopped scheduler.
+export function workNow() {
+  return worker.work({ forMs: 50_000 })
+}
 `
 const SERVERLESS_OPTION = `  // Each route that starts runs needs a maxDuration of about ten seconds more than forMs.
   serverless: { after, secret: process.env.CRON_SECRET, forMs: 50_000 },
