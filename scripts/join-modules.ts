@@ -47,6 +47,7 @@ const NESTJS = 'nestjs'
  * would end the application's process.
  */
 const REGISTER = 'register'
+const BEFORE_VERSION_CHECK = /[\\/]preload[\\/](?:preload|say)\.js$/
 
 /**
  * The libraries whose used parts are bundled into the package, each with the name of its licence
@@ -150,9 +151,14 @@ function chunksOf({ output }: RolldownOutput): OutputChunk[] {
 }
 
 /** Returns the name and the code of each file that a chunk becomes in the package. */
-function filesOf({ code, exports, fileName, isEntry, name }: OutputChunk): [string, string][] {
+function filesOf(chunk: OutputChunk): [string, string][] {
+  const { code, exports, fileName, isEntry, moduleIds, name } = chunk
   function commonJs(text: string): [string, string] {
-    const converted = asCommonJs(text, fileName, { mayAwait: name === COMMAND })
+    const plain = asCommonJs(text, fileName, { mayAwait: name === COMMAND })
+    // The preload must let an application run on a Node.js that lacks `getBuiltinModule`.
+    const converted = moduleIds.some((id) => BEFORE_VERSION_CHECK.test(id))
+      ? plain.replaceAll('globalThis.process.getBuiltinModule(', 'require(')
+      : plain
     // Each bundle of Next.js has its own React, which the hooks must use.
     const isShared = !isEntry || (name !== COMMAND && !FOR_BROWSERS.includes(name))
     return [commonJsName(fileName), isShared ? withOneCopyInNext(converted) : converted]
