@@ -1,6 +1,5 @@
 /** The options that identify the monitoring service of a node. */
 import type { Command } from 'commander'
-import { maskCredentials } from '../../../core/base/index.ts'
 import { MonitorClient } from '../monitoring/client.ts'
 import type { GivenOptions } from '../output/next-commands.ts'
 import { UsageError } from '../output/outcome.ts'
@@ -12,6 +11,7 @@ import { textOfGivenFile } from './given-file.ts'
 import { isHttpUrl } from './http-url.ts'
 import { collect, environmentText, positiveSeconds } from './option-values.ts'
 import { watchedToken } from './watched-processes.ts'
+import { withoutPassword } from './without-password.ts'
 
 export interface MonitoringFlags {
   readonly url?: string
@@ -152,7 +152,7 @@ export async function askNode(_command: Command, acting: Command): Promise<void>
   const { url } = acting.opts<{ url?: string | readonly string[] }>()
   const timeoutMs = acting.opts<MonitoringFlags>().timeout * 1000
   const database = databaseIn(url)
-  if (database !== undefined) givenDatabases.set(acting, maskCredentials(database.url))
+  if (database !== undefined) givenDatabases.set(acting, withoutPassword(database.url))
   else if (url !== undefined) {
     const named = (one: string): Promise<string> => namedService(one, timeoutMs)
     acting.setOptionValueWithSource(
