@@ -15,7 +15,7 @@ const LOOKS_MS = 2_500
 describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
   const database = useDatabase()
 
-  async function besideKeylessNode() {
+  async function besideKeylessNode(settings: object = {}) {
     const place = { databaseUrl: database.url, clusterId: newName() }
     const worker = await connect({ ...place, defaults: '0.8', encryption })
     onTestFinished(() => worker.close())
@@ -24,8 +24,10 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       on: 'user.created',
     })
     await worker.setUp()
-    const node = (await startNode(database.url, { clusterId: place.clusterId })) as Node &
-      ServerMethods
+    const node = (await startNode(database.url, {
+      ...settings,
+      clusterId: place.clusterId,
+    })) as Node & ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)
@@ -40,16 +42,22 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     return { node, place, rows, welcomed, worker }
   }
 
-  it('leaves encrypted events ready for the worker that has their key', async () => {
-    const { rows, welcomed, worker } = await besideKeylessNode()
-    for (const name of ['ada', 'bob', 'cy']) await worker.events.send('user.created', name)
-    const sent = await rows()
-    expect(sent).toMatchObject([{ due: null }, { due: null }, { due: null }])
-    await sleep(LOOKS_MS)
-    expect(await rows()).toEqual(sent)
-    await worker.work({ forMs: 60_000 })
-    expect(welcomed.toSorted()).toEqual(['ada', 'bob', 'cy', 'first'])
-  })
+  it.each([
+    ['no keys', {}],
+    ['only an older key', { encryption: { current: 'k0', keys: { k0: Buffer.alloc(32, 2) } } }],
+  ])(
+    'leaves encrypted events ready for the worker that has their key, if it has %s',
+    async (_, settings) => {
+      const { rows, welcomed, worker } = await besideKeylessNode(settings)
+      for (const name of ['ada', 'bob', 'cy']) await worker.events.send('user.created', name)
+      const sent = await rows()
+      expect(sent).toMatchObject([{ due: null }, { due: null }, { due: null }])
+      await sleep(LOOKS_MS)
+      expect(await rows()).toEqual(sent)
+      await worker.work({ forMs: 60_000 })
+      expect(welcomed.toSorted()).toEqual(['ada', 'bob', 'cy', 'first'])
+    },
+  )
 
   it('reports no fault for the ended events that it only lists', async () => {
     const { node, place } = await besideKeylessNode()
