@@ -23,6 +23,8 @@ export interface ArchivedWork {
 export class EndedReplicas {
   /** Set by the node's monitoring, if it has any. */
   work: ArchivedWork | undefined
+  /** Whether another replica has the archive, as of the latest read of the registry. */
+  hasOtherKeeper = false
   readonly #ownId: string
   readonly #settings: Settings
   readonly #log: LogScope
@@ -54,6 +56,7 @@ export class EndedReplicas {
     if (this.#isSettling || cluster === undefined) return
     const running = all.filter(({ hasEnded }) => !hasEnded)
     const keeper = running.find(({ isMeasured }) => isMeasured) ?? running[0]
+    this.hasOtherKeeper = keeper !== undefined && keeper.id !== this.#ownId
     const archive = this.work?.archive
     if (keeper?.id !== this.#ownId) return archive?.close()
     this.#isSettling = true

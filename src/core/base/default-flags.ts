@@ -295,6 +295,13 @@ export const DEFAULT_FLAGS = {
     on: "The triggers of the current deployment count, and a replaced one takes no work. Neither does a preview on production's database.",
     off: 'Any instance takes work, and its triggers replace those of a deployment that has been idle for a minute. It logs a warning, and the doctor reports it.',
   },
+  judgesWorkerHistory: {
+    since: '0.8',
+    subject:
+      'The [measurements of serverless workers](serverless.md#problems), on a node with their database',
+    on: 'Its detectors judge them, so their failing or slow work is a problem and raises alerts.',
+    off: 'It only shows them. It still reports a scheduler that has stopped, and calls that are killed.',
+  },
   alertsWithoutNode: {
     since: '0.8',
     subject:

@@ -1,6 +1,10 @@
 /** The records, traces and problems of real workers, with and without a node that watches. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { Problem } from '../../../src/core/wire/index.ts'
@@ -54,9 +58,15 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     return book.present()
   }
 
-  async function watch(clusterId: string) {
+  async function watch(clusterId: string, defaults: '0.7' | '0.8' = '0.8') {
     const settings = { databaseUrl: database.url, clusterId, port: 0, monitoringPort: 0 }
-    const node = await startMonitored({ ...settings, defaults: '0.8', development: true })
+    const path = join(await mkdtemp(join(tmpdir(), 'mpreg-alerts-')), 'alerts.jsonl')
+    onTestFinished(() => rm(dirname(path), { recursive: true, force: true }))
+    const alerting = {
+      channels: [{ channelId: 'ops', backend: 'file', config: { path } }],
+      routingRules: [{ ruleId: 'all', targetChannels: ['ops'] }],
+    }
+    const node = await startMonitored({ ...settings, alerting, defaults, development: true })
     onTestFinished(() => node.stop())
     const get = async (path: string) => (await node.json(`/mgmt/v1${path}`)).body
     const takeOne = (queue: string) =>
@@ -64,6 +74,8 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     return {
       get,
       takeOne,
+      stop: () => node.stop(),
+      sent: () => existsSync(path) && readFileSync(path, 'utf8').includes('work_failing'),
       problems: async (): Promise<Problem[]> => (await get('/problems')).problems,
     }
   }
@@ -165,6 +177,50 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
         summary: expect.stringMatching(/work\(\).*2 runs of workflow 'invoice' are overdue/),
       },
     ])
+  })
+
+  it('name the events that wait for a stopped scheduler', async () => {
+    const { clusterId, worker } = await newWorker()
+    worker.workflow('welcome', () => {}, { on: 'user.created' })
+    await worker.work(CALL)
+    await worker.events.send('user.created', 'ada')
+    expect(await problemsIn(600, clusterId)).toMatchObject([
+      { code: 'scheduler_stopped', summary: expect.stringContaining('1 event is overdue') },
+    ])
+  })
+
+  it('give signs of life in an endless call that has nothing to do', async () => {
+    const { clusterId, worker } = await newWorker()
+    worker.consume('mails', () => {})
+    const working = worker.work()
+    await vi.waitFor(async () => {
+      const [{ seen_at = 0, started_at = 0, busy_at = seen_at } = {}] = await callsOf(clusterId)
+      expect(seen_at - Math.max(started_at, busy_at)).toBeGreaterThan(1)
+    }, PATIENTLY)
+    await worker.close()
+    await working
+  })
+
+  it('have one owner of their problems, and a node with older defaults judges only their calls', async () => {
+    const { clusterId, worker } = await newWorker()
+    const fail = () => Promise.reject(new Error('no route'))
+    worker.workflow('invoice', (run) => run.step('charge', fail, { retryDelayMs: 1 }), {
+      onError() {},
+    })
+    for (let run = 0; run < 3; run++) await worker.workflows.start('invoice', null)
+    await worker.work(CALL)
+    await vi.waitFor(async () => expect(await problemsIn(0, clusterId)).toHaveLength(1), PATIENTLY)
+    const codesAt = async (node: Awaited<ReturnType<typeof watch>>) =>
+      (await node.problems()).map(({ code }) => code)
+    const older = await watch(clusterId, '0.7')
+    expect((await older.get('/workers')).workers).toHaveLength(1)
+    expect(await codesAt(older)).not.toContain('work_failing')
+    await older.stop()
+    const [first, second] = [await watch(clusterId), await watch(clusterId)]
+    await vi.waitFor(async () => {
+      for (const node of [first, second]) expect(await codesAt(node)).toContain('work_failing')
+      expect([first.sent(), second.sent()]).toEqual([true, false])
+    }, PATIENTLY)
   })
 
   it('leave no queue unattended between two calls, although it has dead letters', async () => {

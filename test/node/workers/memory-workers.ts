@@ -2,6 +2,7 @@
 import { silentLog } from '../../../src/core/base/index.ts'
 import type { KeyValue } from '../../../src/core/storage/index.ts'
 import { type WorkRow, workflowQueue } from '../../../src/core/wire/index.ts'
+import type { LeftQueues } from '../../../src/jobs/storage/index.ts'
 import { floorTo } from '../../../src/node/management/work/work-history.ts'
 import { storeInterval } from '../../../src/node/management/work/worker-history.ts'
 import { type CallRecord, storedCall } from '../../../src/node/management/workers/call-record.ts'
@@ -22,8 +23,9 @@ export interface PlayedCall extends Partial<CallRecord> {
 }
 
 export class MemoryWorkers implements WorkerSource {
-  /** Since when a run has been due in {@link QUEUE}, in Unix seconds. */
+  /** Since when a run has been due in {@link dueIn}, in Unix seconds. */
   dueAt: number | undefined
+  dueIn = QUEUE
   /** When another consumer last took a message of it. */
   takenAt: number | null = null
   readonly #calls: { readonly value: string; readonly expiresMs: number }[] = []
@@ -54,15 +56,24 @@ export class MemoryWorkers implements WorkerSource {
       ...given,
     }
     this.#calls.push(storedCall(call))
-    const update = async (key: string, change: (before: string | undefined) => string) =>
-      void this.#periods.set(key, change(this.#periods.get(key)))
-    const interval = { start: floorTo(call.seen_at, 10), seconds: 10, rows, resources: [] }
-    await storeInterval(silentLog.scope('core.persistence'), { update }, interval)
+    await this.store(call.seen_at, rows)
   }
 
-  async unclaimedWork(): ReturnType<WorkerSource['unclaimedWork']> {
-    const { dueAt = null, takenAt } = this
-    return [{ queue: QUEUE, count: dueAt === null ? 0 : 1, dueAt, takenAt, isHeld: false }]
+  async store(at: number, rows: readonly WorkRow[]): Promise<void> {
+    const update = async (key: string, change: (before: string | undefined) => string) =>
+      void this.#periods.set(key, change(this.#periods.get(key)))
+    const interval = { start: floorTo(at, 10), seconds: 10, rows, resources: [] }
+    if (rows.length > 0)
+      await storeInterval(silentLog.scope('core.persistence'), { update }, interval)
+  }
+
+  async unclaimedWork({ queues }: LeftQueues): ReturnType<WorkerSource['unclaimedWork']> {
+    const { dueAt = null, dueIn, takenAt } = this
+    return queues.map((queue) =>
+      queue === dueIn
+        ? { queue, count: dueAt === null ? 0 : 1, dueAt, takenAt, isHeld: false }
+        : { queue, count: 0, dueAt: null, takenAt: null, isHeld: false },
+    )
   }
 
   async evidence(): ReturnType<WorkerSource['evidence']> {

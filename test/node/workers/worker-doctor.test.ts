@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { createSeededRandom, type Env, silentLog } from '../../../src/core/base/index.ts'
 import type { Finding } from '../../../src/core/telemetry/index.ts'
 import type { Problem } from '../../../src/core/wire/index.ts'
-import { withWorkerAsCause } from '../../../src/node/management/workers/waits-for-calls.ts'
+import { OwnFindings } from '../../../src/node/management/workers/own-findings.ts'
+import {
+  calledInTime,
+  withWorkerAsCause,
+} from '../../../src/node/management/workers/waits-for-calls.ts'
 import { WorkerJudge } from '../../../src/node/management/workers/worker-judge.ts'
 import { ProblemBook } from '../../../src/observe/diagnosis/index.ts'
 import { MemoryWorkers, type PlayedCall, QUEUE, rowsOf } from './memory-workers.ts'
@@ -53,6 +57,19 @@ class World {
     return (await this.problems()).map(({ remedy, summary }) => `${summary} ${remedy}`).join()
   }
 
+  /** Returns a further judge, whose clock may be ahead. */
+  judge({ aheadSeconds = 0, judgesWorkerHistory = true } = {}): WorkerJudge {
+    const clock = { ...this.#env.clock, wall: () => this.now + aheadSeconds }
+    return new WorkerJudge({ ...this.#env, clock }, { clusterId: 'shop' }, { judgesWorkerHistory })
+  }
+
+  /** Lets time pass, in which a judge reads as often as a node. Returns its last codes. */
+  async watch(judge: WorkerJudge, seconds: number): Promise<string[]> {
+    for (const end = this.now + seconds; this.now < end; this.now += 5)
+      await judge.refresh(this.workers)
+    return (await this.problems(judge)).map(({ code }) => code)
+  }
+
   #newJudge(): WorkerJudge {
     return new WorkerJudge(this.#env, { clusterId: 'shop' })
   }
@@ -60,6 +77,8 @@ class World {
 
 const good = { rows: rowsOf({ good: 2 }), seconds: 1 }
 const killed = { isKilled: true, seconds: 9.5 }
+const request = { ...good, is_scheduled: false, for_ms: 8_000 }
+const endless = { ...killed, is_scheduled: false, for_ms: undefined }
 
 interface Case {
   play(world: World): Promise<unknown>
@@ -162,6 +181,80 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     finds: ['warning scheduler_stopped worker'],
   },
+  'a scheduler that never had an idle call, and stopped days ago while requests do the work': {
+    async play(world) {
+      await world.calls(10, good)
+      await world.calls(4, request, 12 * HOUR)
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
+  'a worker that has had no call at all for days': {
+    play: async (world) => [await world.calls(10, good), await world.call(good, 48 * HOUR)],
+    finds: [],
+  },
+  'a scheduler that has followed nextDueAt at an even pace, until nothing was due': {
+    async play(world) {
+      for (let call = 0; call < 10; call++)
+        await world.call({ ...good, end: { next_due_at: world.now + 60 } })
+      await world.call(good, HOUR)
+    },
+    finds: [],
+  },
+  'a scheduler that misses its nextDueAt while requests do the work': {
+    async play(world) {
+      for (let call = 0; call < 10; call++)
+        await world.call({ ...good, end: { next_due_at: world.now + 60 } })
+      await world.calls(5, request)
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
+  'a scheduler that stops while an event waits': {
+    async play(world) {
+      await world.calls(10)
+      Object.assign(world.workers, { dueAt: world.now, dueIn: 'mpreg.events' })
+      world.now += 125
+    },
+    finds: ['critical scheduler_stopped worker'],
+    says: /1 event is overdue/,
+  },
+  "a scheduler's call that is always killed, between requests that succeed": {
+    async play(world) {
+      for (let tick = 0; tick < 3; tick++) {
+        await world.call(killed, 15)
+        await world.calls(3, request, 15)
+      }
+    },
+    finds: ['critical worker_killed worker'],
+  },
+  "one killed call of the scheduler, whose step then succeeds in a request's call": {
+    play: async (world) => [
+      await world.call(killed, 30),
+      await world.call(request, 30),
+      await world.calls(3),
+    ],
+    finds: [],
+  },
+  'killed calls of requests, after which only the scheduler has called': {
+    play: async (world) => [
+      await world.calls(2, { ...killed, is_scheduled: false }),
+      await world.calls(20),
+    ],
+    finds: [],
+  },
+  'an endless call that has outlived two killed ones': {
+    play: async (world) => [
+      await world.calls(2, endless),
+      await world.call({ ...endless, seconds: 60 }),
+    ],
+    finds: [],
+  },
+  'an endless call that has run for a while after two that were killed after a longer one': {
+    async play(world) {
+      await world.calls(2, { ...endless, seconds: 990 }, 990)
+      await world.call({ ...endless, seconds: 950 }, 950)
+    },
+    finds: [],
+  },
   'a worker that has got another name': {
     play: async (world) => [await world.calls(10), await world.calls(10, { name: 'shop' })],
     finds: [],
@@ -242,6 +335,68 @@ describe('the judge of workers', () => {
     expect(await world.verdict()).toEqual(finds)
     expect(await world.words()).toMatch(says)
   })
+
+  it('judges only the calls, unless it is asked to judge the history', async () => {
+    const world = new World()
+    await world.calls(2, { rows: rowsOf({ failed: 3 }) })
+    await world.calls(2, killed)
+    expect(await world.watch(world.judge({ judgesWorkerHistory: false }), 0)).toEqual([
+      'worker_killed',
+    ])
+  })
+
+  it.each([-30, 0, 10, 45, 200])(
+    'finds live failures with a clock that is %i s ahead',
+    async (aheadSeconds) => {
+      const world = new World()
+      const judge = world.judge({ aheadSeconds })
+      for (let call = 0; call < 8; call++) {
+        await world.call(call < 6 ? good : { rows: rowsOf({ failed: 2 }) }, 0)
+        await world.watch(judge, 60)
+      }
+      expect(await world.watch(judge, 0)).toContain('work_failing')
+    },
+  )
+
+  it.each([{ end: undefined }, { end: {} }])(
+    'waits for the slow write of a call with %j',
+    async (state) => {
+      const world = new World()
+      const judge = world.judge()
+      await world.watch(judge, 60)
+      const at = world.now
+      await world.call({ ...state, tasks: 3, seconds: 4 }, 0)
+      await world.watch(judge, 20)
+      await world.workers.store(at, rowsOf({ failed: 3 }))
+      expect(await world.watch(judge, 40)).toEqual(['work_failing'])
+    },
+  )
+
+  it('tells two applications with the same name apart', async () => {
+    const world = new World()
+    await world.calls(10)
+    await world.calls(10, { queues: ['mails'] })
+    const judge = world.judge()
+    await judge.refresh(world.workers)
+    expect(judge.workers.map(({ fault_codes }) => fault_codes)).toEqual([
+      undefined,
+      ['scheduler_stopped'],
+    ])
+    expect(calledInTime(judge.workers)).toMatchObject([{ queues: ['mails'] }])
+  })
+
+  it.each([
+    { hasOwner: false, isReported: true, owns: [1, 1] },
+    { hasOwner: true, isReported: true, owns: [0, 0] },
+    { hasOwner: true, isReported: false, owns: [0, 1] },
+  ])(
+    'leaves a finding to its owner, unless that stays silent: %j',
+    ({ hasOwner, isReported, owns }) => {
+      const own = new OwnFindings({ hasOwner: () => hasOwner, reports: () => isReported })
+      const found = [{ code: 'worker_killed', subject: 'worker' } as Finding]
+      expect([START, START + 60].map((now) => own.among(found, now).length)).toEqual(owns)
+    },
+  )
 
   it.each(['queue_unattended', 'queue_failing'])(
     'explains the finding %s of a node',

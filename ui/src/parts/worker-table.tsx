@@ -4,7 +4,7 @@ import type {
   WorkerRow,
 } from '../../../src/core/wire/monitoring/management-workers.ts'
 import { useAnswer } from '../data/answer.ts'
-import { faults, now } from '../data/fabric.ts'
+import { now } from '../data/fabric.ts'
 import { clock, counted, duration, elapsed, named } from '../words.ts'
 import { Glyph, type Mark } from './glyph.tsx'
 import { Listing } from './listing.tsx'
@@ -40,8 +40,7 @@ export function WorkerTable() {
 function Worker({ worker }: { readonly worker: WorkerRow }) {
   const { calls, name, queues, release } = worker
   const [last] = calls
-  const problems = faults.value.filter(({ subject }) => subject === name)
-  const isStopped = problems.some(({ code }) => code === 'scheduler_stopped')
+  const isStopped = worker.fault_codes?.includes('scheduler_stopped')
   const shown = calls.slice(0, isNarrow.value ? NARROW_CALLS : CALLS).reverse()
   return (
     <tr>

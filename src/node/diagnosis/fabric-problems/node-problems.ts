@@ -209,6 +209,11 @@ export class NodeProblems {
     return this.#own.some((one) => findingIds.includes(findingId(one)))
   }
 
+  /** Whether another node reports the same finding. */
+  isSeenElsewhere(finding: Finding): boolean {
+    return this.#others.witnessesOf([findingId(finding)]).length > 0
+  }
+
   faultIdsOf(id: string): readonly string[] {
     return this.#book.faultIdsOf(id)
   }

@@ -142,7 +142,9 @@ export class NodeMonitoring {
     const given = { node, running, meters, telemetry, problems, log: this.#log }
     const place = { nodeId, clusterId: settings.clusterId }
     const queues = () => systems.of(queueSystem).api
-    this.#workers = new WatchedWorkers({ env, problems, keeper, queues }, place)
+    const replicas = () => systems.of(replicasSystem).api?.ended
+    const flags = defaultFlagsOf(settings.defaults)
+    this.#workers = new WatchedWorkers({ env, problems, keeper, flags, queues, replicas }, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)

@@ -43,7 +43,7 @@ export interface CallEnd {
   readonly next_due_at?: number | undefined
 }
 
-/** A weekly scheduler can still be missed. */
+/** Records are kept for over two weeks, so that even a weekly scheduler's stop can be detected. */
 export const CALLS_KEPT_SECONDS = 15 * 86_400
 export const CALL_LIMITS: RecordLimits = { perLane: 60, total: 600 }
 

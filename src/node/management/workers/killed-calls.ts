@@ -1,11 +1,15 @@
 /** Finds the worker whose calls never return, because its host ends them. */
 import { counted } from '../../../core/base/index.ts'
-import { commands, duration, type Finding } from '../../../core/telemetry/index.ts'
+import { commands, duration, type Finding, RECENT_SECONDS } from '../../../core/telemetry/index.ts'
 import { aboutWorker, type Place } from './about-worker.ts'
 import { type CallRecord, signPauseSeconds, type Task, taskText } from './call-record.ts'
 import { secondsOf, stateOf, type Worker } from './known-workers.ts'
+import { rhythmOf } from './rhythm.ts'
 
-/** A kill is forgotten when this many calls, over this time, have followed it. */
+/**
+ * A kill is forgotten after this time, once this many calls have followed it. Calls without
+ * `forMs` have no successors, so then the time is enough.
+ */
 const FORGOTTEN = { calls: 3, seconds: 900 }
 /** The verdict rests on this many of the latest calls that could have been killed. */
 const JUDGED_MAX = 8
@@ -19,18 +23,39 @@ const LIMIT_SECONDS_MIN = 1
 const LIMIT_SECONDS_MAX = 1_000
 const EVIDENCE_MAX = 5
 
+/**
+ * The scheduler's calls and the others are judged separately. They may have different time limits,
+ * so a request that succeeds does not show that the scheduler's calls have recovered.
+ */
 export function findKilledCalls(worker: Worker, now: number, place: Place): Finding | undefined {
-  const { calls } = worker
-  const killed = recentKills(worker, now)
+  const { lastCall, patienceSeconds } = rhythmOf(worker.calls)
+  const hasStopped = now - lastCall.seen_at > Math.max(patienceSeconds, RECENT_SECONDS)
+  const scheduled = hasStopped ? [] : worker.calls.filter(({ is_scheduled }) => is_scheduled)
+  const others = worker.calls.filter(({ is_scheduled }) => !is_scheduled)
+  const found = [scheduled, others].flatMap((calls) => findAmong(calls, worker, now, place) ?? [])
+  return found.find(({ severity }) => severity === 'critical') ?? found[0]
+}
+
+function findAmong(
+  calls: readonly CallRecord[],
+  worker: Worker,
+  now: number,
+  place: Place,
+): Finding | undefined {
+  const killed = calls.filter(
+    (call) => stateOf(call, now) === 'killed' && !isIgnored(call, worker, now),
+  )
   const [first, last] = [killed[0], killed.at(-1)]
   if (first === undefined || last === undefined) return undefined
   const recent = killed.slice(-JUDGED_MAX)
   const [task, seconds] = [commonestTask(recent), longestSeconds(recent)]
   // An idle call returns at once, which says nothing about the busy ones.
+  const hasOutlived = (call: CallRecord) => secondsOf(call) > seconds + signPauseSeconds(seconds)
   const hasSurvived = (call: CallRecord): boolean =>
-    call.end !== undefined &&
-    (secondsOf(call) > seconds + signPauseSeconds(seconds) ||
-      (task === undefined ? call.tasks > 0 : call.begun.some((one) => isSameTask(one, task))))
+    stateOf(call, now) !== 'killed' &&
+    (hasOutlived(call) ||
+      (call.end !== undefined &&
+        (task === undefined ? call.tasks > 0 : call.begun.some((one) => isSameTask(one, task)))))
   const judged = calls
     .slice(calls.indexOf(first))
     .filter((call) => killed.includes(call) || hasSurvived(call))
@@ -40,10 +65,16 @@ export function findKilledCalls(worker: Worker, now: number, place: Place): Find
   const isChanged = survivors.some(
     ({ for_ms, release }) => for_ms !== last.for_ms || release !== last.release,
   )
-  if (isChanged || survivors.length >= RECOVERED_CALLS) return undefined
-  if (killed.length === 1 && (survivors.length > 0 || !provesLimit(last, calls, now)))
-    return undefined
-  const isOutage = 2 * kills.length > judged.length || judged.slice(-2).every(({ end }) => !end)
+  // An endless call has no successors that could confirm the recovery.
+  const isSteady = survivors.some(({ end, for_ms }) => end === undefined && for_ms === undefined)
+  if (isChanged || isSteady || survivors.length >= RECOVERED_CALLS) return undefined
+  // A call of either kind can show that a single kill was an accident.
+  const all = worker.calls
+  const isAccident = () =>
+    all.slice(all.indexOf(last)).some(hasSurvived) || !provesLimit(last, all, now)
+  if (killed.length === 1 && isAccident()) return undefined
+  const isOutage =
+    2 * kills.length > judged.length || judged.slice(-2).every((call) => killed.includes(call))
   const isAtOnce = 2 * recent.filter(hasDiedAtOnce).length > recent.length
   const queue = task?.queue ?? last.queues[0] ?? ''
   return {
@@ -57,13 +88,14 @@ export function findKilledCalls(worker: Worker, now: number, place: Place): Find
   }
 }
 
-function recentKills({ calls, latest }: Worker, now: number): CallRecord[] {
-  return calls.filter((call, at) => {
-    if (stateOf(call, now) !== 'killed') return false
-    const isRecent = latest.seen_at - call.seen_at < FORGOTTEN.seconds
-    if (call.for_ms === undefined) return isRecent && secondsOf(call) < LIMIT_SECONDS_MAX
-    return isRecent || calls.length - at <= FORGOTTEN.calls
-  })
+/** Requests may never come again, so the scheduler's calls count as successors of theirs too. */
+function isIgnored(killed: CallRecord, { calls }: Worker, now: number): boolean {
+  const isOld = now - killed.seen_at >= FORGOTTEN.seconds
+  if (killed.for_ms === undefined) return isOld || secondsOf(killed) >= LIMIT_SECONDS_MAX
+  const later = calls.slice(calls.indexOf(killed) + 1)
+  const successors = killed.is_scheduled ? later.filter(({ is_scheduled }) => is_scheduled) : later
+  const isReplaced = later.some(({ for_ms }) => for_ms === undefined)
+  return isOld && (isReplaced || successors.length >= FORGOTTEN.calls)
 }
 
 /** One kill may be an accident, unless no call of its release has ever lasted longer. */

@@ -13,6 +13,8 @@ export interface Worker {
   readonly name: string
   /** The queues that its latest call has served, and that no other worker has served since. */
   readonly queues: readonly string[]
+  /** Every worker dispatches the events, so they count for the one that was called last. */
+  readonly ownsEvents: boolean
   /** The oldest comes first. */
   readonly calls: readonly CallRecord[]
   /** The call with the latest sign of life. */
@@ -54,7 +56,7 @@ export class KnownWorkers {
         continue
       }
       const queues = call.queues.filter((queue) => !taken.has(queue))
-      workers.push({ name, queues, calls: [call], latest: call })
+      workers.push({ name, queues, ownsEvents: workers.length === 0, calls: [call], latest: call })
       for (const queue of queues) taken.add(queue)
     }
     for (const { calls } of workers) calls.sort((a, b) => a.started_at - b.started_at)

@@ -11,6 +11,8 @@ export interface Rhythm {
   readonly periodSeconds: number | undefined
   /** Whether the calls also come when there is nothing to do. */
   readonly isFixed: boolean
+  /** From when the scheduler's silence counts against it. Undefined if it may stay silent. */
+  readonly awaitedSince: number | undefined
   /** Whether there have been enough calls to tell how late they may be. */
   readonly isKnown: boolean
   /** For how long work may be due, and a scheduler with a fixed rate may be silent. */
@@ -27,6 +29,8 @@ const REGULAR = { gaps: 0.6, deviation: 0.35 }
 const NEEDLESS_CALLS_MIN = 2
 /** A call this soon before or after a due time was made for it. */
 const PROMPT_SECONDS = 5
+/** Calls follow `nextDueAt` if this share of them is late for it by at most this share of a gap. */
+const FOLLOWING = { calls: 0.6, delay: 0.25 }
 
 /** @param all The calls of one worker, the oldest first. There is at least one. */
 export function rhythmOf(all: readonly CallRecord[]): Rhythm {
@@ -39,12 +43,20 @@ export function rhythmOf(all: readonly CallRecord[]): Rhythm {
   const even = gaps.filter((gap) => Math.abs(gap - median) <= REGULAR.deviation * median)
   const isRegular = gaps.length >= GAPS_MIN && even.length >= REGULAR.gaps * gaps.length
   // Requests may call `work` at an even pace too, but they stop without any fault.
-  const isFixed = isRegular && needlessAmong(scheduled, all) >= NEEDLESS_CALLS_MIN
+  const isExpected = isRegular && scheduled.length > 0
+  const isFixed =
+    isExpected &&
+    (needlessAmong(scheduled, all) >= NEEDLESS_CALLS_MIN ||
+      !followsDueTimes(scheduled, all, median))
+  const lastCall = calls.at(-1) as CallRecord
+  const { end, seen_at } = lastCall
+  const awaitedSince = isFixed || end === undefined || end.has_failed ? seen_at : end.next_due_at
   // Two calls cannot show a rate, but the next one may well take as long.
   const waits = isRegular || gaps.length < GAPS_MIN ? gaps : delaysOf(all)
   const usualSeconds = Math.max(isRegular ? median : 0, usualMaximum(waits))
   return {
-    lastCall: calls.at(-1) as CallRecord,
+    lastCall,
+    awaitedSince: isExpected ? awaitedSince : undefined,
     periodSeconds: isRegular ? median : undefined,
     isFixed,
     isKnown: gaps.length >= GAPS_MIN,
@@ -66,6 +78,22 @@ function needlessAmong(scheduled: readonly CallRecord[], all: readonly CallRecor
   }).length
 }
 
+/** Whether most calls came when the previous call, or the previous scheduled one, asked for it. */
+function followsDueTimes(
+  scheduled: readonly CallRecord[],
+  all: readonly CallRecord[],
+  gapSeconds: number,
+): boolean {
+  const lateSeconds = Math.max(PROMPT_SECONDS, FOLLOWING.delay * gapSeconds)
+  const asked = scheduled.slice(1).filter((call, at) =>
+    [scheduled[at], all[all.indexOf(call) - 1]].some((before) => {
+      const delay = call.started_at - (before?.end?.next_due_at ?? Number.POSITIVE_INFINITY)
+      return delay >= -PROMPT_SECONDS && delay <= lateSeconds
+    }),
+  )
+  return asked.length >= FOLLOWING.calls * (scheduled.length - 1)
+}
+
 /** Returns how long after the due time of the previous call each call has come. */
 function delaysOf(calls: readonly CallRecord[]): number[] {
   return calls.flatMap(({ started_at }, at) => {
@@ -74,7 +102,7 @@ function delaysOf(calls: readonly CallRecord[]): number[] {
   })
 }
 
-/** The longest of several may have been an outage. */
+/** Returns the second longest of several waits, because the longest may have been an outage. */
 function usualMaximum(seconds: readonly number[]): number {
   const [longest = 0, second = longest] = seconds.toSorted((a, b) => b - a)
   return second

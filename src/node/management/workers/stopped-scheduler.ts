@@ -3,11 +3,12 @@ import { counted } from '../../../core/base/index.ts'
 import { commands, duration, type Finding, UNSERVED_CASES } from '../../../core/telemetry/index.ts'
 import { workflowOfQueue } from '../../../core/wire/index.ts'
 import type { LeftQueues, UnclaimedWork } from '../../../jobs/storage/index.ts'
+import { EVENTS_QUEUE } from '../../../jobs/wire/index.ts'
 import { aboutWorker, type Place } from './about-worker.ts'
 import type { Worker } from './known-workers.ts'
 import { type Rhythm, rhythmOf } from './rhythm.ts'
 
-/** Without overdue work, a worker that has been silent for so much longer was probably retired. */
+/** Without overdue work, a worker that has had no call for so much longer was probably retired. */
 const RETIRED_SECONDS = 86_400
 /** Another consumer that has taken a message within this time still serves the queue. */
 const SERVED_SECONDS = 900
@@ -17,14 +18,14 @@ const EVIDENCE_MAX = 5
 
 /** Returns what to ask the database about a worker, or undefined if it was called lately. */
 export function questionAbout(
-  { calls, latest, queues }: Worker,
+  { calls, latest, ownsEvents, queues }: Worker,
   now: number,
 ): LeftQueues | undefined {
   const { lastCall, patienceSeconds } = rhythmOf(calls)
   if (queues.length === 0 || now - lastCall.seen_at < patienceSeconds) return undefined
   const { end, seen_at: leftAt } = latest
   const leftDueAt = end === undefined || end.has_failed ? leftAt : (end.next_due_at ?? null)
-  return { queues, leftAt, leftDueAt }
+  return { queues: ownsEvents ? [...queues, EVENTS_QUEUE] : queues, leftAt, leftDueAt }
 }
 
 /** @param found The answer to {@link questionAbout}. */
@@ -36,7 +37,7 @@ export function findStoppedScheduler(
 ): Finding | undefined {
   const { calls, latest, name } = worker
   const rhythm = rhythmOf(calls)
-  const { isFixed, isKnown, lastCall, patienceSeconds, periodSeconds } = rhythm
+  const { awaitedSince, isFixed, isKnown, lastCall, patienceSeconds, periodSeconds } = rhythm
   // A node, or a worker of an earlier release, may have taken over.
   const takenAt = (one: UnclaimedWork) => ((one.takenAt ?? 0) > latest.seen_at ? one.takenAt : null)
   const own = found.filter((one) => !one.isHeld && now - (takenAt(one) ?? 0) > SERVED_SECONDS)
@@ -46,9 +47,10 @@ export function findStoppedScheduler(
     .sort((a, b) => b.count - a.count)
   const silentSeconds = now - lastCall.seen_at
   const isMissed =
-    isFixed &&
-    silentSeconds < patienceSeconds + RETIRED_SECONDS &&
-    found.some((one) => takenAt(one) === null)
+    awaitedSince !== undefined &&
+    now - awaitedSince >= patienceSeconds &&
+    now - Math.max(awaitedSince, latest.seen_at) < patienceSeconds + RETIRED_SECONDS &&
+    found.some((one) => one.queue !== EVENTS_QUEUE && takenAt(one) === null)
   const [largest] = overdue
   if (largest === undefined && !isMissed) return undefined
   const usual =
@@ -86,12 +88,15 @@ function harmText([largest, ...others]: readonly UnclaimedWork[]): string {
 }
 
 function dueText({ count, queue }: UnclaimedWork): string {
+  return `${workText(count, queue)} ${count === 1 ? 'is' : 'are'} overdue`
+}
+
+function workText(count: number, queue: string): string {
+  if (queue === EVENTS_QUEUE) return counted(count, 'event')
   const workflow = workflowOfQueue(queue)
-  const what =
-    workflow === undefined
-      ? `${counted(count, 'message')} of queue '${queue}'`
-      : `${counted(count, 'run')} of workflow '${workflow}'`
-  return `${what} ${count === 1 ? 'is' : 'are'} overdue`
+  return workflow === undefined
+    ? `${counted(count, 'message')} of queue '${queue}'`
+    : `${counted(count, 'run')} of workflow '${workflow}'`
 }
 
 function callsText({ latest, name }: Worker, { lastCall }: Rhythm): string[] {

@@ -31,6 +31,7 @@ it('shows the line behind a worker whose last call has left work', () => {
 })
 
 it('excuses no wait for a worker that is no longer called', () => {
-  expect(calledInTime([worker], [finding('work_failing', 'shop')])).toEqual([worker])
-  expect(calledInTime([worker], [finding('scheduler_stopped', 'shop')])).toEqual([])
+  expect(calledInTime([worker, { ...worker, fault_codes: ['scheduler_stopped'] }])).toEqual([
+    worker,
+  ])
 })

@@ -2,7 +2,7 @@
  * A worker is absent between its calls, so a node sees its queues without a consumer, and their
  * work waiting. That is no fault, unless the judge of workers finds one in those calls.
  */
-import { type Finding, faults, WORKER_CODES } from '../../../core/telemetry/index.ts'
+import { type Finding, faults } from '../../../core/telemetry/index.ts'
 import { WAIT_FOR_WORKER, type WorkerRow, workflowQueue } from '../../../core/wire/index.ts'
 
 /** A call whose `nextDueAt` is no later than this after its end has left work behind. */
@@ -13,12 +13,8 @@ const OF_CONSUMERS: ReadonlySet<string> = new Set([
 ])
 
 /** Returns the workers in whose calls the judge has found no fault. */
-export function calledInTime(
-  workers: readonly WorkerRow[],
-  found: readonly Finding[],
-): WorkerRow[] {
-  const ofCalls = found.filter(({ code }) => WORKER_CODES.some((one) => one === code))
-  return workers.filter(({ name }) => !ofCalls.some(({ subject }) => subject === name))
+export function calledInTime(workers: readonly WorkerRow[]): WorkerRow[] {
+  return workers.filter(({ fault_codes }) => fault_codes === undefined)
 }
 
 /** Removes a node's findings about the work that only waits for the next call of these workers. */

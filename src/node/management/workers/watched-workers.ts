@@ -7,14 +7,17 @@ import type { QueueApi } from '../../../jobs/server/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
 import type { Place } from './about-worker.ts'
+import { OwnFindings } from './own-findings.ts'
 import { calledInTime, withoutWaitsForCalls, withWorkerAsCause } from './waits-for-calls.ts'
-import { WorkerJudge } from './worker-judge.ts'
+import { WorkerJudge, type WorkerJudgeOptions } from './worker-judge.ts'
 import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-source.ts'
 
 export interface WatchedWorkersDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
-  readonly problems: Pick<NodeProblems, 'examineNow' | 'marked'>
+  readonly problems: Pick<NodeProblems, 'examineNow' | 'isSeenElsewhere' | 'marked'>
   readonly keeper: Pick<EvidenceKeeper, 'store'>
+  readonly flags: WorkerJudgeOptions
+  replicas(): { readonly hasOtherKeeper: boolean } | undefined
   queues(): Pick<QueueApi, 'noteCalledWorkers'> | undefined
 }
 
@@ -25,6 +28,7 @@ const UNUSED_PAUSE_MS = 30_000
 export class WatchedWorkers {
   readonly #deps: WatchedWorkersDeps
   readonly #judge: WorkerJudge
+  readonly #own: OwnFindings
   readonly #clusterId: string
   #findings: readonly Finding[] = []
   #called: readonly WorkerRow[] = []
@@ -35,7 +39,12 @@ export class WatchedWorkers {
   constructor(deps: WatchedWorkersDeps, place: Place) {
     this.#deps = deps
     this.#clusterId = place.clusterId
-    this.#judge = new WorkerJudge(deps.env, place)
+    this.#judge = new WorkerJudge(deps.env, place, deps.flags)
+    this.#own = new OwnFindings({
+      // A passive node has no links, so it must show what it has found itself.
+      hasOwner: () => this.#mayWrite && deps.replicas()?.hasOtherKeeper === true,
+      reports: (finding) => deps.problems.isSeenElsewhere(finding),
+    })
   }
 
   rows(): WorkerRow[] {
@@ -67,8 +76,8 @@ export class WatchedWorkers {
     try {
       const hadFindings = this.#findings.length > 0
       judge.acceptAcknowledged((finding) => problems.marked(finding))
-      this.#findings = await judge.refresh(source)
-      this.#called = calledInTime(judge.workers, this.#findings)
+      this.#findings = this.#own.among(await judge.refresh(source), env.clock.wall())
+      this.#called = calledInTime(judge.workers)
       this.#deps.queues()?.noteCalledWorkers(new Set(this.#called.flatMap(({ queues }) => queues)))
       if (!this.#isStopped && (hadFindings || this.#findings.length > 0)) problems.examineNow()
       const copies = judge.takeTraceCopies()

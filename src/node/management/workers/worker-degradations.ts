@@ -16,12 +16,13 @@ import { isOfStatement } from '../work/top-rows.ts'
 import { floorTo } from '../work/work-history.ts'
 import { readPeriods } from '../work/worker-history.ts'
 import type { Place } from './about-worker.ts'
-import type { Worker } from './known-workers.ts'
+import { stateOf, type Worker } from './known-workers.ts'
 import type { WorkerSource } from './worker-source.ts'
+import { SAVING_SECONDS } from './workers-clock.ts'
 
 const REPLAYED_SECONDS = 2 * 86_400
-/** A worker stores an interval when it has ended, or when the call does. */
-const SAVING_SECONDS = 3
+/** The measurements of a busy call are awaited for this long after the end of their interval. */
+const AWAITED_SECONDS = 30
 /** By default, one run has four attempts of a step, and one message has fewer than this too. */
 const LOST_ATTEMPTS_MIN = 6
 const LOST_SECONDS_MIN = 30
@@ -44,15 +45,32 @@ export class WorkerDegradations {
     return this.#judge?.isIdle === false
   }
 
-  /** Judges the intervals that have ended since the last time. Two calls must not overlap. */
-  async catchUp(history: WorkerSource['history'], workers: readonly Worker[]): Promise<void> {
-    const now = this.#env.clock.wall()
-    const until = floorTo(now - SAVING_SECONDS, WORK_INTERVAL_SECONDS)
+  /**
+   * Judges the intervals that the workers have stored since the last time. Each is judged only
+   * once, so it waits for the calls that may still add to it. Two calls must not overlap.
+   * @param now A time that the workers' clocks have reached, in Unix seconds.
+   */
+  async catchUp(
+    history: WorkerSource['history'],
+    workers: readonly Worker[],
+    now: number,
+  ): Promise<void> {
+    const calls = workers.flatMap((worker) => worker.calls)
+    const open = calls.filter((call) => stateOf(call, now) === 'running')
+    const storedAt = Math.min(now, ...open.map(({ seen_at }) => seen_at))
+    const until = floorTo(storedAt - SAVING_SECONDS, WORK_INTERVAL_SECONDS)
+    const isAwaited = (start: number, end: number): boolean =>
+      now - end < AWAITED_SECONDS &&
+      calls.some(
+        ({ seen_at, started_at, tasks }) => tasks > 0 && started_at < end && seen_at >= start,
+      )
     const since = Math.max(this.#judgedUntil, floorTo(now - REPLAYED_SECONDS, 3_600))
     if (since >= until) return
     const periods = await readPeriods(this.#env, history, { since, until })
     const changes = workers.flatMap(releasesOf).filter(({ at }) => at >= since)
     for (const { packed, seconds, start } of periods) {
+      if (packed === undefined && isAwaited(start, start + seconds)) return
+      this.#judgedUntil = start + seconds
       const rows = packed === undefined ? [] : unpackRows(packed).filter(isJudged)
       if (rows.length > 0) this.#judge ??= new WorkJudge(start, { reportsRareFailures: true })
       const judge = this.#judge
@@ -63,7 +81,6 @@ export class WorkerDegradations {
       // A worker is idle between its calls, so absent work does not show that any has stopped.
       this.#found = judge.judge({ start, rows, isComplete: () => false, isOfWorkers: true })
     }
-    this.#judgedUntil = until
   }
 
   /** Returns the findings, each with the degradation that it reports. */

@@ -21,9 +21,13 @@ import { findStoppedScheduler, questionAbout } from './stopped-scheduler.ts'
 import { WorkerDegradations } from './worker-degradations.ts'
 import type { WorkerSource } from './worker-source.ts'
 import { WorkerTraces } from './worker-traces.ts'
+import { WorkersClock } from './workers-clock.ts'
 
-/** A worker's write may be this late, or its clock this far behind. */
-const LATE_SECONDS = 60
+export interface WorkerJudgeOptions {
+  /** Without this, only the records of calls are judged. */
+  readonly judgesWorkerHistory: boolean
+}
+
 /** An acknowledgement can be taken back for this long before its level is accepted. */
 const ACCEPT_AFTER_SECONDS = 30
 const WORKERS_MAX = 50
@@ -32,16 +36,22 @@ const SHOWN_CALLS = 30
 export class WorkerJudge {
   readonly #env: Pick<Env, 'clock' | 'log'>
   readonly #place: Place
+  readonly #options: WorkerJudgeOptions
+  readonly #clock = new WorkersClock()
   readonly #known = new KnownWorkers()
   readonly #degradations: WorkerDegradations
   readonly #traces: WorkerTraces
   #workers: readonly Worker[] = []
-  /** When the calls were last read, in Unix seconds. */
-  #readAt: number | undefined
+  #rows: WorkerRow[] = []
   /** It never rejects. */
   #refreshed: Promise<unknown> = Promise.resolve()
 
-  constructor(env: Pick<Env, 'clock' | 'log'>, place: Place) {
+  constructor(
+    env: Pick<Env, 'clock' | 'log'>,
+    place: Place,
+    options: WorkerJudgeOptions = { judgesWorkerHistory: true },
+  ) {
+    this.#options = options
     this.#env = env
     this.#place = place
     this.#degradations = new WorkerDegradations(env, place)
@@ -50,7 +60,7 @@ export class WorkerJudge {
 
   /** The workers as of the latest {@link refresh}. The one that was called last comes first. */
   get workers(): WorkerRow[] {
-    return this.#workers.map((worker) => rowOf(worker, this.#readAt ?? 0))
+    return this.#rows
   }
 
   /**
@@ -97,31 +107,36 @@ export class WorkerJudge {
   }
 
   async #judge(source: WorkerSource): Promise<Finding[]> {
-    const now = this.#env.clock.wall()
-    const place = this.#place
-    this.#known.add(await this.#newCalls(source, now), now)
-    this.#readAt = now
+    const readAt = this.#env.clock.wall()
+    const calls = await this.#newCalls(source, readAt)
+    this.#clock.observe(calls, readAt)
+    const now = this.#clock.likely(readAt)
+    this.#known.add(calls, now)
     this.#workers = this.#known.list().slice(0, WORKERS_MAX)
-    await this.#degradations.catchUp(source.history, this.#workers)
-    const ofCalls: (Finding | undefined)[] = []
-    for (const worker of this.#workers) {
-      const question = questionAbout(worker, now)
-      const unclaimed = question && (await source.unclaimedWork(question))
-      if (unclaimed) ofCalls.push(findStoppedScheduler(worker, unclaimed, now, place))
-      // The last calls before a long silence say nothing about the present.
-      const isPast = question !== undefined && now - worker.latest.seen_at > RECENT_SECONDS
-      if (worker.queues.length > 0 && !isPast) ofCalls.push(findKilledCalls(worker, now, place))
-    }
+    if (this.#options.judgesWorkerHistory)
+      await this.#degradations.catchUp(source.history, this.#workers, this.#clock.reached(readAt))
+    const ofCalls = new Map<Worker, Finding[]>()
+    for (const worker of this.#workers)
+      ofCalls.set(worker, await this.#judgeCalls(worker, source, now))
+    this.#rows = [...ofCalls].map(([worker, found]) => rowOf(worker, found, now))
     const measured = await this.#traces.attach([...this.#degradations.findings().keys()], source)
-    return [...ofCalls.filter((one) => one !== undefined), ...measured].map(graded)
+    return [...[...ofCalls.values()].flat(), ...measured].map(graded)
+  }
+
+  async #judgeCalls(worker: Worker, source: WorkerSource, now: number): Promise<Finding[]> {
+    const question = questionAbout(worker, now)
+    const unclaimed = question && (await source.unclaimedWork(question))
+    const stopped = unclaimed && findStoppedScheduler(worker, unclaimed, now, this.#place)
+    // The last calls before a long silence say nothing about the present.
+    const isPast = question !== undefined && now - worker.latest.seen_at > RECENT_SECONDS
+    const killed =
+      worker.queues.length > 0 && !isPast ? findKilledCalls(worker, now, this.#place) : undefined
+    return [stopped, killed].filter((one) => one !== undefined)
   }
 
   async #newCalls({ calls }: WorkerSource, now: number): Promise<CallRecord[]> {
     const log = this.#env.log.scope('core.persistence')
-    const since =
-      this.#readAt === undefined
-        ? now - CALLS_KEPT_SECONDS
-        : Math.min(now, this.#readAt) - LATE_SECONDS
+    const since = Math.min(now, this.#clock.readUntil ?? now - CALLS_KEPT_SECONDS)
     const texts = await calls.expiringAfter(1000 * (since + CALLS_KEPT_SECONDS))
     return texts.flatMap(
       (text) => readIntact(log, 'the record of a call', () => callIn(text)) ?? [],
@@ -129,7 +144,7 @@ export class WorkerJudge {
   }
 }
 
-function rowOf({ calls, latest, name }: Worker, now: number): WorkerRow {
+function rowOf({ calls, latest, name }: Worker, found: readonly Finding[], now: number): WorkerRow {
   const { lastCall, periodSeconds = null } = rhythmOf(calls)
   return {
     name,
@@ -138,6 +153,7 @@ function rowOf({ calls, latest, name }: Worker, now: number): WorkerRow {
     scheduled_at: lastCall.is_scheduled ? lastCall.started_at : null,
     period_seconds: periodSeconds,
     next_due_at: calls.findLast(({ end }) => end && !end.has_failed)?.end?.next_due_at ?? null,
+    ...(found.length > 0 && { fault_codes: found.map(({ code }) => code) }),
     calls: calls
       .slice(-SHOWN_CALLS)
       .reverse()
