@@ -15,9 +15,9 @@ export interface TestDatabase {
   another(): Promise<string>
 }
 
-export async function startNode(databaseUrl: string, more: SettingsInput = {}): Promise<Node> {
+export async function startNode(databaseUrl: string, more: SettingsInput = {}, options?: Parameters<typeof createNode>[1]): Promise<Node> {
   const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false }
-  const node = await createNode({ ...quiet, logLevel: 'CRITICAL', databaseUrl, ...more })
+  const node = await createNode({ ...quiet, logLevel: 'CRITICAL', databaseUrl, ...more }, options)
   await node.start()
   return node
 }

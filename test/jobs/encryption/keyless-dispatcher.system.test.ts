@@ -15,7 +15,7 @@ const LOOKS_MS = 2_500
 describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
   const database = useDatabase()
 
-  async function besideKeylessNode(settings: object = {}) {
+  async function besideKeylessNode(options: object = {}) {
     const place = { databaseUrl: database.url, clusterId: newName() }
     const worker = await connect({ ...place, defaults: '0.8', encryption })
     onTestFinished(() => worker.close())
@@ -24,10 +24,7 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       on: 'user.created',
     })
     await worker.setUp()
-    const node = (await startNode(database.url, {
-      ...settings,
-      clusterId: place.clusterId,
-    })) as Node & ServerMethods
+    const node = (await startNode(database.url, { clusterId: place.clusterId }, options)) as Node & ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)
@@ -47,8 +44,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
     ['only an older key', { encryption: { current: 'k0', keys: { k0: Buffer.alloc(32, 2) } } }],
   ])(
     'leaves encrypted events ready for the worker that has their key, if it has %s',
-    async (_, settings) => {
-      const { rows, welcomed, worker } = await besideKeylessNode(settings)
+    async (_, options) => {
+      const { rows, welcomed, worker } = await besideKeylessNode(options)
       for (const name of ['ada', 'bob', 'cy']) await worker.events.send('user.created', name)
       const sent = await rows()
       expect(sent).toMatchObject([{ due: null }, { due: null }, { due: null }])

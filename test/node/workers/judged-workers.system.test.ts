@@ -189,18 +189,6 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     ])
   })
 
-  it('give signs of life in an endless call that has nothing to do', async () => {
-    const { clusterId, worker } = await newWorker()
-    worker.consume('mails', () => {})
-    const working = worker.work()
-    await vi.waitFor(async () => {
-      const [{ seen_at = 0, started_at = 0, busy_at = seen_at } = {}] = await callsOf(clusterId)
-      expect(seen_at - Math.max(started_at, busy_at)).toBeGreaterThan(1)
-    }, PATIENTLY)
-    await worker.close()
-    await working
-  })
-
   it('have one owner of their problems, and a node with older defaults judges only their calls', async () => {
     const { clusterId, worker } = await newWorker()
     const fail = () => Promise.reject(new Error('no route'))

@@ -372,6 +372,14 @@ describe('the judge of workers', () => {
     },
   )
 
+  it('finds the failures of the first call that it sees, with a clock that is ahead', async () => {
+    const world = new World()
+    const judge = world.judge({ aheadSeconds: 45 })
+    await world.watch(judge, 60)
+    await world.call({ rows: rowsOf({ failed: 3 }) }, 0)
+    expect(await world.watch(judge, 40)).toEqual(['work_failing'])
+  })
+
   it('tells two applications with the same name apart', async () => {
     const world = new World()
     await world.calls(10)

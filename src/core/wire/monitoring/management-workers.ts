@@ -38,7 +38,9 @@ export const workerRow = record({
   period_seconds: nullable(amount),
   /** The result `nextDueAt` of the latest call that has returned. */
   next_due_at: nullable(time),
-  /** The codes of the faults in its calls, such as `scheduler_stopped`. Absent if there are none. */
+  /**
+   * The codes of the faults in its calls, such as `scheduler_stopped`. Absent if there are none.
+   */
   fault_codes: optional(list(text)),
   /** The latest calls, the newest first. */
   calls: list(workerCallRow),

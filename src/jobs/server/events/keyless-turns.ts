@@ -1,7 +1,8 @@
 /**
- * Lets a process leave an encrypted event to those that have its key, if it lacks that. An event that it
- * takes must go back with a delay, during which no other process gets it. So once it has met such
- * an event, it looks at the queue first, and takes events only if it may be able to read one.
+ * Lets a process leave an encrypted event to those that have its key, if it lacks that. An event
+ * that it takes must go back with a delay, during which no other process gets it. So once it has
+ * met such an event, it looks at the queue first, and takes events only if it may be able to read
+ * one.
  */
 import { type Env, pause } from '../../../core/base/index.ts'
 import type { ReceivedQueueMessage, WaitingQueueMessage } from '../../wire/index.ts'

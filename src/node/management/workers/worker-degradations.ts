@@ -18,9 +18,10 @@ import { readPeriods } from '../work/worker-history.ts'
 import type { Place } from './about-worker.ts'
 import { stateOf, type Worker } from './known-workers.ts'
 import type { WorkerSource } from './worker-source.ts'
-import { SAVING_SECONDS } from './workers-clock.ts'
 
 const REPLAYED_SECONDS = 2 * 86_400
+/** A worker stores an interval within this time of its end, unless the database is slow. */
+const SAVING_SECONDS = 3
 /** The measurements of a busy call are awaited for this long after the end of their interval. */
 const AWAITED_SECONDS = 30
 /** By default, one run has four attempts of a step, and one message has fewer than this too. */
@@ -55,6 +56,8 @@ export class WorkerDegradations {
     workers: readonly Worker[],
     now: number,
   ): Promise<void> {
+    // Until the first new record showed that its clock is ahead, the judge has read too early.
+    if (this.#judgedUntil > now + SAVING_SECONDS) [this.#judge, this.#judgedUntil] = [undefined, 0]
     const calls = workers.flatMap((worker) => worker.calls)
     const open = calls.filter((call) => stateOf(call, now) === 'running')
     const storedAt = Math.min(now, ...open.map(({ seen_at }) => seen_at))

@@ -3,22 +3,18 @@
  * that is new in one read was written after the previous read, and has the workers' time of that.
  * All times are Unix seconds.
  */
-import { WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
-import { floorTo } from '../work/work-history.ts'
 import type { CallRecord } from './call-record.ts'
 
 /** A worker's write may be this late, or its clock this far behind. */
 const LATE_SECONDS = 60
-/** A worker stores an interval within this time of its end, unless the database is slow. */
-export const SAVING_SECONDS = 3
 /** A node reads this often, so it cannot tell a smaller difference between the clocks. */
 const PRECISION_SECONDS = 5
 
 export class WorkersClock {
   #readAt: number | undefined
   #seenAt = 0
-  /** By how much the judge's clock may be ahead. It is unknown until a new record appears. */
-  #leadSeconds: number | undefined
+  /** By how much the judge's clock may be ahead. That shows only when a new record appears. */
+  #leadSeconds = 0
 
   /** Records that were written before this time have been read. Undefined before the first read. */
   get readUntil(): number | undefined {
@@ -37,14 +33,11 @@ export class WorkersClock {
 
   /** Corrects the judge's time by no more than is certain, so that no fault is found later. */
   likely(now: number): number {
-    return now - Math.min(LATE_SECONDS, Math.max(0, (this.#leadSeconds ?? 0) - PRECISION_SECONDS))
+    return now - Math.min(LATE_SECONDS, Math.max(0, this.#leadSeconds - PRECISION_SECONDS))
   }
 
   /** Returns a time that the workers have reached. */
   reached(now: number): number {
-    if (this.#leadSeconds !== undefined) return now - this.#leadSeconds
-    // A judge that reads only once must see the latest call, but can leave out the time after it.
-    const intervalEnd = floorTo(this.#seenAt, WORK_INTERVAL_SECONDS) + WORK_INTERVAL_SECONDS
-    return Math.min(now, Math.max(now - LATE_SECONDS, intervalEnd + SAVING_SECONDS))
+    return now - this.#leadSeconds
   }
 }
