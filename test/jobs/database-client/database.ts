@@ -15,7 +15,11 @@ export interface TestDatabase {
   another(): Promise<string>
 }
 
-export async function startNode(databaseUrl: string, more: SettingsInput = {}, options?: Parameters<typeof createNode>[1]): Promise<Node> {
+export async function startNode(
+  databaseUrl: string,
+  more: SettingsInput = {},
+  options?: Parameters<typeof createNode>[1],
+): Promise<Node> {
   const quiet = { host: '127.0.0.1', port: 0, monitoringEnabled: false }
   const node = await createNode({ ...quiet, logLevel: 'CRITICAL', databaseUrl, ...more }, options)
   await node.start()

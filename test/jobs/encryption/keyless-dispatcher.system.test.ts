@@ -24,7 +24,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       on: 'user.created',
     })
     await worker.setUp()
-    const node = (await startNode(database.url, { clusterId: place.clusterId }, options)) as Node & ServerMethods
+    const node = (await startNode(database.url, { clusterId: place.clusterId }, options)) as Node &
+      ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)
