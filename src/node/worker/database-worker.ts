@@ -304,7 +304,13 @@ export class PostgresWorker extends PostgresClient {
   async #loadWatch(): Promise<WorkerWatch> {
     const { WorkerWatch } = await import('./worker-watch.ts')
     const { clusterId = 'default-cluster', name = 'worker', notifierConfig } = this.#options
-    this.#watch ??= new WorkerWatch(this.#env, { alerting: notifierConfig, clusterId, name })
+    const { application } = this.#options.own.identity
+    this.#watch ??= new WorkerWatch(this.#env, {
+      alerting: notifierConfig,
+      application,
+      clusterId,
+      name,
+    })
     return this.#watch
   }
 

@@ -25,6 +25,7 @@ import type { WorkHealth, WorkProblem } from './api.ts'
 export interface WorkerWatchOptions {
   readonly clusterId: string
   readonly name: string
+  readonly application: string
   readonly alerting: NotifierConfig | undefined
 }
 
@@ -35,13 +36,14 @@ export class WorkerWatch {
   readonly #judge: WorkerJudge
   readonly #notifier: RoundNotifier | undefined
 
-  constructor(env: Env, { alerting: config, clusterId, name }: WorkerWatchOptions) {
+  constructor(env: Env, { alerting: config, application, clusterId, name }: WorkerWatchOptions) {
     const backends = createAlertBackends(print)
     this.#env = env
     this.#name = name
     this.#clusterId = clusterId
     this.#judge = new WorkerJudge(env, { clusterId })
-    this.#notifier = config && new RoundNotifier({ env, backends, config, clusterId, sender: name })
+    this.#notifier =
+      config && new RoundNotifier({ env, application, backends, config, clusterId, sender: name })
   }
 
   /**

@@ -30,7 +30,7 @@ function createWorld(seed: number) {
       ledger = change(ledger)
     },
   }
-  const place = { clusterId: 'oak' }
+  const place = { clusterId: 'oak', application: 'shop' }
   const backends = { console: backend }
   const notifier = new RoundNotifier({ ...place, env, backends, config, sender: 'worker' })
   let judge = new WorkerJudge(env, place)

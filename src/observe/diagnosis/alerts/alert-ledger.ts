@@ -15,7 +15,7 @@ export interface LedgerEntry {
   /** When a round has last found the problem. All times are Unix seconds. */
   readonly seen_at: number
   readonly is_over: boolean
-  /** The keys are destinations: the id of a channel, with a digest of its address. */
+  /** The keys are destinations: an application and the id of one of its channels. */
   readonly channels: Readonly<Record<string, ChannelState>>
 }
 

@@ -48,8 +48,8 @@ function createWorld(seed = 1) {
     },
   }
   /** Each round is that of a new process. */
-  function round(findings: readonly Finding[], update = pairs.update, config = CONFIG) {
-    const deps = { env, backends: { console: backend }, config }
+  function round(findings: readonly Finding[], update = pairs.update, application = 'shop') {
+    const deps = { env, backends: { console: backend }, config: CONFIG, application }
     return new RoundNotifier({ ...deps, clusterId: 'oak', sender: 'worker' }).notify({
       ...{ findings, pairs: { ...pairs, update }, deliverForMs: 20_000 },
       muted: async (problems) => (world.isMuted ? problems : []),
@@ -120,9 +120,8 @@ it('takes over the alert of a process that has died while it was sending', async
 
 it('tells each of two applications whose channels have the same id', async () => {
   const { pairs, round, sent } = createWorld()
-  const channels = CONFIG.channels.map((one) => ({ ...one, config: { team: 'billing' } }))
-  for (const config of [CONFIG, { ...CONFIG, channels }, CONFIG, { ...CONFIG, channels }])
-    await round([fault('mails')], pairs.update, config)
+  for (const application of ['shop', 'blog', 'shop', 'blog'])
+    await round([fault('mails')], pairs.update, application)
   expect(sent).toEqual(['chat critical mails', 'chat critical mails'])
 })
 

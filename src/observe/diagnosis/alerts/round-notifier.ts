@@ -13,7 +13,6 @@ import type {
 } from '../../../core/telemetry/index.ts'
 import type { Problem } from '../../../core/wire/index.ts'
 import { ProblemBook } from '../problems/problem-book.ts'
-import { hash } from '../problems/problem-id.ts'
 import {
   type Audience,
   dueSendings,
@@ -34,6 +33,7 @@ export interface RoundNotifierDeps {
   readonly backends: Readonly<Partial<Record<AlertBackendName, AlertBackend>>>
   readonly config: NotifierConfig
   readonly clusterId: string
+  readonly application: string
   /** The notifications name it as their sender. */
   readonly sender: string
 }
@@ -60,10 +60,7 @@ export class RoundNotifier {
   constructor(deps: RoundNotifierDeps) {
     this.#deps = deps
     this.#channels = new Map(
-      deps.config.channels.map(({ backend, channel_id: id, config }) => [
-        `${id} ${hash(JSON.stringify([backend, config])).toString(36)}`,
-        id,
-      ]),
+      deps.config.channels.map(({ channel_id: id }) => [`${deps.application}/${id}`, id]),
     )
     this.#route = createRouter(deps.config.routing_rules, deps.config.escalation_policies)
   }
