@@ -26,7 +26,7 @@ interface ChannelState {
   readonly claimed_until?: number | undefined
 }
 
-export type Ledger = readonly LedgerEntry[]
+export type AlertLedger = readonly LedgerEntry[]
 
 export interface FoundAlert {
   readonly alert: Alert
@@ -55,7 +55,11 @@ const ENTRIES_MAX = 200
 const EXPLAINED_MAX = 50
 
 /** Returns the ledger after a round has found these alerts. */
-export function withFound(ledger: Ledger, found: readonly FoundAlert[], now: number): Ledger {
+export function withFound(
+  ledger: AlertLedger,
+  found: readonly FoundAlert[],
+  now: number,
+): AlertLedger {
   const entries = ledger.map((entry) => (entry.is_over ? entry : afterRound(entry, found, now)))
   const added = found
     .filter((one) => !entries.some((entry) => !entry.is_over && standsFor(entry, one)))
@@ -90,7 +94,7 @@ function standsFor(entry: LedgerEntry, { alert, findings: [own = ''] }: FoundAle
  * @param present The findings of the problems that are neither over, explained nor muted.
  */
 export function dueSendings(
-  ledger: Ledger,
+  ledger: AlertLedger,
   audience: Audience,
   present: ReadonlySet<string>,
   now: number,
@@ -110,7 +114,11 @@ export function dueSendings(
   })
 }
 
-export function withClaims(ledger: Ledger, sendings: readonly Sending[], until: number): Ledger {
+export function withClaims(
+  ledger: AlertLedger,
+  sendings: readonly Sending[],
+  until: number,
+): AlertLedger {
   return sendings.reduce(
     (before, sending) =>
       withState(before, sending, { is_told: sending.action === 'resolve', claimed_until: until }),
@@ -119,11 +127,15 @@ export function withClaims(ledger: Ledger, sendings: readonly Sending[], until: 
 }
 
 /** Ends the claim. What has not been delivered is due again in the next round. */
-export function withOutcome(ledger: Ledger, sending: Sending, isDelivered: boolean): Ledger {
+export function withOutcome(
+  ledger: AlertLedger,
+  sending: Sending,
+  isDelivered: boolean,
+): AlertLedger {
   return withState(ledger, sending, { is_told: isDelivered === (sending.action === 'trigger') })
 }
 
-function withState(ledger: Ledger, sending: Sending, state: ChannelState): Ledger {
+function withState(ledger: AlertLedger, sending: Sending, state: ChannelState): AlertLedger {
   const { alert_id: id, timestamp } = sending.alert
   return ledger.map((entry) =>
     entry.alert.alert_id === id && entry.alert.timestamp === timestamp

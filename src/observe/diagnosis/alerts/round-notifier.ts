@@ -14,10 +14,10 @@ import type {
 import type { Problem } from '../../../core/wire/index.ts'
 import { ProblemBook } from '../problems/problem-book.ts'
 import {
+  type AlertLedger,
   type Audience,
   dueSendings,
   type FoundAlert,
-  type Ledger,
   type Sending,
   withClaims,
   withFound,
@@ -78,7 +78,7 @@ export class RoundNotifier {
     )
     const dispatcher = new Dispatcher(env, backends, config, sender)
     const cancel = env.timers.after(Math.max(0, Math.ceil(deliverForMs)), () => dispatcher.stop())
-    const change = (to: (ledger: Ledger) => Ledger) =>
+    const change = (to: (ledger: AlertLedger) => AlertLedger) =>
       pairs.update(KEY, (text) => JSON.stringify(to(this.#read(text))))
     const now = env.clock.wall()
     let sendings: readonly Sending[] = []
@@ -124,7 +124,7 @@ export class RoundNotifier {
     }
   }
 
-  #read(text: string | undefined): Ledger {
+  #read(text: string | undefined): AlertLedger {
     const log = this.#deps.env.log.scope('core.persistence')
     return readIntact(log, 'the ledger of alerts', () => [...JSON.parse(text ?? '[]')]) ?? []
   }
