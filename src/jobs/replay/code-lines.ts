@@ -42,6 +42,6 @@ function placesIn(stack: unknown): { readonly file: string; readonly line: strin
 /** Returns an object whose `stack` is that of the caller. V8 formats it only when it is read. */
 export function captureStack(): { readonly stack?: string } {
   const captured = {}
-  withStackDepth(FRAMES_MAX, () => Error.captureStackTrace(captured, withStackDepth))
+  withStackDepth(FRAMES_MAX, () => Error.captureStackTrace(captured, captureStack))
   return captured
 }
