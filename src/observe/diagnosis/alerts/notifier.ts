@@ -35,7 +35,7 @@ import { type Aggregated, type AggregateReport, Aggregation } from './aggregatio
 import { Dispatcher } from './dispatcher.ts'
 import { channelsOf, createEscalations, type Escalations } from './escalation.ts'
 import type { Incident, Incidents } from './incidents.ts'
-import { createRouter, type Router } from './routing.ts'
+import { createRouter, type Router, unroutedText } from './routing.ts'
 
 /** Maximum number of active alerts tracked. Beyond it, the oldest is treated as resolved. */
 const ACTIVE_MAX = 10_000
@@ -181,9 +181,7 @@ export class Notifier {
     const targets = this.#targetsOf(alert)
     if (targets.length === 0) {
       this.#throttledLog.log(`unrouted ${alert.metric_name}`, (more) =>
-        this.#log.warn(
-          `No routing rule sends alert ${alert.alert_id} anywhere: add a rule that matches it${more}`,
-        ),
+        this.#log.warn(`${unroutedText(alert)}${more}`),
       )
     }
     this.#notifyOf(targets, alert, null)

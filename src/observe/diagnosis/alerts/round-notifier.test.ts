@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { createVirtualEnv } from '../../../core/base/index.ts'
+import { createVirtualEnv, silentLog } from '../../../core/base/index.ts'
 import {
   type AlertBackend,
   type Finding,
@@ -123,6 +123,20 @@ it('tells each of two applications whose channels have the same id', async () =>
   for (const application of ['shop', 'blog', 'shop', 'blog'])
     await round([fault('mails')], pairs.update, application)
   expect(sent).toEqual(['chat critical mails', 'chat critical mails'])
+})
+
+it('warns of an alert that no rule routes', async () => {
+  const { env, pairs } = createWorld()
+  const warnings: string[] = []
+  const scope = () => ({ ...silentLog, warn: (text: string) => void warnings.push(text) })
+  const notifier = new RoundNotifier({
+    env: { ...env, log: { ...env.log, scope } },
+    config: { ...CONFIG, routing_rules: [] },
+    ...{ backends: {}, application: 'shop', clusterId: 'oak', sender: 'worker' },
+  })
+  const round = { pairs, deliverForMs: 1_000, muted: async () => [] }
+  await notifier.notify({ ...round, findings: [fault('mails')] })
+  expect(warnings).toEqual([expect.stringContaining('No routing rule')])
 })
 
 it('sends nothing while a problem is muted', async () => {

@@ -11,7 +11,7 @@ import type {
   Finding,
   NotifierConfig,
 } from '../../../core/telemetry/index.ts'
-import type { Problem } from '../../../core/wire/index.ts'
+import type { Alert, Problem } from '../../../core/wire/index.ts'
 import { ProblemBook } from '../problems/problem-book.ts'
 import {
   type AlertLedger,
@@ -26,7 +26,7 @@ import {
 import { alertOfProblem } from './alerts.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { channelsAfter } from './escalation.ts'
-import { createRouter, type Router } from './routing.ts'
+import { createRouter, type Router, unroutedText } from './routing.ts'
 
 export interface RoundNotifierDeps {
   readonly env: Env
@@ -72,6 +72,7 @@ export class RoundNotifier {
     book.update(findings)
     const found = this.#alertsIn(book)
     if (found.length === 0 && this.#read((await pairs.read([KEY]))[0]?.value).length === 0) return
+    for (const { alert } of found) this.#warnIfUnrouted(alert)
     const quiet = found.length === 0 ? [] : await muted(found.map(({ problem }) => problem))
     const present = new Set(
       found.flatMap(({ findings: [own = ''], problem }) => (quiet.includes(problem) ? [] : own)),
@@ -107,6 +108,12 @@ export class RoundNotifier {
       const alert = alertOfProblem(problem, clusterId, env.clock.wall())
       return alert === undefined ? [] : { alert, findings: book.faultIdsOf(problem.id), problem }
     })
+  }
+
+  #warnIfUnrouted(alert: Alert): void {
+    const { channels, policy } = this.#route(alert)
+    if (channels.length === 0 && policy === null)
+      this.#deps.env.log.scope('fabric.alerting').warn(unroutedText(alert))
   }
 
   #audience(dispatcher: Dispatcher, now: number): Audience {

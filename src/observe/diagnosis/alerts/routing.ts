@@ -47,6 +47,10 @@ export function createRouter(
   }
 }
 
+export function unroutedText({ alert_id: id }: Alert): string {
+  return `No routing rule sends alert ${id} anywhere: add a rule that matches it`
+}
+
 function anchored(pattern: string | undefined): RegExp | undefined {
   return pattern === undefined ? undefined : new RegExp(`^(?:${pattern})`)
 }
