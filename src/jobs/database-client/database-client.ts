@@ -140,7 +140,7 @@ export class PostgresClient extends SendingClient {
   /** A worker answers the calls that its deployment may not make. Others get undefined. */
   protected answerInstead?(
     fun: string,
-    given: DirectCall,
+    call: DirectCall & { readonly options: CallOptions },
     keys: Promised<KeyValueStore>,
   ): Promise<object | undefined> | undefined
 
@@ -213,7 +213,8 @@ export class PostgresClient extends SendingClient {
 
   async #run(options: CallOptions, fun: string, given: DirectCall): Promise<unknown> {
     await this.beforeCall(fun)
-    const instead = await this.answerInstead?.(fun, given, this.#database.store.tables.clusterKeys)
+    const { clusterKeys } = this.#database.store.tables
+    const instead = await this.answerInstead?.(fun, { ...given, options }, clusterKeys)
     if (instead !== undefined) return instead
     const queues = await this.#queuesFor(options)
     const { after, queue_name: name = given.args[0] } = given.kwargs

@@ -59,6 +59,12 @@ import type { WorkerWatch } from './worker-watch.ts'
 const DECLARING_MS = 30_000
 const CHANGES_SCHEDULE = /^queue_(?:un)?schedule/
 const DECLARES_SCHEDULE = /^queue_(?:un)?schedule$/
+const SENDS = /^queue_(?:(?:send|job_submit)(?:_many)?|job_start_or_signal|event_send)$/
+
+interface ScheduleCall {
+  readonly kwargs: Readonly<Record<string, unknown>>
+  readonly options: CallOptions
+}
 
 const LEFT_TO_CURRENT: DeclaredQueue = {
   status: 'deferred',
@@ -125,6 +131,10 @@ export class PostgresWorker extends PostgresClient {
   #refusal: PreviewRefusedError | undefined
   #watch: WorkerWatch | undefined
   #checking: Promise<WorkHealth> | undefined
+  /** The calls of `schedule` and `unschedule` that belong to the set-up of this instance. */
+  readonly #setupCalls = new WeakSet<CallOptions>()
+  /** Without a framework, the first `work`, send or start marks the end of that set-up. */
+  #hasServed = false
   #isClosing = false
 
   constructor(
@@ -209,6 +219,8 @@ export class PostgresWorker extends PostgresClient {
   }
 
   override callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
+    if (!this.#hasServed) this.#hasServed = SENDS.test(fun)
+    if (DECLARES_SCHEDULE.test(fun) && this.#isSettingUp) this.#setupCalls.add(options)
     const { after, wait_seconds: waitSeconds } = options.kwargs ?? {}
     const isFollowed = (answer: unknown) => Number(waitSeconds) > 0 && !hasNews(answer, after)
     return this.#disconnectingAfter(super.callWith(options, fun, ...args), isFollowed)
@@ -265,11 +277,12 @@ export class PostgresWorker extends PostgresClient {
     this.#loading = import('./invocation.ts')
     const { Invocation } = await this.#loading
     budget.loadingMs = env.clock.monotonic() - beganMs
+    this.#hasServed = true
     let result: WorkResult = { nextDueAt: new Date() }
     for (let isFirst = true; !this.#isClosing; isFirst = false) {
       let [invocation] = this.#invocations
       if (invocation?.takesCalls !== true) {
-        invocation = new Invocation(env, this.#options, budget, this.#definitions)
+        invocation = new Invocation(env, this.#options, budget, this.#definitions, this.#held)
         this.#invocations = [invocation, ...this.#invocations.filter(({ isOver }) => !isOver)]
       }
       const isNoted = !invocation.isFinishing
@@ -351,10 +364,10 @@ export class PostgresWorker extends PostgresClient {
 
   protected override answerInstead(
     fun: string,
-    { kwargs }: { readonly kwargs: Readonly<Record<string, unknown>> },
+    call: ScheduleCall,
     keys: Promised<KeyValueStore>,
   ): Promise<object | undefined> | undefined {
-    return CHANGES_SCHEDULE.test(fun) ? this.#gateSchedule(fun, kwargs, keys) : undefined
+    return CHANGES_SCHEDULE.test(fun) ? this.#gateSchedule(fun, call, keys) : undefined
   }
 
   /**
@@ -362,31 +375,36 @@ export class PostgresWorker extends PostgresClient {
    */
   async #gateSchedule(
     fun: string,
-    kwargs: Readonly<Record<string, unknown>>,
+    { kwargs, options }: ScheduleCall,
     keys: Promised<KeyValueStore>,
   ): Promise<object | undefined> {
     const { own } = this.#options
     const declares = DECLARES_SCHEDULE.test(fun)
-    const isGated = declares && this.#mayBeSetup
     const unchanged = { due_at: this.#env.clock.wall(), unscheduled: false }
     if (this.#refusal !== undefined) {
-      if (isGated) return unchanged
+      if (declares && this.#mayBeSetup) return unchanged
       throw this.#refusal
     }
     const subject = `schedule '${kwargs.schedule_name}' of queue '${kwargs.queue_name}'`
     if (declares) this.#held.forget(subject)
-    if (!isGated) return undefined
+    if (!this.#setupCalls.has(options)) return undefined
     const isReplaced = await own.isReplacedAt(`${kwargs.queue_name}`, keys).catch((error) => {
       throw callError(error, 'lookup')
     })
     if (!isReplaced) return undefined
     own.warnOfReplacement()
-    this.#held.hold(subject, () => this.callWith({ kwargs }, fun))
+    const repeated = { kwargs }
+    this.#setupCalls.add(repeated)
+    this.#held.hold(subject, () => this.callWith(repeated, fun))
     return unchanged
   }
 
   get #mayBeSetup(): boolean {
     return !this.isCalledByWork && this.isInSetup?.() !== false
+  }
+
+  get #isSettingUp(): boolean {
+    return this.#mayBeSetup && (this.isInSetup !== undefined || !this.#hasServed)
   }
 
   #noteRefusal(error: unknown): void {

@@ -14,6 +14,7 @@ import { LATE_ATTEMPTS_MAX } from '../../jobs/workflows/step-retries.ts'
 import type { AlertRounds } from './alert-rounds.ts'
 import type { WorkResult } from './api.ts'
 import type { Definition } from './definition.ts'
+import type { HeldDeclarations } from './held-declarations.ts'
 import type { TimeBudget } from './time-budget.ts'
 import { type SessionOptions, WorkerSession } from './worker-session.ts'
 
@@ -42,6 +43,7 @@ interface Watched {
 export class Invocation implements TimeLimit {
   readonly #env: Env
   readonly #definitions: ReadonlySet<Definition>
+  readonly #held: HeldDeclarations
   readonly #session: WorkerSession
   readonly #started = new Set<Definition>()
   readonly #watched = new Set<Watched>()
@@ -67,10 +69,12 @@ export class Invocation implements TimeLimit {
     options: SessionOptions,
     budget: TimeBudget,
     definitions: ReadonlySet<Definition>,
+    held: HeldDeclarations,
   ) {
     this.#env = env
     this.#budget = budget
     this.#definitions = definitions
+    this.#held = held
     this.#session = new WorkerSession({ ...env, timeLimit: this } as Env, options)
     this.#result = this.#run()
   }
@@ -178,6 +182,15 @@ export class Invocation implements TimeLimit {
     await this.declared
     // The scheduler's next call makes up for a failure.
     if (this.#state === 'working') await Promise.allSettled([...this.#definitions].map(confirm))
+    await this.#repeatHeld()
+    this.#declaring--
+  }
+
+  /** A call without a time limit never ends, so a rollback must take effect while it lasts. */
+  async #repeatHeld(): Promise<void> {
+    if (this.#state !== 'working' || this.#isClosed || this.hasDeclined) return
+    this.#declaring++
+    await this.#held.repeat()
     this.#declaring--
   }
 
@@ -218,6 +231,7 @@ export class Invocation implements TimeLimit {
     session.start()
     await Promise.all([...this.#definitions].map((one) => this.#start(one)))
     this.#declared.resolve()
+    void this.#repeatHeld()
     this.#openingMs = clock.monotonic() - beganMs
     for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs); ) {
       await session.pause(pauseMs)
