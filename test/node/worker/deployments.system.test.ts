@@ -174,6 +174,77 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     expect(await crons()).toEqual(['0 1 1 1 *'])
   })
 
+  it.each(['begins', 'joins'])(
+    'restore their schedules and options while a call without forMs lasts that %s the work',
+    async (how) => {
+      const { crons, instance, pool } = await project()
+      async function start(id: string) {
+        const worker = await instance(id, [])
+        await worker.declareQueue('mails', { maxSize: 1_000 + Number(id) })
+        await worker.workflows.schedule('welcome', 'yearly', { cron: `0 ${id} 1 1 *` })
+        return worker
+      }
+      for (const id of ['1', '2']) await (await start(id)).work(SCHEDULER)
+      const restored = await start('1')
+      const [begun, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      onTestFinished(() => released.resolve())
+      if (how === 'joins') {
+        restored.consume('slow', () => {
+          begun.resolve()
+          return released.promise
+        })
+        await restored.send('slow', null)
+        void restored.work(REQUEST)
+        await begun.promise
+      }
+      expect(await crons()).toEqual(['0 2 1 1 *'])
+      void restored.work()
+      await expect.poll(crons).toEqual(['0 1 1 1 *'])
+      const { rows } = await pool.query(`SELECT config::text FROM mpreg.queue WHERE name = 'mails'`)
+      expect(JSON.stringify(rows)).toContain('1001')
+    },
+  )
+
+  it.each(['work', 'start', 'event'] as const)(
+    'store the schedules that follow their first %s, although they are replaced',
+    async (first) => {
+      const { crons, instance } = await project()
+      for (const id of ['1', '2']) await (await instance(id, [])).work(SCHEDULER)
+      const old = await instance('1', [])
+      await old.workflows.schedule('welcome', 'yearly', { cron: '0 1 1 1 *' })
+      if (first === 'work') await old.work(REQUEST)
+      if (first === 'start') await old.workflows.start('welcome', null)
+      if (first === 'event') await old.events.send('created', null)
+      await old.workflows.schedule('welcome', 'ada', { cron: '0 9 1 1 *' })
+      expect(await crons()).toEqual(['0 9 1 1 *'])
+      expect(await old.workflows.unschedule('welcome', 'ada')).toBe(true)
+    },
+  )
+
+  it.each([
+    [['created'], ['created']],
+    [undefined, []],
+  ])('leave the triggers %j of production alone until they go live', async (on, before) => {
+    const { instance, ran, triggers } = await project()
+    const old = await instance('1', on, { deployment: { number: 1 } })
+    await old.work(SCHEDULER)
+    const keyed = ['created', 'invited'].map((event) => ({ event, key: 'id' }))
+    const next = await instance('2', keyed, { deployment: { number: 2 } })
+    await next.setUp()
+    expect(await triggers()).toEqual(before)
+    await old.events.send('invited', { id: 1 })
+    await old.work(SCHEDULER)
+    await next.events.send('invited', { id: 2 })
+    await next.work(REQUEST)
+    expect([ran, await triggers()]).toEqual([['2'], ['created:id', 'invited:id']])
+  })
+
+  it('give a workflow its triggers at the set-up of its first deployment', async () => {
+    const { instance, triggers } = await project()
+    await (await instance('1', ['created'])).setUp()
+    expect(await triggers()).toEqual(['created'])
+  })
+
   it('gate only the schedules of setup in Next.js', async () => {
     const { crons, databaseUrl, instance } = await project()
     for (const id of ['1', '2']) await (await instance(id, [])).work(SCHEDULER)
@@ -277,7 +348,7 @@ describe.runIf(isPostgresNeeded)('the deployments of a worker', () => {
     await late.workflows.start('welcome', null)
     await late.work(REQUEST)
     expect([ran, await triggers()]).toEqual([[], ['created']])
-    await (await version('10', { event: 'created', key: 'id' })).setUp()
+    await (await version('10', { event: 'created', key: 'id' })).work(REQUEST)
     expect(await triggers()).toEqual(['created:id'])
   })
 

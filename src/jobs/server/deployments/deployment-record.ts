@@ -96,9 +96,17 @@ export function successorsOf({ live }: DeploymentRecord, { key }: Deployment): L
   return live.slice(live.findIndex((one) => one.key === key) + 1)
 }
 
+/**
+ * Whether the triggers of this deployment count only for its own events, because it may never go
+ * live. Those of a workflow's first deployment count at once, or its first events would be lost.
+ */
+export function isWithheld({ live }: DeploymentRecord, { key }: Deployment): boolean {
+  return live.some((one) => one.key === key && one.isStaged) && live.some((one) => !one.isStaged)
+}
+
 /** Returns undefined if only leases decide on the triggers. */
-export function triggersIn({ live }: DeploymentRecord): string | undefined {
-  const counted = live.filter(({ hasLeases }) => !hasLeases)
+export function triggersIn(record: DeploymentRecord): string | undefined {
+  const counted = record.live.filter((one) => !one.hasLeases && !isWithheld(record, one))
   const current = counted.filter(({ scheduledMs }) => scheduledMs !== undefined)
   const rankOf = (one: LiveDeployment): number => {
     if (current.includes(one)) return 1

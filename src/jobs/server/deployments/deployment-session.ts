@@ -29,6 +29,7 @@ import {
   type DeploymentRecord,
   isCurrent,
   isLive,
+  isWithheld,
   lacksScheduler,
   RENEWAL_MS,
   readRecord,
@@ -113,11 +114,15 @@ export class DeploymentSession {
         'no scheduler',
         `no scheduler has called any deployment of ${caller.application}, so earlier deployments keep their triggers and still take work. Let your scheduler call work({ forMs, scheduled: true }), or request the route for work in Next.js`,
       )
-    if (!record || !own.isReplacedIn(record, caller)) return true
-    this.hasDeclined = true
-    own.warnOfReplacement()
-    if (caller.triggers !== NO_TRIGGERS) await this.#openForEvents(queue)
-    return false
+    if (!record) return true
+    const isReplaced = own.isReplacedIn(record, caller)
+    if (isReplaced) {
+      this.hasDeclined = true
+      own.warnOfReplacement()
+    }
+    const isForOwnEvents = isReplaced || (own.isTracked && isWithheld(record, caller))
+    if (isForOwnEvents && caller.triggers !== NO_TRIGGERS) await this.#openForEvents(queue)
+    return !isReplaced
   }
 
   /**
@@ -189,7 +194,10 @@ export class DeploymentSession {
     return Math.floor(this.#deps.env.clock.wall() * 1000)
   }
 
-  /** Events reach only workflows that have or had triggers. See `OwnDeployment.amend`. */
+  /**
+   * Events reach only workflows that have or had triggers. See `OwnDeployment.amend`. This also
+   * keeps a declaration from storing its triggers as the first ones of the workflow.
+   */
   async #openForEvents(queue: string): Promise<void> {
     const { queues } = this.#deps
     if (queues.get(queue)?.config.triggers) return
