@@ -200,6 +200,22 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     finds: [],
   },
+  'a scheduler that has followed nextDueAt 25 s late, until nothing was due': {
+    async play(world) {
+      for (let call = 0; call < 5; call++)
+        await world.call({ ...good, end: { next_due_at: world.now + 60 } }, 85)
+      await world.call(good, HOUR)
+    },
+    finds: [],
+  },
+  'a scheduler with a fixed rate that stops after calls that had asked for earlier ones': {
+    async play(world) {
+      for (let call = 0; call < 5; call++)
+        await world.call({ ...good, end: { next_due_at: world.now + 10 } })
+      await world.call(good, HOUR)
+    },
+    finds: ['warning scheduler_stopped worker'],
+  },
   'a scheduler that misses its nextDueAt while requests do the work': {
     async play(world) {
       for (let call = 0; call < 10; call++)

@@ -29,8 +29,11 @@ const REGULAR = { gaps: 0.6, deviation: 0.35 }
 const NEEDLESS_CALLS_MIN = 2
 /** A call this soon before or after a due time was made for it. */
 const PROMPT_SECONDS = 5
-/** Calls follow `nextDueAt` if this share of them is late for it by at most this share of a gap. */
-const FOLLOWING = { calls: 0.6, delay: 0.25 }
+/**
+ * Calls follow `nextDueAt` if this share of them is late for it by at most this share of a gap, or
+ * by at most these seconds.
+ */
+const FOLLOWING = { calls: 0.6, delay: 0.5, seconds: 30 }
 
 /** @param all The calls of one worker, the oldest first. There is at least one. */
 export function rhythmOf(all: readonly CallRecord[]): Rhythm {
@@ -84,7 +87,7 @@ function followsDueTimes(
   all: readonly CallRecord[],
   gapSeconds: number,
 ): boolean {
-  const lateSeconds = Math.max(PROMPT_SECONDS, FOLLOWING.delay * gapSeconds)
+  const lateSeconds = Math.max(FOLLOWING.seconds, FOLLOWING.delay * gapSeconds)
   const asked = scheduled.slice(1).filter((call, at) =>
     [scheduled[at], all[all.indexOf(call) - 1]].some((before) => {
       const delay = call.started_at - (before?.end?.next_due_at ?? Number.POSITIVE_INFINITY)
