@@ -23,8 +23,9 @@ export interface ArchivedWork {
 export class EndedReplicas {
   /** Set by the node's monitoring, if it has any. */
   work: ArchivedWork | undefined
-  /** Whether another replica has the archive, as of the latest read of the registry. */
-  hasOtherKeeper = false
+  /** Whether another replica has the archive. That is assumed until the registry has been read. */
+  hasOtherKeeper = true
+  readonly #firstRead = Promise.withResolvers<void>()
   readonly #ownId: string
   readonly #settings: Settings
   readonly #log: LogScope
@@ -34,6 +35,11 @@ export class EndedReplicas {
     this.#ownId = ownId
     this.#settings = settings
     this.#log = log
+  }
+
+  /** Resolves when `hasOtherKeeper` is known. */
+  get keeperKnown(): Promise<void> {
+    return this.#firstRead.promise
   }
 
   /** Called when this replica returns from a freeze, and finds that another has cleared it up. */
@@ -53,10 +59,12 @@ export class EndedReplicas {
     { cluster, replicas: table, workerHistory }: PostgresStorage,
     all: readonly RegisteredReplica[],
   ): Promise<void> {
-    if (this.#isSettling || cluster === undefined) return
+    if (this.#isSettling) return
     const running = all.filter(({ hasEnded }) => !hasEnded)
     const keeper = running.find(({ isMeasured }) => isMeasured) ?? running[0]
     this.hasOtherKeeper = keeper !== undefined && keeper.id !== this.#ownId
+    this.#firstRead.resolve()
+    if (cluster === undefined) return
     const archive = this.work?.archive
     if (keeper?.id !== this.#ownId) return archive?.close()
     this.#isSettling = true

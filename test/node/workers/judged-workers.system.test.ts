@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../../src/core/base/index.ts'
 import type { Problem } from '../../../src/core/wire/index.ts'
@@ -53,12 +54,14 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     const real = createRealEnv({ log: silentLog })
     const env = { ...real, clock: { ...real.clock, wall: () => real.clock.wall() + seconds } }
     const book = new ProblemBook(env)
-    const source = workerSourceOf(storageOf(clusterId))
-    book.update(await new WorkerJudge(env, { clusterId }).refresh(source))
+    // Tests poll this, so its connections must not last until their end.
+    const storage = openPostgresStorage({ url: database.url, cluster: clusterId, node: 'judge' })
+    const found = new WorkerJudge(env, { clusterId }).refresh(workerSourceOf(storage))
+    book.update(await found.finally(() => storage.close()))
     return book.present()
   }
 
-  async function watch(clusterId: string, defaults: '0.7' | '0.8' = '0.8') {
+  async function watch(clusterId: string, defaults: '0.7' | '0.8' = '0.8', more: object = {}) {
     const settings = { databaseUrl: database.url, clusterId, port: 0, monitoringPort: 0 }
     const path = join(await mkdtemp(join(tmpdir(), 'mpreg-alerts-')), 'alerts.jsonl')
     onTestFinished(() => rm(dirname(path), { recursive: true, force: true }))
@@ -66,7 +69,13 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
       channels: [{ channelId: 'ops', backend: 'file', config: { path } }],
       routingRules: [{ ruleId: 'all', targetChannels: ['ops'] }],
     }
-    const node = await startMonitored({ ...settings, alerting, defaults, development: true })
+    const node = await startMonitored({
+      ...settings,
+      alerting,
+      defaults,
+      development: true,
+      ...more,
+    })
     onTestFinished(() => node.stop())
     const get = async (path: string) => (await node.json(`/mgmt/v1${path}`)).body
     const takeOne = (queue: string) =>
@@ -189,7 +198,7 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     ])
   })
 
-  it('have one owner of their problems, and a node with older defaults judges only their calls', async () => {
+  async function clusterWithFailures(): Promise<string> {
     const { clusterId, worker } = await newWorker()
     const fail = () => Promise.reject(new Error('no route'))
     worker.workflow('invoice', (run) => run.step('charge', fail, { retryDelayMs: 1 }), {
@@ -198,6 +207,29 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     for (let run = 0; run < 3; run++) await worker.workflows.start('invoice', null)
     await worker.work(CALL)
     await vi.waitFor(async () => expect(await problemsIn(0, clusterId)).toHaveLength(1), PATIENTLY)
+    return clusterId
+  }
+
+  it('alert through a younger replica if the oldest has no channel', async () => {
+    const clusterId = await clusterWithFailures()
+    const oldest = await watch(clusterId, '0.8', { alerting: undefined })
+    const younger = await watch(clusterId)
+    await vi.waitFor(() => expect(younger.sent()).toBe(true), PATIENTLY)
+    expect(await oldest.problems()).toMatchObject([{ code: 'work_failing' }])
+  })
+
+  it('get no second alert from a replica that starts', async () => {
+    const clusterId = await clusterWithFailures()
+    const first = await watch(clusterId)
+    await vi.waitFor(() => expect(first.sent()).toBe(true), PATIENTLY)
+    const second = await watch(clusterId)
+    await vi.waitFor(async () => expect(await second.problems()).not.toEqual([]), PATIENTLY)
+    await sleep(7_000)
+    expect(second.sent()).toBe(false)
+  })
+
+  it('have one owner of their problems, and a node with older defaults judges only their calls', async () => {
+    const clusterId = await clusterWithFailures()
     const codesAt = async (node: Awaited<ReturnType<typeof watch>>) =>
       (await node.problems()).map(({ code }) => code)
     const older = await watch(clusterId, '0.7')

@@ -61,6 +61,8 @@ export interface Finding {
   readonly traces?: (NonNullable<Problem['traces']> & { readonly slowPart?: SlowPart }) | undefined
   /** Set if more of `work` arrives than before, so that its senders may show the cause. */
   readonly hasSurged?: boolean
+  /** Set on a finding about workers if its node sends no alert, so that another replica does. */
+  readonly isUnsent?: boolean
   /** Set if this work may be stuck, so that following its waits may show the cause. */
   readonly stuck?: StuckWork | undefined
   /** The id of a run that the summary names, so that later sentences can refer back to it. */

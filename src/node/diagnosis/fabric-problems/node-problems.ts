@@ -209,9 +209,9 @@ export class NodeProblems {
     return this.#own.some((one) => findingIds.includes(findingId(one)))
   }
 
-  /** Whether another node reports the same finding. */
-  isSeenElsewhere(finding: Finding): boolean {
-    return this.#others.witnessesOf([findingId(finding)]).length > 0
+  /** Returns the same finding as each other node reports it. */
+  reportsOfOthers(finding: Finding): Finding[] {
+    return this.#others.saidOf([findingId(finding)]).map((said) => said.finding)
   }
 
   faultIdsOf(id: string): readonly string[] {

@@ -194,6 +194,7 @@ const check = record<Omit<ProblemsAnswer, 'wanted_cases'>>({
         ),
         relatedWork: optional(record({ kind: text, name: text })),
         hasSurged: optional(flag),
+        isUnsent: optional(flag),
         wantsProfile: optional(text),
         badCases: optional(record({ kind: text, name: text, symptom: text })),
         traces: optional(record({ bad: optional(text), good: optional(text) })),

@@ -144,7 +144,10 @@ export class NodeMonitoring {
     const queues = () => systems.of(queueSystem).api
     const replicas = () => systems.of(replicasSystem).api?.ended
     const flags = defaultFlagsOf(settings.defaults)
-    this.#workers = new WatchedWorkers({ env, problems, keeper, flags, queues, replicas }, place)
+    const { channels = [], enabled = false, problems: sent } = settings.alerting ?? {}
+    const sendsProblems = enabled && sent !== 'none' && channels.length > 0
+    const watched = { env, problems, keeper, flags, queues, replicas, sendsProblems }
+    this.#workers = new WatchedWorkers(watched, place)
     this.#management = new NodeManagement({ ...given, keeper })
     const management = this.#management
     this.#profiled = new ProfiledFindings(env.clock, management.profiles)

@@ -7,11 +7,11 @@ import { type Finding, findingKey } from '../../../core/telemetry/index.ts'
 export interface OtherJudges {
   /** Whether another replica is the owner. That is the one with the archive of ended replicas. */
   hasOwner(): boolean
-  /** Whether another node reports this finding. */
+  /** Whether another node reports this finding. One that cannot send its alert may not count. */
   reports(finding: Finding): boolean
 }
 
-/** An owner that has not reported a finding by then has an older release or older `defaults`. */
+/** An owner that is silent for this long has an older release, older `defaults` or no channel. */
 const STAND_IN_SECONDS = 60
 
 export class OwnFindings {

@@ -14,10 +14,12 @@ import { mayHaveWorkers, type WorkerSource, workerSourceOf } from './worker-sour
 
 export interface WatchedWorkersDeps {
   readonly env: Pick<Env, 'clock' | 'log' | 'timers'>
-  readonly problems: Pick<NodeProblems, 'examineNow' | 'isSeenElsewhere' | 'marked'>
+  readonly problems: Pick<NodeProblems, 'examineNow' | 'reportsOfOthers' | 'marked'>
   readonly keeper: Pick<EvidenceKeeper, 'store'>
   readonly flags: WorkerJudgeOptions
-  replicas(): { readonly hasOtherKeeper: boolean } | undefined
+  /** Whether this node has a channel to which it sends its problems. */
+  readonly sendsProblems: boolean
+  replicas(): { readonly hasOtherKeeper: boolean; readonly keeperKnown: Promise<void> } | undefined
   queues(): Pick<QueueApi, 'noteCalledWorkers'> | undefined
 }
 
@@ -30,6 +32,8 @@ export class WatchedWorkers {
   readonly #judge: WorkerJudge
   readonly #own: OwnFindings
   readonly #clusterId: string
+  #found: readonly Finding[] = []
+  /** Those of the found ones that this node reports. */
   #findings: readonly Finding[] = []
   #called: readonly WorkerRow[] = []
   #cancel: Cancel | undefined
@@ -43,7 +47,8 @@ export class WatchedWorkers {
     this.#own = new OwnFindings({
       // A passive node has no links, so it must show what it has found itself.
       hasOwner: () => this.#mayWrite && deps.replicas()?.hasOtherKeeper === true,
-      reports: (finding) => deps.problems.isSeenElsewhere(finding),
+      reports: (finding) =>
+        deps.problems.reportsOfOthers(finding).some((one) => !(one.isUnsent && deps.sendsProblems)),
     })
   }
 
@@ -63,6 +68,8 @@ export class WatchedWorkers {
     if (!mayHaveWorkers(storage)) return
     this.#mayWrite = !storage.passive
     await this.#look(workerSourceOf(storage))
+    const replicas = this.#deps.replicas()
+    if (replicas?.hasOtherKeeper) void replicas.keeperKnown.then(() => this.#reportOwn())
   }
 
   stop(): void {
@@ -70,16 +77,23 @@ export class WatchedWorkers {
     this.#cancel?.()
   }
 
+  #reportOwn(): void {
+    const { env, problems, sendsProblems } = this.#deps
+    const hadFindings = this.#findings.length > 0
+    const own = this.#own.among(this.#found, env.clock.wall())
+    this.#findings = sendsProblems ? own : own.map((one) => ({ ...one, isUnsent: true }))
+    if (!this.#isStopped && (hadFindings || own.length > 0)) problems.examineNow()
+  }
+
   async #look(source: WorkerSource): Promise<void> {
     const { env, keeper, problems } = this.#deps
     const judge = this.#judge
     try {
-      const hadFindings = this.#findings.length > 0
       judge.acceptAcknowledged((finding) => problems.marked(finding))
-      this.#findings = this.#own.among(await judge.refresh(source), env.clock.wall())
+      this.#found = await judge.refresh(source)
       this.#called = calledInTime(judge.workers)
       this.#deps.queues()?.noteCalledWorkers(new Set(this.#called.flatMap(({ queues }) => queues)))
-      if (!this.#isStopped && (hadFindings || this.#findings.length > 0)) problems.examineNow()
+      this.#reportOwn()
       const copies = judge.takeTraceCopies()
       if (this.#mayWrite) for (const write of copies) await keeper.store?.add(write)
     } catch (error) {
