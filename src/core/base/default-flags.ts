@@ -160,6 +160,13 @@ export const DEFAULT_FLAGS = {
     on: 'Sends and deliveries with other keys pass it, unless they have the same order key. Lists and polls go on without it.',
     off: 'The later work of its queue waits for up to five seconds.',
   },
+  leavesForeignEvents: {
+    since: '0.8',
+    subject:
+      'An event whose key is [not in the keyring](encryption.md#a-missing-or-wrong-key) of a process',
+    on: 'For 75 seconds, the process leaves it ready for those that have the key.',
+    off: 'The process takes it, and gives it back with a delay of 1 to 30 seconds.',
+  },
   choosesEventKeysByWorkflow: {
     since: '0.8',
     subject: 'The `queue` that [`keyFor`](encryption.md#which-key-a-value-gets) gets for an event',

@@ -2,20 +2,27 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node, ServerMethods } from '../../../src/index.ts'
+import { QueueFront } from '../../../src/jobs/server/front/queue-front.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { newName, startNode, useDatabase } from '../database-client/database.ts'
 
 const encryption = { current: 'k1', keys: { k1: Buffer.alloc(32, 1) } }
+const OLDER_KEY = { encryption: { current: 'k0', keys: { k0: Buffer.alloc(32, 2) } } }
 const PATIENTLY = { timeout: 60_000, interval: 100 }
 /** The node looks at the queue several times in this time. */
 const LOOKS_MS = 2_500
 
+interface NodeKeys {
+  readonly defaults?: '0.7' | '0.8'
+  readonly encryption?: typeof OLDER_KEY.encryption
+}
+
 describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
   const database = useDatabase()
 
-  async function besideKeylessNode(options: object = {}) {
+  async function besideKeylessNode({ defaults, ...options }: NodeKeys = {}) {
     const place = { databaseUrl: database.url, clusterId: newName() }
     const worker = await connect({ ...place, defaults: '0.8', encryption })
     onTestFinished(() => worker.close())
@@ -24,8 +31,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       on: 'user.created',
     })
     await worker.setUp()
-    const node = (await startNode(database.url, { clusterId: place.clusterId }, options)) as Node &
-      ServerMethods
+    const settings = { clusterId: place.clusterId, ...(defaults && { defaults }) }
+    const node = (await startNode(database.url, settings, options)) as Node & ServerMethods
     onTestFinished(() => node.stop())
     await worker.events.send('user.created', 'first')
     await vi.waitFor(() => expect(node.diagnosis().key_faults).toHaveLength(1), PATIENTLY)
@@ -42,8 +49,8 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
 
   it.each([
     ['no keys', {}],
-    ['only an older key', { encryption: { current: 'k0', keys: { k0: Buffer.alloc(32, 2) } } }],
-  ])(
+    ['only an older key', { ...OLDER_KEY, defaults: '0.8' }],
+  ] as const)(
     'leaves encrypted events ready for the worker that has their key, if it has %s',
     async (_, options) => {
       const { rows, welcomed, worker } = await besideKeylessNode(options)
@@ -54,6 +61,29 @@ describe.skipIf(!isPostgresNeeded)('a node without keys', () => {
       expect(await rows()).toEqual(sent)
       await worker.work({ forMs: 60_000 })
       expect(welcomed.toSorted()).toEqual(['ada', 'bob', 'cy', 'first'])
+    },
+  )
+
+  it.each([
+    { defaults: '0.7', ageMs: 0 },
+    { defaults: '0.8', ageMs: 600_000 },
+  ] as const)(
+    'with other keys defers an event, and does not poll: %j',
+    async ({ ageMs, defaults }) => {
+      const { node, rows, worker } = await besideKeylessNode({ ...OLDER_KEY, defaults })
+      vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - ageMs })
+      await worker.events.send('user.created', 'lost').finally(() => vi.useRealTimers())
+      await vi.waitFor(
+        async () => expect(await rows()).toMatchObject([{ due: expect.anything() }]),
+        PATIENTLY,
+      )
+      const receive = vi.spyOn(QueueFront.prototype, 'receive')
+      onTestFinished(() => receive.mockRestore())
+      await vi.waitFor(
+        () => expect(receive.mock.lastCall?.[0].waitSeconds).toBeGreaterThan(0),
+        PATIENTLY,
+      )
+      expect(node.diagnosis().key_faults).toHaveLength(1)
     },
   )
 
