@@ -41,7 +41,7 @@ export interface StateStorage {
    * Opens a journal, which is faster for logs whose callers wait for each individual write. It is
    * absent if `logs` is just as fast. Rejects if the journal cannot be opened.
    */
-  readonly journal?: (name: string) => Promise<Journal>
+  readonly journal?: ((name: string) => Promise<Journal>) | undefined
   /**
    * Whether the node finds its keys and logs again after a restart. It is false for a replica with
    * `database_url` that has no lasting name, because its own state is deleted when it has ended.
@@ -51,12 +51,12 @@ export interface StateStorage {
    * Set only on nodes with `database_url`: the keys and logs that all replicas share, and that
    * outlast each of them. Of two writes to the same key, the later one wins.
    */
-  readonly cluster?: Pick<StateStorage, 'isDurable' | 'keys' | 'logs'>
+  readonly cluster?: Pick<StateStorage, 'isDurable' | 'keys' | 'logs'> | undefined
   /**
    * Registers a listener that is called soon after the database may have lost changes, as in a
    * restore, a failover or a crash. Only storage in PostgreSQL has it.
    */
-  readonly onRestored?: (listener: () => void) => void
+  readonly onRestored?: ((listener: () => void) => void) | undefined
   /** The keys of {@link cluster}. Every node in PostgreSQL has them, also if it is no replica. */
   readonly clusterKeys?: Promised<KeyValueStore> | undefined
   /**

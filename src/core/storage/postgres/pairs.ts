@@ -100,7 +100,7 @@ const listPage = statement<
 export function createPairTables(
   query: Query,
   home: string,
-  { isPassive = false }: { readonly isPassive?: boolean } = {},
+  { isPassive = false }: { readonly isPassive?: boolean | undefined } = {},
 ): Promised<KeyValueStore> {
   function keyOf(name: string, key: string): Key {
     const namespace = home + name

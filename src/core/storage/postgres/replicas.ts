@@ -36,7 +36,7 @@ export interface ReplicaTableDeps {
   readonly cluster: string
   /** The id of this run in the tables of queues. */
   readonly owner: string
-  readonly isPassive?: boolean
+  readonly isPassive?: boolean | undefined
 }
 
 /**

@@ -14,7 +14,7 @@ export interface SharedView {
    * Whether the node is passive, and so leaves all background work to others.
    * @internal
    */
-  readonly isPassive?: boolean
+  readonly isPassive?: boolean | undefined
   /** The queue's id, which is the same on every node. */
   readonly id: string
   /**

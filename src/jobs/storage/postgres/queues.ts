@@ -88,7 +88,7 @@ export interface QueueTablesDeps {
   /** Set for a worker that is no node. See delivery-leases.ts. */
   readonly revokesLeases?: boolean
   /** Set for a passive node. */
-  readonly isPassive?: boolean
+  readonly isPassive?: boolean | undefined
 }
 
 export type PostgresQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>

@@ -29,7 +29,7 @@ const HEAD_CHARACTERS = 512
 const PARSED_BYTES_MAX = 256_000
 const JSON_START = /^\s*[[{]/
 const COMPRESSED = /^content-encoding: *(?!identity)\w/im
-const OTHER_CONTENT = /^content-type: *(?![^\r\n]*(?:json|multipart|event-stream))\w/im
+const OTHER_CONTENT = /^content-type: (?![^\r\n]{0,60}(?:json|multipart|event-stream))/im
 /** Resolvers refuse a request with these classes, and their spans lack the code that says so. */
 const MAY_REFUSE = /^(?:GraphQL|Apollo|Authentication|Forbidden|UserInput)Error$/
 
