@@ -19,7 +19,7 @@ import { MessageMeters } from './message-meters.ts'
 
 export interface QueueMeterDeps {
   readonly clock: Clock
-  /** The flag of this name. */
+  /** Whether long chains of messages begin new traces. */
   readonly boundsTraces?: boolean
   /** The node's name. */
   readonly systemName: string
