@@ -138,7 +138,7 @@ export class DeploymentSession {
       await this.#leases.apply(queue, { removes })
   }
 
-  // --- in place of the leases of a node ---
+  // The next three methods stand in for the `TriggerLeases` of a node.
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
     const stored = () => this.#deps.queues.get(queue)?.config.triggers ?? undefined
