@@ -10,13 +10,14 @@ import { inside, sample, spoil } from './receivers.ts'
  * only the package calls, and aliases of a method that has a case.
  */
 const WITHOUT_VALUES: Readonly<Record<string, string>> = {
-  '': `addSubscription adopt announceMonitoring ask askCache attach beforeCall callFollowed
-    callFunction callQueue close createHandler debugManagement debugProblems debugSnapshot
-    debugView debugWork declareQueue diagnosis endPolls erase explainEndpoints explainPeer explainRoute
-    explainTopic finishWork flushSends handOver job listPeers measure open queueNames refresh
-    register relay reloadRouting removeMiddleware repeat reportLosses sayGoodbye scope setUp
-    skipDatabaseWait snapshot start stats stop stopConsumers stopOnSignals subscriptions system
-    onceStarted takeContract takeLease traced unregister use usePublish work workWithin`,
+  '': `addSubscription adopt announceMonitoring answerInstead ask askCache attach beforeCall
+    callFollowed callFunction callQueue close createHandler debugManagement debugProblems
+    debugSnapshot debugView debugWork declareQueue diagnosis disconnect endPolls erase
+    explainEndpoints explainPeer explainRoute explainTopic finishWork flushSends handOver job
+    listPeers measure open queueNames refresh register relay reloadRouting removeMiddleware repeat
+    reportLosses sayGoodbye scope setUp skipDatabaseWait snapshot start stats stop stopConsumers
+    stopOnSignals subscriptions system onceStarted takeContract takeLease traced unregister use
+    usePublish work workWithin`,
   cache: 'counter delete extend invalidate keys notify',
   call: 'now offAbort onAbort progress remainingMs reportTo',
   commands: '',
