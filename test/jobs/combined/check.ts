@@ -108,6 +108,8 @@ async function play(stage: Stage, histories: readonly History[]): Promise<void> 
     const { violations } = history
     const found = [...judgeEffects(history), ...judgeMissing(history, [])]
     violations.push(...found.filter(({ text }) => !violations.some((one) => one.text === text)))
+    // In real time, a failure may never repeat.
+    if (violations.length > 0) await operator.noteEvidence(history)
   }
 }
 

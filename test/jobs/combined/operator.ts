@@ -92,6 +92,23 @@ export class Operator {
       }))
   }
 
+  /** Adds what the queues know of the events and runs of a seed to its history. */
+  async noteEvidence(history: History): Promise<void> {
+    for (const tenant of new Set(history.requests.map(({ tags }) => tags.tenant))) {
+      const query = { ...PAGE, tags: { tenant } }
+      const { jobs } = await this.#fleet.ask((host) => host.jobs.list(EVENTS, query))
+      const { runs } = await this.#fleet.ask((host) => host.workflows.list(query))
+      const all = [
+        ...jobs.map(({ job_id: id }) => [EVENTS, id] as const),
+        ...runs.map(({ id, workflow }) => [`workflow.${workflow}`, id] as const),
+      ]
+      for (const [queue, id] of all) {
+        const details = await this.#fleet.ask((host) => host.jobs.details(queue, id).catch(String))
+        history.note(`${queue} has ${JSON.stringify(details)}`)
+      }
+    }
+  }
+
   #historyOf(tags: Tags | null | undefined): History | undefined {
     return this.#histories.find(({ seed }) => seed === Number.parseInt(tags?.tenant ?? '', 10))
   }
