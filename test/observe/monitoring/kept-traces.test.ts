@@ -55,6 +55,30 @@ it('searches the work of all nodes by each part of the filter', async () => {
     expect(await found(filter)).toEqual([])
 })
 
+it('offers no delivery of a failed run as the good trace', async () => {
+  const { fabric, list, trace } = await shop()
+  const node = fabric.node(1)
+  const fail = () => Promise.reject(new Error('no header'))
+  const worker = node.workflow(
+    'import',
+    async (run) => {
+      await run.sleep('settle', 120_000)
+      await run.step('save', fail, { retries: 0 })
+    },
+    { onError() {} },
+  )
+  await fabric.settle(worker.ready)
+  for (const id of ['a', 'b', 'c'])
+    await fabric.settle(node.workflows.start('import', null, { id }))
+  await fabric.advance(130_000)
+  const ofRuns = async (outcome: 'failed' | 'ok') =>
+    (await list(1, { names: ['import'], outcomes: [outcome] })).traces
+  expect(await ofRuns('ok')).not.toEqual([])
+  const failed = await ofRuns('failed')
+  expect(new Set(failed.map(({ trace_id }) => trace_id)).size).toBe(3)
+  for (const { trace_id } of failed) expect(await trace(1, trace_id)).not.toHaveProperty('good')
+})
+
 it('shows a bad trace with its stack and a good one beside it, but a reader gets no details', async () => {
   const { fabric, list, reserve, trace } = await shop()
   await fabric.settle(reserve('pear'))

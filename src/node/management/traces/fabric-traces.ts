@@ -62,6 +62,7 @@ const ALL: TraceFilter = {
 }
 const LINES_MAX = 200
 const GOOD_CANDIDATES = 50
+const GOOD_TRACES_READ = 5
 /** An unknown trace has no time, so what is missing is named for this long. */
 const RECENT_SECONDS = 3_600
 const CLOCK_SKEW_SECONDS = 60
@@ -165,9 +166,11 @@ export class FabricTraces implements TraceViews {
   async whole(id: string, caller: LogsCaller): Promise<WholeTrace | UnknownTrace> {
     const survey = this.#survey(ALL, caller)
     const search = await this.#searcher(survey, ALL, caller)
-    const { others, spans } = await membersOfTrace(id, async (question) =>
-      (await search('traceSpans', question)).flatMap((answer) => answer.spans),
-    )
+    const membersOf = (trace: string) =>
+      membersOfTrace(trace, async (question) =>
+        (await search('traceSpans', question)).flatMap((answer) => answer.spans),
+      )
+    const { others, spans } = await membersOf(id)
     const roots = rootsOf(spans)
     if (roots[0] === undefined) {
       const range = { since: this.#clock.wall() - RECENT_SECONDS, until: this.#clock.wall() }
@@ -184,7 +187,7 @@ export class FabricTraces implements TraceViews {
     const until = Math.max(...spans.map(({ at, ms }) => at + ms / 1000))
     const [log, good] = await Promise.all([
       this.#linesOf(spans, { since, until }, caller),
-      this.#goodBeside(work, caller),
+      this.#goodBeside(work, caller, membersOf),
     ])
     const missing = [...survey.missing(since, false), ...log.missing]
     return {
@@ -346,18 +349,27 @@ export class FabricTraces implements TraceViews {
     return { lines: log.lines, missing: [...missing, ...ofStored] }
   }
 
-  async #goodBeside(bad: TracedWork, caller: LogsCaller): Promise<TracedWork | undefined> {
+  async #goodBeside(
+    bad: TracedWork,
+    caller: LogsCaller,
+    membersOf: (trace: string) => Promise<{ readonly spans: readonly NodeSpan[] }>,
+  ): Promise<TracedWork | undefined> {
     if (bad.outcome === 'ok') return undefined
     const until = bad.at + CLOCK_SKEW_SECONDS
     const filter: TraceFilter = { ...ALL, names: [bad.name], outcomes: ['ok'] }
     const near = await this.list({ ...filter, until }, GOOD_CANDIDATES, caller)
     const { traces } = near.traces.length > 0 ? near : await this.list(filter, 1, caller)
-    return traces
+    const nearestFirst = traces
       .filter(
         ({ kind, name, trace_id }) =>
           kind === bad.kind && name === bad.name && trace_id !== bad.trace_id,
       )
-      .sort((a, b) => Math.abs(a.at - bad.at) - Math.abs(b.at - bad.at))[0]
+      .sort((a, b) => Math.abs(a.at - bad.at) - Math.abs(b.at - bad.at))
+    // One delivery of a run succeeds even if its step fails, and the run may fail in a later one.
+    const byTrace = Map.groupBy(nearestFirst, ({ trace_id }) => trace_id)
+    for (const [trace, [nearest]] of [...byTrace].slice(0, GOOD_TRACES_READ))
+      if ((await membersOf(trace)).spans.every(({ error }) => error === '')) return nearest
+    return undefined
   }
 }
 
