@@ -176,6 +176,19 @@ describe('the problems of a fabric', () => {
     expect(second.book.find('peer_vanished-x')).toBeUndefined()
   })
 
+  it('are found by a much older id, only if they were there at the first look', async () => {
+    const first = setUp()
+    await first.holds(5, gone('b'), gone('c'))
+    const env = first.env
+    await env.advance(3_600_000)
+    const later = new ProblemBook(env)
+    later.update([gone('b')])
+    await env.advance(60_000)
+    later.update([gone('b'), gone('c')])
+    const found = first.book.present().map(({ id }) => later.find(id)?.subjects[0]?.id)
+    expect(found.toSorted()).toEqual(['b', undefined])
+  })
+
   it('stay acknowledged by who did it first, until they get worse or come back', async () => {
     const { book, holds } = setUp()
     const mild = gone('b', { severity: 'warning', alerts: ['a1'] })

@@ -78,6 +78,7 @@ const NODES_MAX = 100
 const TEXT_MAX = 2_000
 /** Two nodes are assumed to notice the same fault within this time of each other. */
 const NOTICED_SECONDS = 600
+const FIRST_LOOK_SECONDS = 10
 /**
  * Minimum interval between reports when only the wording has changed. The texts contain elapsed
  * times, so they change constantly.
@@ -398,10 +399,13 @@ export class ProblemBook {
     const { idPrefix, since } = asked
     const cause = this.#explained.get(idPrefix)?.cause
     if (cause !== undefined) return this.#present.get(cause)
+    // A problem that was there when this book began may be much older than it seems.
+    const earliestOf = (problem: Problem): number =>
+      problem.since <= this.#knownSince + FIRST_LOOK_SECONDS ? 0 : problem.since - NOTICED_SECONDS
     return entries.find(
       ({ problem }) =>
         idPrefixOf(problem) === idPrefix &&
-        since >= problem.since - NOTICED_SECONDS &&
+        since >= earliestOf(problem) &&
         since <= (problem.until ?? Number.POSITIVE_INFINITY),
     )
   }
