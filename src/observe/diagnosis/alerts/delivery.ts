@@ -19,6 +19,7 @@ const RETRY_DELAYS_MS: readonly number[] = [1_000, 2_000, 4_000]
 const RETRY_AFTER_MAX_MS = 60_000
 /** Timeout of one attempt, unless the channel's config sets `timeout` (in seconds). */
 const TIMEOUT_SECONDS = 30
+const STOPPED = refused('the channel had not answered when the notifier was stopped')
 
 export interface Delivered {
   readonly outcome: DeliveryOutcome
@@ -36,8 +37,13 @@ export async function deliver(
   config: ChannelConfig,
   signal: AbortSignal,
 ): Promise<Delivered> {
+  let earlier: DeliveryOutcome | undefined
   for (let retryCount = 0; ; retryCount++) {
     const outcome = await attempt(env, backend, notification, config, signal)
+    // The channel's own error says more than the stop of its retries.
+    if (outcome === STOPPED && earlier !== undefined)
+      return { outcome: { ...STOPPED, code: earlier.code, message: earlier.message }, retryCount }
+    earlier = outcome
     const delayMs = RETRY_DELAYS_MS[retryCount]
     if (outcome.success || !outcome.retriable || delayMs === undefined)
       return { outcome, retryCount }
@@ -57,7 +63,7 @@ async function attempt(
   config: ChannelConfig,
   signal: AbortSignal,
 ): Promise<DeliveryOutcome> {
-  if (signal.aborted) return refused('the notifier was stopped')
+  if (signal.aborted) return STOPPED
   const timeoutSeconds =
     typeof config.timeout === 'number' && config.timeout > 0 ? config.timeout : TIMEOUT_SECONDS
   const deadline = new AbortController()
@@ -67,7 +73,7 @@ async function attempt(
   ended.addEventListener('abort', () =>
     givenUp.resolve(
       signal.aborted
-        ? refused('the notifier was stopped')
+        ? STOPPED
         : {
             success: false,
             code: null,

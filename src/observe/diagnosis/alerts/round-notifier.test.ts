@@ -25,9 +25,19 @@ function fault(subject: string, severity: Finding['severity'] = 'critical'): Fin
 }
 
 function createWorld(seed = 1) {
-  const env = createVirtualEnv({ seed })
+  const errors: string[] = []
+  const scope = {
+    ...silentLog.scope('fabric.alerting'),
+    error: (text: string) => void errors.push(text),
+  }
+  const env = createVirtualEnv({ seed, log: { ...silentLog, scope: () => scope } })
   const sent: string[] = []
-  const world = { channel: 'up' as 'down' | 'silent' | 'up', isMuted: false, statements: 0 }
+  const world = {
+    channel: 'up' as 'down' | 'silent' | 'up',
+    isMuted: false,
+    statements: 0,
+    retryAfterMs: 0,
+  }
   let stored: string | undefined
   const pairs = {
     async read() {
@@ -44,7 +54,8 @@ function createWorld(seed = 1) {
       if (world.channel === 'silent') await new Promise(() => {})
       const success = world.channel === 'up'
       if (success) sent.push(`${channel} ${alert.severity} ${alert.message}`)
-      return { success, code: success ? 200 : 503, message: null, retriable: true }
+      const failure = { code: 503, message: 'try later', retryAfterMs: world.retryAfterMs }
+      return { success, retriable: true, ...(success ? { code: 200, message: null } : failure) }
     },
   }
   /** Each round is that of a new process. */
@@ -59,8 +70,15 @@ function createWorld(seed = 1) {
     for (let minute = 0; minute < minutes; minute++)
       await Promise.all([round(findings), round(findings), env.advance(MINUTE_MS)])
   }
-  return { env, holds, pairs, round, sent, world }
+  return { env, holds, pairs, round, sent, errors, world }
 }
+
+it("logs the channel's error if the round ends before the next retry", async () => {
+  const { holds, errors, world } = createWorld()
+  Object.assign(world, { channel: 'down', retryAfterMs: 50_000 })
+  await holds(1, fault('mails'))
+  expect(errors).toEqual([expect.stringContaining('try later')])
+})
 
 it('sends an alert, its escalation and its end once, although rounds overlap', async () => {
   const { holds, sent, world } = createWorld()
