@@ -173,7 +173,7 @@ export {
   settingOf,
 } from './doctor/refusal-reasons.ts'
 export { restartLoop } from './doctor/restart-loop.ts'
-export { doctorOf, type Rule, refusalColumns, rule } from './doctor/rule.ts'
+export { doctorOf, partialRule, type Rule, refusalColumns, rule } from './doctor/rule.ts'
 export { graded, severityOf, worstOf } from './doctor/severity.ts'
 export { isPastable, shellCommand } from './doctor/shell-command.ts'
 export { isCrowdedOut, isStarved, isStarving, starvedMs } from './doctor/stall-causes.ts'

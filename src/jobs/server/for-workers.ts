@@ -31,8 +31,9 @@ import { limitOperations } from './service/limit-operations.ts'
 import { operation } from './service/operation.ts'
 import { triggerOperation } from './service/trigger-operation.ts'
 
-export { DeploymentNotices } from './deployments/deployment-notices.ts'
+export { DeploymentNotices, storeNotice } from './deployments/deployment-notices.ts'
 export { deploymentFindings } from './diagnosis/deployment-doctor.ts'
+export { queueFindings, storedFacts } from './diagnosis/stored-findings.ts'
 
 export interface WorkerQueuesInit {
   readonly env: Env
@@ -264,5 +265,3 @@ export class WorkerQueues {
     }
   }
 }
-
-export { storeNotice } from './deployments/deployment-notices.ts'

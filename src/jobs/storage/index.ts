@@ -59,6 +59,7 @@ export type {
   PostgresLetter,
   PostgresMessage,
   PostgresOutcome,
+  PostgresQueueDeaths,
   PostgresQueueDefinition,
   PostgresQueueState,
   PostgresRemoved,

@@ -22,6 +22,7 @@ export { findingsOfCrash, type ProcessCrash } from './detectors/crash-finding.ts
 export type { Degradation } from './detectors/degradation.ts'
 export { findingsAbout } from './detectors/degradation-findings.ts'
 export { LimitDetector } from './detectors/limits.ts'
+export { ACCEPT } from './detectors/next-steps.ts'
 export type { SavedWatch } from './detectors/series-watch.ts'
 export { findingOfShortage } from './detectors/shortage-finding.ts'
 export { slowPartOf, withSlowPart } from './detectors/slow-part.ts'

@@ -198,6 +198,64 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     ])
   })
 
+  it.each([
+    ['plain', undefined, 'no route to …'],
+    [
+      'encrypted',
+      { current: 'k1', keys: { k1: '5e'.repeat(32) } },
+      'Error [no route] (message withheld).',
+    ],
+  ])('report the %s dead letters of a single call', async (_, encryption, error) => {
+    const { clusterId, worker } = await newWorker({ defaults: '0.8', encryption })
+    await worker.declareQueue('mails', { maxRetries: 0 })
+    const fail = () => Promise.reject(new RangeError('no route to ada@example.com'))
+    worker.consume('mails', fail, { onError() {} })
+    for (const payload of [1, 2, 3, 4]) await worker.send('mails', payload)
+    await worker.work(CALL)
+    const problem = {
+      code: 'queue_dead_letters',
+      severity: 'warning',
+      summary: `Messages of queue 'mails' are failing, and it has 4 dead letters. A frequent error is: ${error}`,
+    }
+    await expect.poll(() => problemsIn(0, clusterId), PATIENTLY).toMatchObject([problem])
+    expect(JSON.stringify(await problemsIn(0, clusterId))).not.toContain('ada@')
+    expect(await (await watch(clusterId)).problems()).toMatchObject([problem])
+    await database.sql("UPDATE mpreg.message SET died = died - interval '1 hour'")
+    expect(await problemsIn(0, clusterId)).toEqual([])
+  })
+
+  it('report a full queue', async () => {
+    const { clusterId, worker } = await newWorker({ defaults: '0.8' })
+    await worker.declareQueue('mails', { maxSize: 2 })
+    worker.consume('mails', () => {})
+    for (const payload of [1, 2]) await worker.send('mails', payload, { delaySeconds: 3_600 })
+    await worker.work(CALL)
+    expect(await problemsIn(0, clusterId)).toMatchObject([{ code: 'queue_full' }])
+  })
+
+  it('report the runs that a rollback has left without a worker', async () => {
+    const newer = await newWorker({ defaults: '0.8', release: 'r2' })
+    const { clusterId } = newer
+    const older = await newWorker({ clusterId, defaults: '0.8', release: 'r1' })
+    for (const { worker } of [older, newer]) worker.workflow('invoice', () => {})
+    newer.worker.workflow('refund', () => {})
+    await newer.worker.work(CALL)
+    await older.worker.work(CALL)
+    expect(await problemsIn(600, clusterId)).toEqual([])
+    await newer.worker.workflows.start('refund', null)
+    expect(await problemsIn(60, clusterId)).toEqual([])
+    expect(await problemsIn(600, clusterId)).toMatchObject([
+      {
+        code: 'queue_unattended',
+        severity: 'critical',
+        summary: expect.stringMatching(/'refund' has had no worker.*1 run waits/),
+        evidence: expect.arrayContaining([expect.stringContaining('release r2')]),
+      },
+    ])
+    await newer.worker.work(CALL)
+    expect(await problemsIn(0, clusterId)).toEqual([])
+  })
+
   async function clusterWithFailures(): Promise<string> {
     const { clusterId, worker } = await newWorker()
     const fail = () => Promise.reject(new Error('no route'))

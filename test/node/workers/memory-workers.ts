@@ -76,6 +76,10 @@ export class MemoryWorkers implements WorkerSource {
     )
   }
 
+  async queues(): ReturnType<WorkerSource['queues']> {
+    return []
+  }
+
   async evidence(): ReturnType<WorkerSource['evidence']> {
     return []
   }

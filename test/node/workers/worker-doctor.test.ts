@@ -341,6 +341,7 @@ const CASES: Readonly<Record<string, Case>> = {
       await world.calls(6, { rows: rowsOf({ good: 10, stepMs: 3_000 }) })
     },
     finds: ['warning work_slower invoice/charge'],
+    says: /If this is intended, .*mpreg act kind silence work_slower --reason intended --input minutes=2880/,
   },
 }
 

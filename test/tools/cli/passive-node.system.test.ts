@@ -195,6 +195,16 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     expect(await count('welcome', 'completed')).toBe(4)
   })
 
+  it('keeps a silence for later commands', async () => {
+    const env = { MPREG_URL: (await workersDatabase(server)).url }
+    const { mpreg } = project()
+    const silence = 'act kind silence work_slower --reason intended --input minutes=2880 --yes'
+    expect(await mpreg(silence, env)).toMatchObject({ code: 0 })
+    expect((await mpreg('act kind unsilence work_slower --yes', env)).stdout).toMatch(
+      /silence.*ended/i,
+    )
+  })
+
   it('only reads a database that a .env file names', async () => {
     const { cwd, mpreg } = project()
     writeFileSync(join(cwd, '.env'), `DATABASE_URL=${shop.url}\n`)

@@ -30,23 +30,35 @@ type Columns<Case> = {
   readonly [Name in keyof Found]: Column<Case, Found[Name] | undefined>
 }
 
-export type RuleColumns<Facts extends object, Case> = Columns<Case> & {
+export type RuleColumns<Exam, Case> = Columns<Case> & {
   /** Stable name of the kind of fault. */
   readonly code: string
   /** Returns all cases found in the facts, each with the data that the other columns need. */
-  readonly find: (exam: Examination<Facts>) => readonly Case[]
+  readonly find: (exam: Exam) => readonly Case[]
 } & (Case extends { readonly node: string } ? unknown : { readonly node: unknown })
+
+export interface PartialRule<Exam> {
+  readonly code: string
+  readonly examine: (exam: Exam) => readonly Finding[]
+}
 
 export interface Rule<Facts extends object = object> {
   readonly code: string
   examine(exam: Examination<Facts>): readonly Finding[]
 }
 
-export function rule<Facts extends object, Case>({
+export function rule<Facts extends object, Case>(
+  columns: RuleColumns<Examination<Facts>, Case>,
+): Rule<Facts> {
+  return partialRule(columns)
+}
+
+/** Such a rule reads only a part of an examination, so a worker without a node can apply it too. */
+export function partialRule<Exam, Case>({
   code,
   find,
   ...columns
-}: RuleColumns<Facts, Case>): Rule<Facts> {
+}: RuleColumns<Exam, Case>): PartialRule<Exam> {
   const named = Object.entries<Column<Case, unknown>>(columns)
   return {
     code,

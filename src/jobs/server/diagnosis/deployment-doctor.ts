@@ -6,7 +6,7 @@ import {
   type FactsOf,
   type Finding,
   factsOf,
-  rule,
+  partialRule,
   subjects,
 } from '../../../core/telemetry/index.ts'
 import { workflowQueue } from '../../../core/wire/index.ts'
@@ -34,8 +34,12 @@ type Reader = Pick<
   'cluster_id' | 'deployment_notices' | 'node_id' | 'wall_clock'
 >
 
+interface Readers {
+  readonly nodes: readonly Reader[]
+}
+
 /** All replicas read the same notices. */
-function noticesOf(exam: { readonly nodes: readonly Reader[] }, kind: 'preview' | 'undone') {
+function noticesOf(exam: Readers, kind: 'preview' | 'undone') {
   const all = exam.nodes.flatMap((by) =>
     (by.deployment_notices ?? [])
       .filter((one) => one.kind === kind)
@@ -54,9 +58,9 @@ function evidenceOf({ at, by, deployment }: ReturnType<typeof noticesOf>[number]
   return [`${deployment}: did this ${duration(Math.max(0, by.wall_clock - at))} ago`]
 }
 
-const previewSharesDatabase = rule({
+const previewSharesDatabase = partialRule({
   code: 'preview_shares_database',
-  find: (exam: Examination<DeploymentFacts>) => noticesOf(exam, 'preview'),
+  find: (exam: Readers) => noticesOf(exam, 'preview'),
   severity: 'warning',
   subject: ({ by }) => by.cluster_id,
   since: ({ at }) => at,
@@ -68,9 +72,9 @@ const previewSharesDatabase = rule({
   command: () => commands.workList,
 })
 
-const triggerUndone = rule({
+const triggerUndone = partialRule({
   code: 'trigger_undone',
-  find: (exam: Examination<DeploymentFacts>) => noticesOf(exam, 'undone'),
+  find: (exam: Readers) => noticesOf(exam, 'undone'),
   severity: 'warning',
   subject: ({ by, workflow }) => `${by.cluster_id}/${workflow}`,
   subjects: ({ by, workflow }) => [subjects.queue(by.cluster_id, workflowQueue(workflow))],
@@ -87,6 +91,5 @@ export const deploymentRules = [previewSharesDatabase, triggerUndone]
 
 /** Applies the rules in a worker, which has none of the other facts of a node. */
 export function deploymentFindings(reader: Reader): Finding[] {
-  const exam = { nodes: [reader] } as unknown as Examination<DeploymentFacts>
-  return deploymentRules.flatMap((one) => one.examine(exam))
+  return deploymentRules.flatMap((one) => one.examine({ nodes: [reader] }))
 }

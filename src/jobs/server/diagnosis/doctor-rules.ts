@@ -9,13 +9,12 @@ import {
   casesPerSecond,
   commands,
   duration,
-  type Examination,
   endingOf,
   type Fault,
   failedStepIn,
   faults,
+  partialRule,
   remedyForError,
-  rule,
   shellCommand,
   subjects,
   UNKNOWN_ERROR,
@@ -38,6 +37,17 @@ export interface QueueListFacts {
   readonly queues?: readonly QueueFacts[]
 }
 
+export interface QueueReporter extends QueueListFacts {
+  readonly node_id: string
+  readonly cluster_id: string
+  readonly wall_clock: number
+}
+
+interface QueueExamination {
+  readonly nodes: readonly QueueReporter[]
+  isRecent(by: Pick<QueueReporter, 'wall_clock'>, at: number): boolean
+}
+
 /** A queue with a fault. A queue that several nodes share is a single case. */
 interface Case {
   readonly cluster: string
@@ -54,7 +64,7 @@ interface Case {
 }
 
 function casesOf(code: QueueFault['code']) {
-  return (exam: Examination<QueueListFacts>): Case[] =>
+  return (exam: QueueExamination): Case[] =>
     queuesIn(exam).flatMap(({ cluster, nodes, now, queue }) => {
       const faults = faultsOf(queue)
       const [node = ''] = nodes
@@ -64,9 +74,7 @@ function casesOf(code: QueueFault['code']) {
     })
 }
 
-function queuesIn(
-  exam: Examination<QueueListFacts>,
-): Pick<Case, 'cluster' | 'nodes' | 'now' | 'queue'>[] {
+function queuesIn(exam: QueueExamination): Pick<Case, 'cluster' | 'nodes' | 'now' | 'queue'>[] {
   const seen = exam.nodes.flatMap((by) =>
     (by.queues ?? []).map((queue) => ({
       node: by.node_id,
@@ -208,7 +216,7 @@ const MISSED_SECONDS = 1
 const RESUME = 'It is paused: mpreg queue resume lets it deliver again.'
 
 export const queueRules = [
-  rule({
+  partialRule({
     ...about,
     code: 'queue_unattended',
     find: casesOf('queue_unattended'),
@@ -266,7 +274,7 @@ export const queueRules = [
     seenAt: ({ now, queue: { unattended_seconds: seconds } }) =>
       seconds === undefined ? undefined : [now - seconds + MISSED_SECONDS],
   }),
-  rule({
+  partialRule({
     ...about,
     code: 'queue_unacknowledged',
     find: casesOf('queue_unacknowledged'),
@@ -303,7 +311,7 @@ export const queueRules = [
       return `Find out from the log of ${whose} what it waits for, such as a database or a lock, and restart it. If its work really takes this long, let it report progress.`
     },
   }),
-  rule({
+  partialRule({
     ...about,
     code: 'queue_failing',
     badCases: failedMessages,
@@ -325,7 +333,7 @@ export const queueRules = [
       `${fixText(queue.failing?.errors[0]?.error)}${failedJobsText(cluster, queue)}${queue.dead_letters > 0 ? ` Then ${repairText(queue.name, ':')}` : ''}`,
     command: whyMessagesDied,
   }),
-  rule({
+  partialRule({
     ...aboutBacklog,
     code: 'queue_full',
     find: casesOf('queue_full'),
@@ -341,7 +349,7 @@ export const queueRules = [
         : moreConsumers(queue)
     },
   }),
-  rule({
+  partialRule({
     ...aboutBacklog,
     code: 'queue_filling',
     find: casesOf('queue_filling'),
@@ -352,7 +360,7 @@ export const queueRules = [
     ],
     remedy: ({ queue }) => (queue.paused === true ? RESUME : moreConsumers(queue)),
   }),
-  rule({
+  partialRule({
     ...about,
     code: 'queue_dead_letters',
     badCases: failedMessages,
@@ -384,9 +392,9 @@ export const queueRules = [
       `${fixText(deathsByError(queue)[0]?.[0])}${failedJobsText(cluster, queue)} Then ${repairText(queue.name, ':')}`,
     command: ({ node, queue }) => commands.queueDeadLetters(queue.name, node),
   }),
-  rule({
+  partialRule({
     code: 'runs_failed',
-    find: (exam: Examination<QueueListFacts>) =>
+    find: (exam: QueueExamination) =>
       queuesIn(exam)
         .filter(({ queue }) => hasFailedRuns(queue) && faultsOf(queue).length === 0)
         .map((one) => ({

@@ -37,6 +37,11 @@ export interface PostgresQueueState extends PostgresQueueDefinition {
   readonly nowMs: number
 }
 
+export interface PostgresQueueDeaths extends PostgresQueueState {
+  /** A JSON list of the latest dead letters, with their `reason`, `detail` and `agoSeconds`. */
+  readonly deaths: string
+}
+
 export interface PostgresSchedule {
   readonly name: string
   /** When the next tick is due, in Unix milliseconds. */

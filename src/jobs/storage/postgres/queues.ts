@@ -41,6 +41,7 @@ import type {
   PostgresMessage,
   PostgresNote,
   PostgresOutcome,
+  PostgresQueueDeaths,
   PostgresQueueState,
   PostgresRemoved,
   PostgresReplaced,
@@ -157,6 +158,14 @@ export class PostgresQueueTables {
     const found = await queues.listQueues(this.#query, { ...this.#scope, queue })
     if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
     return found
+  }
+
+  /** Returns the state of these queues, with their dead letters of these ages. */
+  listWithDeaths(
+    names: readonly string[],
+    ages: queues.Ages,
+  ): Promise<readonly PostgresQueueDeaths[]> {
+    return queues.listQueuesWithDeaths(this.#query, { ...this.#scope, names, ...ages })
   }
 
   /** Unlike {@link list}, this counts no messages. */

@@ -5,6 +5,7 @@ import { workflowOfQueue } from '../../../core/wire/index.ts'
 import type { LeftQueues, UnclaimedWork } from '../../../jobs/storage/index.ts'
 import { EVENTS_QUEUE } from '../../../jobs/wire/index.ts'
 import { aboutWorker, type Place } from './about-worker.ts'
+import type { CallRecord } from './call-record.ts'
 import type { Worker } from './known-workers.ts'
 import { type Rhythm, rhythmOf } from './rhythm.ts'
 
@@ -38,9 +39,7 @@ export function findStoppedScheduler(
   const { calls, latest, name } = worker
   const rhythm = rhythmOf(calls)
   const { awaitedSince, isFixed, isKnown, lastCall, patienceSeconds, periodSeconds } = rhythm
-  // A node, or a worker of an earlier release, may have taken over.
-  const takenAt = (one: UnclaimedWork) => ((one.takenAt ?? 0) > latest.seen_at ? one.takenAt : null)
-  const own = found.filter((one) => !one.isHeld && now - (takenAt(one) ?? 0) > SERVED_SECONDS)
+  const own = found.filter((one) => isLeftAlone(one, latest, now))
   const allowedSeconds = isFixed ? DUE_SECONDS_MIN : patienceSeconds
   const overdue = own
     .filter(({ dueAt }) => dueAt !== null && now - dueAt >= allowedSeconds)
@@ -50,7 +49,7 @@ export function findStoppedScheduler(
     awaitedSince !== undefined &&
     now - awaitedSince >= patienceSeconds &&
     now - Math.max(awaitedSince, latest.seen_at) < patienceSeconds + RETIRED_SECONDS &&
-    found.some((one) => one.queue !== EVENTS_QUEUE && takenAt(one) === null)
+    found.some((one) => one.queue !== EVENTS_QUEUE && !isTakenSince(one, latest))
   const [largest] = overdue
   if (largest === undefined && !isMissed) return undefined
   const usual =
@@ -78,6 +77,15 @@ export function findStoppedScheduler(
       : commands.workList,
     explainsCases: UNSERVED_CASES,
   }
+}
+
+/** A node, or a worker of an earlier release, may have taken over since a worker's last call. */
+export function isLeftAlone(work: UnclaimedWork, last: CallRecord, now: number): boolean {
+  return !work.isHeld && !(isTakenSince(work, last) && now - (work.takenAt ?? 0) <= SERVED_SECONDS)
+}
+
+function isTakenSince({ takenAt }: UnclaimedWork, { seen_at }: CallRecord): boolean {
+  return (takenAt ?? 0) > seen_at
 }
 
 function harmText([largest, ...others]: readonly UnclaimedWork[]): string {

@@ -1,8 +1,8 @@
 /** Runs the judge of workers in a node that shares their database. */
 import type { Cancel, Env } from '../../../core/base/index.ts'
 import type { NodeStorage } from '../../../core/storage/index.ts'
-import type { Finding } from '../../../core/telemetry/index.ts'
-import { errorLine, type WorkerRow } from '../../../core/wire/index.ts'
+import { type Finding, findingKey } from '../../../core/telemetry/index.ts'
+import { errorLine, SEVERITIES, type WorkerRow } from '../../../core/wire/index.ts'
 import type { QueueApi } from '../../../jobs/server/index.ts'
 import type { NodeProblems } from '../../diagnosis/index.ts'
 import type { EvidenceKeeper } from '../evidence/evidence-keeper.ts'
@@ -60,7 +60,14 @@ export class WatchedWorkers {
   addTo(own: readonly Finding[]): readonly Finding[] {
     if (this.#judge.isIdle) return own
     const unexcused = withoutWaitsForCalls(own, this.#called)
-    return [...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)), ...this.#findings]
+    const all = [
+      ...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)),
+      ...this.#findings,
+    ]
+    // Both may have found a fault of a queue. The node knows more about it, unless it is milder.
+    return [...Map.groupBy(all, findingKey).values()].map((same) =>
+      same.reduce((best, one) => (rankOf(one) < rankOf(best) ? one : best)),
+    )
   }
 
   /** Resolves after the first reading. It never rejects. */
@@ -104,4 +111,8 @@ export class WatchedWorkers {
     const pauseMs = judge.isIdle ? UNUSED_PAUSE_MS : PAUSE_MS
     this.#cancel = env.timers.after(pauseMs, () => void this.#look(source))
   }
+}
+
+function rankOf({ severity }: Finding): number {
+  return SEVERITIES.indexOf(severity)
 }

@@ -6,11 +6,19 @@ import type { Env } from '../../../core/base/index.ts'
 import { type Finding, UsualTimes, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
 import {
   FIRST_BYTE,
+  PASSIVE_NODE_ID,
+  queueOfStep,
   type WorkChange,
   type WorkRow,
   workflowOfQueue,
+  workflowQueue,
 } from '../../../core/wire/index.ts'
-import { type Degradation, findingsAbout, WorkJudge } from '../../../observe/diagnosis/index.ts'
+import {
+  ACCEPT,
+  type Degradation,
+  findingsAbout,
+  WorkJudge,
+} from '../../../observe/diagnosis/index.ts'
 import { unpackRows } from '../work/packed-rows.ts'
 import { isOfStatement } from '../work/top-rows.ts'
 import { floorTo } from '../work/work-history.ts'
@@ -44,6 +52,16 @@ export class WorkerDegradations {
 
   get hasWork(): boolean {
     return this.#judge?.isIdle === false
+  }
+
+  get judgedUntil(): number {
+    return this.#judgedUntil
+  }
+
+  /** Returns the queues in whose messages, runs or steps the detectors see failures. */
+  failingQueues(): Set<string> {
+    const failing = this.#found.filter(({ symptom }) => symptom === 'failures')
+    return new Set(failing.map(({ series }) => queueOf(series)))
   }
 
   /**
@@ -91,13 +109,27 @@ export class WorkerDegradations {
     const { clusterId, nodeId = 'worker' } = this.#place
     const found = this.#found.map((one) => withoutLevels(one, this.#judgedUntil))
     const names = { clusterId, nodeId, nodeIdOf: () => undefined, subscribedPatterns: () => [] }
-    return findingsAbout(found, names)
+    const all = findingsAbout(found, names)
+    if (this.#place.nodeId !== undefined && nodeId !== PASSIVE_NODE_ID) return all
+    return new Map([...all].map(([finding, degradation]) => [withSilence(finding), degradation]))
   }
 
   /** See {@link WorkJudge.accept}. */
   accept(degradation: Degradation): void {
     this.#judge?.accept(degradation)
   }
+}
+
+/** Only a running node can keep an acknowledgement. A new judge learns the usual level anew. */
+function withSilence(finding: Finding): Finding {
+  const command = `mpreg act kind silence ${finding.code} --reason intended --input minutes=${REPLAYED_SECONDS / 60}`
+  const advice = `If this is intended, silence it until it has become the usual level: ${command}`
+  return { ...finding, remedy: finding.remedy.replace(ACCEPT, advice) }
+}
+
+function queueOf({ kind, name }: Degradation['series']): string {
+  if (kind === 'step') return queueOfStep(name)
+  return kind === 'run' ? workflowQueue(name) : name
 }
 
 /** These rows repeat others, so a node does not judge them either. */

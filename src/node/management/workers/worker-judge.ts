@@ -1,5 +1,5 @@
 /**
- * Judges the workers that have only the database, from their calls and their measurements.
+ * Judges the workers that have only the database, from their calls, measurements and queues.
  *
  *     const judge = new WorkerJudge(env, { clusterId })
  *     book.update(await judge.refresh(workerSourceOf(storage)))
@@ -16,6 +16,7 @@ import type { Place } from './about-worker.ts'
 import { CALLS_KEPT_SECONDS, type CallRecord, callIn, taskText } from './call-record.ts'
 import { findKilledCalls } from './killed-calls.ts'
 import { KnownWorkers, secondsOf, stateOf, type Worker } from './known-workers.ts'
+import { findQueueFaults } from './queue-faults.ts'
 import { rhythmOf } from './rhythm.ts'
 import { findStoppedScheduler, questionAbout } from './stopped-scheduler.ts'
 import { WorkerDegradations } from './worker-degradations.ts'
@@ -120,7 +121,11 @@ export class WorkerJudge {
       ofCalls.set(worker, await this.#judgeCalls(worker, source, now))
     this.#rows = [...ofCalls].map(([worker, found]) => rowOf(worker, found, now))
     const measured = await this.#traces.attach([...this.#degradations.findings().keys()], source)
-    return [...[...ofCalls.values()].flat(), ...measured].map(graded)
+    const log = this.#env.log.scope('queue')
+    const judgement = { detectors: this.#degradations, log, now, place: this.#place, source }
+    const judged = this.#options.judgesWorkerHistory ? this.#workers : []
+    const ofQueues = await findQueueFaults(judged, judgement)
+    return [...[...ofCalls.values()].flat(), ...measured, ...ofQueues].map(graded)
   }
 
   async #judgeCalls(worker: Worker, source: WorkerSource, now: number): Promise<Finding[]> {

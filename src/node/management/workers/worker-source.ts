@@ -3,6 +3,7 @@ import type { NodeStorage, RecentRecords, SharedPairs } from '../../../core/stor
 import type {
   LeftQueues,
   PostgresQueueStorage,
+  PostgresQueueStore,
   UnclaimedWork,
 } from '../../../jobs/storage/index.ts'
 import { type Bucket, bucketIn, namespaceOf, type Shelf } from '../evidence/buckets.ts'
@@ -11,6 +12,7 @@ export interface WorkerSource {
   readonly calls: Pick<RecentRecords, 'expiringAfter'>
   readonly history: Pick<SharedPairs, 'read'>
   unclaimedWork(left: LeftQueues): Promise<readonly UnclaimedWork[]>
+  readonly queues: PostgresQueueStore['listWithDeaths']
   evidence(shelf: Shelf): Promise<readonly Bucket[]>
 }
 
@@ -19,6 +21,7 @@ export function workerSourceOf(storage: PostgresQueueStorage): WorkerSource {
     calls: storage.workerCalls,
     history: storage.workerHistory,
     unclaimedWork: (left) => storage.shared.unclaimedWork(left),
+    queues: (names, ages) => storage.shared.listWithDeaths(names, ages),
     async evidence(shelf) {
       const pairs = (await storage.sharedPairs?.(namespaceOf(shelf)).read()) ?? []
       return pairs.map(({ value }) => bucketIn(value))

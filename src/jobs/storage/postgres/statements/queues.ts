@@ -4,6 +4,7 @@ import { statement } from '../../../../core/storage/postgres/statement.ts'
 import { inSlotStages, WAITING_STAGES } from '../job-slots.ts'
 import { APPLIES_EVENTS } from '../life-cycle.ts'
 import type {
+  PostgresQueueDeaths,
   PostgresQueueDefinition,
   PostgresQueueState,
   PostgresSchedule,
@@ -13,12 +14,17 @@ import { DEAD } from './message-states.ts'
 import { type Bounds, readyIn, spansOf, TIMED } from './spans.ts'
 
 const PRUNED_AT_ONCE = 100_000
+const DEATHS_READ_MAX = 100
 /** Deliveries are counted in periods of this length, and the last hour is shown. */
 const PERIOD_SECONDS = 600
 
 interface Named {
   readonly cluster: string
   readonly name: string
+}
+export interface Ages {
+  readonly minSeconds: number
+  readonly maxSeconds: number
 }
 interface Tick {
   readonly queue: number
@@ -69,6 +75,23 @@ export const findQueue = statement<Bounds & Named, PostgresQueueState & { blocke
   SELECT *, (SELECT count(*) FROM mpreg.job WHERE queue = number AND state = 'blocked') AS blocked
   FROM (${STATES}
     WHERE cluster = @cluster AND name = @name) named`)
+
+export const listQueuesWithDeaths = statement<
+  Bounds & { cluster: string; names: readonly string[] } & Ages,
+  PostgresQueueDeaths
+>(`
+  SELECT *, (
+      SELECT coalesce(json_agg(latest), '[]')::text
+      FROM (
+        SELECT reason, detail, extract(epoch FROM now() - died)::float8 AS "agoSeconds"
+        FROM mpreg.message
+        WHERE queue = number AND died
+          BETWEEN now() - @maxSeconds::float8 * interval '1 s' AND now() - @minSeconds::float8 * interval '1 s'
+        ORDER BY died DESC
+        LIMIT ${DEATHS_READ_MAX}) latest
+    ) AS deaths
+  FROM (${STATES}
+    WHERE cluster = @cluster AND name = ANY (@names::text[])) named`)
 
 export const findDefinition = statement<Named, PostgresQueueDefinition>(`
   SELECT ${DEFINITION}
