@@ -178,7 +178,7 @@ class ServerlessKeeper {
       deployment: serverless.deployment,
       encryption,
     })
-    worker.isInSetup = () => this.#nodeInSetup.getStore() === node
+    worker.gate.isInSetup = () => this.#nodeInSetup.getStore() === node
     worker.idle.keepAwake = (promise) => serverless.after(() => promise)
     try {
       await withTimeLimit(

@@ -32,12 +32,10 @@ import { HOOK_SLOT, type HookSlot } from '../../jobs/client/hooks/hook-slot.ts'
 import type { Job, SubmitOptions } from '../../jobs/client/job-api.ts'
 import type { DeclaredQueue, QueueOptions } from '../../jobs/client/management-api.ts'
 import {
-  callError,
   clientParts,
   type DatabaseClientOptions,
   hasNews,
   PostgresClient,
-  PreviewRefusedError,
 } from '../../jobs/database-client/index.ts'
 import { OwnDeployment } from '../../jobs/server/for-clients.ts'
 import { checkWorkflow } from '../../jobs/workflows/check-workflow-options.ts'
@@ -45,8 +43,8 @@ import type { TriggerOptions } from '../../jobs/workflows/event-api.ts'
 import { triggersOf } from '../../jobs/workflows/triggers.ts'
 import type { WorkflowWorker } from '../../jobs/workflows/workflow-api.ts'
 import type { DatabaseWorkerOptions, WorkHealth, WorkOptions, WorkResult } from './api.ts'
+import { DeclarationGate, type ScheduleCall } from './declaration-gate.ts'
 import { Definition } from './definition.ts'
-import { HeldDeclarations } from './held-declarations.ts'
 import { HostContext } from './host-context.ts'
 import { identityOf, isServerlessHost } from './host-deployment.ts'
 import { IdleConnection } from './idle-connection.ts'
@@ -57,25 +55,6 @@ import type { SessionOptions, WorkerSession } from './worker-session.ts'
 import type { WorkerWatch } from './worker-watch.ts'
 
 const DECLARING_MS = 30_000
-const CHANGES_SCHEDULE = /^queue_(?:un)?schedule/
-const DECLARES_SCHEDULE = /^queue_(?:un)?schedule$/
-const SENDS = /^queue_(?:(?:send|job_submit)(?:_many)?|job_start_or_signal|event_send)$/
-
-interface ScheduleCall {
-  readonly kwargs: Readonly<Record<string, unknown>>
-  readonly options: CallOptions
-}
-
-const LEFT_TO_CURRENT: DeclaredQueue = {
-  status: 'deferred',
-  changes: {},
-  reason: 'another deployment has replaced this one',
-}
-
-const LEFT_TO_PRODUCTION: DeclaredQueue = {
-  ...LEFT_TO_CURRENT,
-  reason: 'this deployment is a preview, and the database may be that of production',
-}
 
 const RULES: OptionRules<Omit<DatabaseWorkerOptions, keyof DatabaseClientOptions>> = {
   name: is.text,
@@ -110,9 +89,7 @@ export async function connectWorker(
 export class PostgresWorker extends PostgresClient {
   readonly [HOOK_SLOT]: HookSlot = {}
   readonly idle: IdleConnection
-  /** A framework can tell the code that each instance runs at its start from that of a request. */
-  isInSetup: (() => boolean) | undefined
-  readonly #held: HeldDeclarations
+  readonly gate: DeclarationGate
   readonly #env: Env
   readonly #options: SessionOptions
   readonly #host = new HostContext()
@@ -127,14 +104,8 @@ export class PostgresWorker extends PostgresClient {
   #declaring: Promise<unknown> = Promise.resolve()
   #settingUp: Promise<void> | undefined
   #stopIntercepting: Cancel | undefined
-  /** A preview that may not work on the database goes on as a client. */
-  #refusal: PreviewRefusedError | undefined
   #watch: WorkerWatch | undefined
   #checking: Promise<WorkHealth> | undefined
-  /** The calls of `schedule` and `unschedule` that belong to the set-up of this instance. */
-  readonly #setupCalls = new WeakSet<CallOptions>()
-  /** Without a framework, the first `work`, send or start marks the end of that set-up. */
-  #hasServed = false
   #isClosing = false
 
   constructor(
@@ -145,7 +116,7 @@ export class PostgresWorker extends PostgresClient {
     const [env, program] = parts
     for (const warning of patchSwitchWarnings()) env.log.scope('server').warn(warning)
     this.#env = env
-    this.#held = new HeldDeclarations(env.log.scope('server'))
+    this.gate = new DeclarationGate(env, options.own, this)
     this.idle = new IdleConnection(env.timers, () => this.disconnect())
     this.#options = {
       ...options,
@@ -201,26 +172,14 @@ export class PostgresWorker extends PostgresClient {
     this.#checkUsable()
     const options = copyValue(given)
     if (typeof queue === 'string' && !workflowOfQueue(queue)) this.#options.own.define(queue)
-    const declare = async ({ client, queues }: WorkerSession): Promise<DeclaredQueue> =>
-      (await queues.deployments.admits(queue))
-        ? client.declareQueue(queue, options)
-        : LEFT_TO_CURRENT
+    const declare = async ({ client, queues }: WorkerSession) =>
+      (await queues.deployments.admits(queue)) ? client.declareQueue(queue, options) : 'replaced'
     const ofSession = { ...this.#options, declared: undefined, isSetUp: true }
-    const answer = await this.#inSession(declare, ofSession).catch((error: unknown) => {
-      if (!this.#mayBeSetup) throw error
-      this.#noteRefusal(error)
-      return LEFT_TO_PRODUCTION
-    })
-    const subject = `the options of queue '${queue}'`
-    if (answer === LEFT_TO_CURRENT)
-      this.#held.hold(subject, () => this.declareQueue(queue, options))
-    else this.#held.forget(subject)
-    return answer
+    return this.gate.answerDeclaration(queue, options, this.#inSession(declare, ofSession))
   }
 
   override callWith(options: CallOptions, fun: string, ...args: unknown[]): Promise<unknown> {
-    if (!this.#hasServed) this.#hasServed = SENDS.test(fun)
-    if (DECLARES_SCHEDULE.test(fun) && this.#isSettingUp) this.#setupCalls.add(options)
+    this.gate.noteCall(fun, options)
     const { after, wait_seconds: waitSeconds } = options.kwargs ?? {}
     const isFollowed = (answer: unknown) => Number(waitSeconds) > 0 && !hasNews(answer, after)
     return this.#disconnectingAfter(super.callWith(options, fun, ...args), isFollowed)
@@ -277,12 +236,12 @@ export class PostgresWorker extends PostgresClient {
     this.#loading = import('./invocation.ts')
     const { Invocation } = await this.#loading
     budget.loadingMs = env.clock.monotonic() - beganMs
-    this.#hasServed = true
+    this.gate.endSetup()
     let result: WorkResult = { nextDueAt: new Date() }
     for (let isFirst = true; !this.#isClosing; isFirst = false) {
       let [invocation] = this.#invocations
       if (invocation?.takesCalls !== true) {
-        invocation = new Invocation(env, this.#options, budget, this.#definitions, this.#held)
+        invocation = new Invocation(env, this.#options, budget, this.#definitions, this.gate.held)
         this.#invocations = [invocation, ...this.#invocations.filter(({ isOver }) => !isOver)]
       }
       const isNoted = !invocation.isFinishing
@@ -297,8 +256,9 @@ export class PostgresWorker extends PostgresClient {
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
     await this.#workflowsDeclared()
+    // An invocation repeats them at its start, but a declaration may have been held since.
     const isAdmitted = !this.#isClosing && this.#invocations[0]?.hasDeclined === false
-    return isAdmitted && (await this.#held.repeat()) ? { nextDueAt: new Date() } : result
+    return isAdmitted && (await this.gate.held.repeat()) ? { nextDueAt: new Date() } : result
   }
 
   async [WORK_HEALTH](): Promise<WorkHealth> {
@@ -350,9 +310,9 @@ export class PostgresWorker extends PostgresClient {
 
   protected override async beforeCall(fun?: string): Promise<void> {
     await (this.#settingUp ?? this.#declaring)
-    while (this.#hasUndeclared && this.#refusal === undefined) {
+    while (this.#hasUndeclared && !this.gate.isRefused) {
       this.#settingUp ??= this.#declareMissing()
-        .catch((error: unknown) => this.#noteRefusal(error))
+        .catch((error: unknown) => this.gate.noteRefusal(error))
         .finally(() => {
           this.#settingUp = undefined
         })
@@ -367,50 +327,7 @@ export class PostgresWorker extends PostgresClient {
     call: ScheduleCall,
     keys: Promised<KeyValueStore>,
   ): Promise<object | undefined> | undefined {
-    return CHANGES_SCHEDULE.test(fun) ? this.#gateSchedule(fun, call, keys) : undefined
-  }
-
-  /**
-   * Each instance declares its schedules again. That must neither fail, nor undo a later deploy.
-   */
-  async #gateSchedule(
-    fun: string,
-    { kwargs, options }: ScheduleCall,
-    keys: Promised<KeyValueStore>,
-  ): Promise<object | undefined> {
-    const { own } = this.#options
-    const declares = DECLARES_SCHEDULE.test(fun)
-    const unchanged = { due_at: this.#env.clock.wall(), unscheduled: false }
-    if (this.#refusal !== undefined) {
-      if (declares && this.#mayBeSetup) return unchanged
-      throw this.#refusal
-    }
-    const subject = `schedule '${kwargs.schedule_name}' of queue '${kwargs.queue_name}'`
-    if (declares) this.#held.forget(subject)
-    if (!this.#setupCalls.has(options)) return undefined
-    const isReplaced = await own.isReplacedAt(`${kwargs.queue_name}`, keys).catch((error) => {
-      throw callError(error, 'lookup')
-    })
-    if (!isReplaced) return undefined
-    own.warnOfReplacement()
-    const repeated = { kwargs }
-    this.#setupCalls.add(repeated)
-    this.#held.hold(subject, () => this.callWith(repeated, fun))
-    return unchanged
-  }
-
-  get #mayBeSetup(): boolean {
-    return !this.isCalledByWork && this.isInSetup?.() !== false
-  }
-
-  get #isSettingUp(): boolean {
-    return this.#mayBeSetup && (this.isInSetup !== undefined || !this.#hasServed)
-  }
-
-  #noteRefusal(error: unknown): void {
-    if (!(error instanceof PreviewRefusedError)) throw error
-    this.#refusal = error
-    this.#options.own.warnOnce('refused', error.message)
+    return this.gate.answerInstead(fun, call, keys)
   }
 
   /** Workflows repeat their declarations after an outage, so only a refusal rejects here. */

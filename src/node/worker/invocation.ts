@@ -61,7 +61,7 @@ export class Invocation implements TimeLimit {
   #isClosed = false
   /** The time that loading the code and connecting have taken, and that no step could use. */
   #openingMs = 0
-  /** The number of definitions whose queues the session does not serve yet. */
+  /** The number of declarations that are under way. The session may not know all queues yet. */
   #declaring = 0
 
   constructor(
