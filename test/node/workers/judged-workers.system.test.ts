@@ -224,13 +224,38 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     expect(await problemsIn(0, clusterId)).toEqual([])
   })
 
+  it("judge each queue's dead letters by the rhythm of its own worker", async () => {
+    const { clusterId, worker: nightly } = await newWorker({ defaults: '0.8', name: 'nightly' })
+    const { worker } = await newWorker({ clusterId, defaults: '0.8' })
+    const nowMs = Date.now()
+    onTestFinished(() => void vi.useRealTimers())
+    for (const [one, queue] of [
+      [nightly, 'reports'],
+      [worker, 'mails'],
+    ] as const) {
+      await one.declareQueue(queue, { maxRetries: 0 })
+      one.consume(queue, () => Promise.reject(new Error('no route')), { onError() {} })
+      for (const payload of [1, 2, 3]) await one.send(queue, payload)
+    }
+    for (const days of [2, 1]) {
+      vi.useFakeTimers({ toFake: ['Date'], now: nowMs - days * 86_400_000 })
+      await nightly.work(CALL)
+    }
+    vi.useRealTimers()
+    for (const one of [nightly, worker]) await one.work(CALL)
+    await database.sql("UPDATE mpreg.message SET died = died - interval '1 day'")
+    expect(await problemsIn(0, clusterId)).toMatchObject([{ subject: 'reports' }])
+  })
+
   it('report a full queue', async () => {
     const { clusterId, worker } = await newWorker({ defaults: '0.8' })
     await worker.declareQueue('mails', { maxSize: 2 })
     worker.consume('mails', () => {})
     for (const payload of [1, 2]) await worker.send('mails', payload, { delaySeconds: 3_600 })
     await worker.work(CALL)
-    expect(await problemsIn(0, clusterId)).toMatchObject([{ code: 'queue_full' }])
+    const problems = await problemsIn(0, clusterId)
+    expect(problems).toMatchObject([{ code: 'queue_full', command: 'mpreg queue info mails' }])
+    expect(JSON.stringify(problems)).not.toMatch(/ws:|node worker/)
   })
 
   it('report the runs that a rollback has left without a worker', async () => {
@@ -248,12 +273,19 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
       {
         code: 'queue_unattended',
         severity: 'critical',
-        summary: expect.stringMatching(/'refund' has had no worker.*1 run waits/),
+        summary: expect.stringMatching(
+          /1 run of workflow 'refund' is overdue, and worker 'worker' no/,
+        ),
         evidence: expect.arrayContaining([expect.stringContaining('release r2')]),
       },
     ])
     await newer.worker.work(CALL)
     expect(await problemsIn(0, clusterId)).toEqual([])
+    // A request to the earlier deployment is no rollback.
+    await older.worker.work({ forMs: 60_000 })
+    await newer.worker.workflows.start('refund', null)
+    const codes = (await problemsIn(600, clusterId)).map(({ code }) => code)
+    expect(codes).not.toContain('queue_unattended')
   })
 
   async function clusterWithFailures(): Promise<string> {

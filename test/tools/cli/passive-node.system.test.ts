@@ -200,9 +200,9 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     const { mpreg } = project()
     const silence = 'act kind silence work_slower --reason intended --input minutes=2880 --yes'
     expect(await mpreg(silence, env)).toMatchObject({ code: 0 })
-    expect((await mpreg('act kind unsilence work_slower --yes', env)).stdout).toMatch(
-      /silence.*ended/i,
-    )
+    const end = async () => (await mpreg('act kind unsilence work_slower --yes', env)).stdout
+    expect(await end()).toContain('notify people again')
+    expect(await end()).not.toContain('notify people again')
   })
 
   it('only reads a database that a .env file names', async () => {

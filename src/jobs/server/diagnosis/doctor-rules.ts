@@ -20,7 +20,7 @@ import {
   UNKNOWN_ERROR,
   UNSERVED_CASES,
 } from '../../../core/telemetry/index.ts'
-import { programIn, workflowOfQueue } from '../../../core/wire/index.ts'
+import { PASSIVE_NODE_ID, programIn, workflowOfQueue } from '../../../core/wire/index.ts'
 import type { Failing, QueueFacts } from '../front/counts/fact-types.ts'
 import { retirementAdvice } from './event-doctor.ts'
 import {
@@ -37,7 +37,7 @@ export interface QueueListFacts {
   readonly queues?: readonly QueueFacts[]
 }
 
-export interface QueueReporter extends QueueListFacts {
+interface QueueReporter extends QueueListFacts {
   readonly node_id: string
   readonly cluster_id: string
   readonly wall_clock: number
@@ -384,7 +384,7 @@ export const queueRules = [
       countsLine(nodes, queue),
       ...deathsByError(queue).map(
         ([error, count]) =>
-          `${nodes[0]}: ${counted(count, unitOf(queue.name))} failed recently with: ${error}`,
+          `${isStored(nodes) ? 'database' : nodes[0]}: ${counted(count, unitOf(queue.name))} failed recently with: ${error}`,
       ),
     ],
     remedy: ({ cluster, queue }) =>
@@ -494,6 +494,8 @@ function failingText(name: string, { acknowledged, errors, messages, seconds }: 
 
 function countsLine(nodes: readonly string[], queue: QueueFacts): string {
   const { consumers, dead_letters: dead, in_flight: inFlight, refused, waiting } = queue
+  if (isStored(nodes))
+    return `database: ${waiting} of at most ${queue.waiting_max} ${unitOf(queue.name)}s wait, ${inFlight} are running, ${dead} have failed`
   const idle = isUnattended(queue)
     ? `, and no consumer has taken one for ${duration(queue.idle_seconds)}`
     : ''
@@ -519,6 +521,12 @@ function messagesText(count: number): string {
   return count === 1 ? '1 message' : `${count} messages`
 }
 
+/** Such facts were read by a process that has no consumers and takes no messages. */
+function isStored(nodes: readonly string[]): boolean {
+  return nodes.length === 1 && nodes[0] === PASSIVE_NODE_ID
+}
+
 function whereOf(nodes: readonly string[]): string {
+  if (isStored(nodes)) return 'the database'
   return `${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`
 }

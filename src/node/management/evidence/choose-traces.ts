@@ -81,7 +81,10 @@ function requestsOf({ steps }: KeptSpan, dependency: WorkSubject): NestedStep[] 
   return steps.filter(({ name }) => [dependency.name, dependency.name + POOL_STEP].includes(name))
 }
 
-function hasTrouble({ error, is_abandoned }: KeptSpan): boolean {
+export function hasTrouble({
+  error,
+  is_abandoned,
+}: Pick<KeptSpan, 'error' | 'is_abandoned'>): boolean {
   return error !== '' || is_abandoned === true
 }
 

@@ -2,6 +2,7 @@
  * Searches, watches and assembles the traces of all nodes. Each node decides by itself whether the
  * reader gets its stacks and attributes, so a relay grants nothing.
  */
+
 import { type Clock, traceIdOf } from '../../../core/base/index.ts'
 import type {
   CallSpan,
@@ -25,6 +26,7 @@ import {
 } from '../../../observe/http-api/index.ts'
 import { createAsking, type OwnAsking, type RunningFabric } from '../../host/index.ts'
 import { type PlacedSpan, Waterfall } from '../calls/waterfall.ts'
+import { hasTrouble } from '../evidence/choose-traces.ts'
 import { isMissingIn } from '../evidence/earlier-processes.ts'
 import type { StoredEvidence } from '../evidence/stored-evidence.ts'
 import type { FabricGaps } from '../gaps/fabric-gaps.ts'
@@ -368,7 +370,7 @@ export class FabricTraces implements TraceViews {
     // One delivery of a run succeeds even if its step fails, and the run may fail in a later one.
     const byTrace = Map.groupBy(nearestFirst, ({ trace_id }) => trace_id)
     for (const [trace, [nearest]] of [...byTrace].slice(0, GOOD_TRACES_READ))
-      if ((await membersOf(trace)).spans.every(({ error }) => error === '')) return nearest
+      if (!(await membersOf(trace)).spans.some(hasTrouble)) return nearest
     return undefined
   }
 }

@@ -95,7 +95,7 @@ function harmText([largest, ...others]: readonly UnclaimedWork[]): string {
   return `${dueText(largest)}${more}.`
 }
 
-function dueText({ count, queue }: UnclaimedWork): string {
+export function dueText({ count, queue }: UnclaimedWork): string {
   return `${workText(count, queue)} ${count === 1 ? 'is' : 'are'} overdue`
 }
 

@@ -64,9 +64,9 @@ export class WatchedWorkers {
       ...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)),
       ...this.#findings,
     ]
-    // Both may have found a fault of a queue. The node knows more about it, unless it is milder.
+    // Of two findings about one queue, the more severe wins. On a tie, the node's has more detail.
     return [...Map.groupBy(all, findingKey).values()].map((same) =>
-      same.reduce((best, one) => (rankOf(one) < rankOf(best) ? one : best)),
+      same.reduce((best, one) => (mildnessOf(one) < mildnessOf(best) ? one : best)),
     )
   }
 
@@ -113,6 +113,6 @@ export class WatchedWorkers {
   }
 }
 
-function rankOf({ severity }: Finding): number {
+function mildnessOf({ severity }: Finding): number {
   return SEVERITIES.indexOf(severity)
 }

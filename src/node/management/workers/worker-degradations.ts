@@ -3,7 +3,12 @@
  * replays the last two days, at the resolution that the history has of them.
  */
 import type { Env } from '../../../core/base/index.ts'
-import { type Finding, UsualTimes, WORK_INTERVAL_SECONDS } from '../../../core/telemetry/index.ts'
+import {
+  type Finding,
+  graded,
+  UsualTimes,
+  WORK_INTERVAL_SECONDS,
+} from '../../../core/telemetry/index.ts'
 import {
   FIRST_BYTE,
   PASSIVE_NODE_ID,
@@ -44,6 +49,7 @@ export class WorkerDegradations {
   /** The end of the latest interval that has been judged, in Unix seconds. */
   #judgedUntil = 0
   #found: readonly Degradation[] = []
+  readonly #reportedUntil = new Map<string, number>()
 
   constructor(env: Pick<Env, 'clock' | 'log'>, place: Place) {
     this.#env = env
@@ -58,10 +64,9 @@ export class WorkerDegradations {
     return this.#judgedUntil
   }
 
-  /** Returns the queues in whose messages, runs or steps the detectors see failures. */
-  failingQueues(): Set<string> {
-    const failing = this.#found.filter(({ symptom }) => symptom === 'failures')
-    return new Set(failing.map(({ series }) => queueOf(series)))
+  /** Returns until when the detectors have reported failures of a queue's work, or else 0. */
+  reportedUntil(queue: string): number {
+    return this.#reportedUntil.get(queue) ?? 0
   }
 
   /**
@@ -101,6 +106,15 @@ export class WorkerDegradations {
       this.usual.add(rows)
       // A worker is idle between its calls, so absent work does not show that any has stopped.
       this.#found = judge.judge({ start, rows, isComplete: () => false, isOfWorkers: true })
+      if (this.#found.some(({ symptom }) => symptom === 'failures')) this.#noteReported()
+    }
+  }
+
+  #noteReported(): void {
+    for (const [finding, { series, symptom }] of this.findings()) {
+      const queue = symptom === 'failures' ? queueOf(series) : undefined
+      if (queue !== undefined && !finding.minor && graded(finding).severity !== 'info')
+        this.#reportedUntil.set(queue, this.#judgedUntil)
     }
   }
 
@@ -123,13 +137,14 @@ export class WorkerDegradations {
 /** Only a running node can keep an acknowledgement. A new judge learns the usual level anew. */
 function withSilence(finding: Finding): Finding {
   const command = `mpreg act kind silence ${finding.code} --reason intended --input minutes=${REPLAYED_SECONDS / 60}`
-  const advice = `If this is intended, silence it until it has become the usual level: ${command}`
+  const advice = `If this is intended, it becomes the usual level within two days. Until then, you can silence all problems of this kind: ${command}`
   return { ...finding, remedy: finding.remedy.replace(ACCEPT, advice) }
 }
 
-function queueOf({ kind, name }: Degradation['series']): string {
+function queueOf({ kind, name }: Degradation['series']): string | undefined {
   if (kind === 'step') return queueOfStep(name)
-  return kind === 'run' ? workflowQueue(name) : name
+  if (kind === 'run') return workflowQueue(name)
+  return kind === 'message' ? name : undefined
 }
 
 /** These rows repeat others, so a node does not judge them either. */

@@ -19,7 +19,7 @@ const RETRY_DELAYS_MS: readonly number[] = [1_000, 2_000, 4_000]
 const RETRY_AFTER_MAX_MS = 60_000
 /** Timeout of one attempt, unless the channel's config sets `timeout` (in seconds). */
 const TIMEOUT_SECONDS = 30
-const STOPPED = refused('the channel had not answered when the notifier was stopped')
+const STOPPED = refused('the notifier was stopped')
 
 export interface Delivered {
   readonly outcome: DeliveryOutcome

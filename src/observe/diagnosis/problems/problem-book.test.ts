@@ -182,6 +182,7 @@ describe('the problems of a fabric', () => {
     const env = first.env
     await env.advance(3_600_000)
     const later = new ProblemBook(env)
+    later.restore([{ ...(first.book.present()[0] as Problem), id: 'other-1-1' }])
     later.update([gone('b')])
     await env.advance(60_000)
     later.update([gone('b'), gone('c')])

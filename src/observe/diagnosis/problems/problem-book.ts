@@ -100,6 +100,7 @@ export class ProblemBook {
   #past: Entry[] = []
   readonly #observers = new Set<(problem: Problem) => void>()
   #knownSince: number
+  readonly #startedAt: number
   #status: FabricHealth['status'] = 'healthy'
   #statusSince: number
 
@@ -112,7 +113,8 @@ export class ProblemBook {
   ) {
     this.#clock = clock
     this.#silenceOf = silenceOf
-    this.#knownSince = clock.wall()
+    this.#startedAt = clock.wall()
+    this.#knownSince = this.#startedAt
     this.#statusSince = this.#knownSince
   }
 
@@ -401,7 +403,9 @@ export class ProblemBook {
     if (cause !== undefined) return this.#present.get(cause)
     // A problem that was there when this book began may be much older than it seems.
     const earliestOf = (problem: Problem): number =>
-      problem.since <= this.#knownSince + FIRST_LOOK_SECONDS ? 0 : problem.since - NOTICED_SECONDS
+      problem.since <= this.#startedAt + FIRST_LOOK_SECONDS && problem.last_at >= this.#startedAt
+        ? 0
+        : problem.since - NOTICED_SECONDS
     return entries.find(
       ({ problem }) =>
         idPrefixOf(problem) === idPrefix &&
