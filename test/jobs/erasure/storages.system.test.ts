@@ -18,6 +18,7 @@ import {
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
 import { eventErasurePromises, freeze, TRIGGERS } from './events.ts'
 import { erasurePromises, type Site, stateOf, WAIT } from './promises.ts'
+import { repetitionPromises } from './repetitions.ts'
 import { dumpOf, filesIn } from './stored.ts'
 import { successorPromises } from './successors.ts'
 
@@ -51,6 +52,7 @@ describe('an erasure in memory', () => {
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  repetitionPromises(() => site)
   eventErasurePromises(() => site)
 })
 
@@ -70,6 +72,7 @@ describe('an erasure in SQLite, by a client of another node', () => {
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  repetitionPromises(() => site)
   eventErasurePromises(() => site)
 
   it('does not rewrite the file again while a backup reads it', async () => {
@@ -153,6 +156,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   })
   erasurePromises(() => site)
   successorPromises(() => site)
+  repetitionPromises(() => site)
   eventErasurePromises(() => site)
 
   function openPool(): Pool {

@@ -31,6 +31,9 @@ export interface AttemptDeps {
   readonly signal: AbortSignal
 }
 
+/** A repetition of the erasure has completed, so what the attempt has found may be new work. */
+class OvertakenError extends Error {}
+
 export class ErasureAttempt {
   readonly #deps: AttemptDeps
   readonly #queues: ClusterQueues
@@ -48,6 +51,20 @@ export class ErasureAttempt {
 
   /** Afterwards, the `problems` of the queues say what may be left. */
   async run(): Promise<void> {
+    try {
+      await this.#erase()
+    } catch (error) {
+      if (!(error instanceof OvertakenError)) throw error
+      await this.run()
+    }
+  }
+
+  /** It follows each search for jobs, and precedes each step that searches and deletes at once. */
+  async #checkNotOvertaken(): Promise<void> {
+    if (await this.#order.yieldToRepetition()) throw new OvertakenError()
+  }
+
+  async #erase(): Promise<void> {
     const order = this.#order
     const { isDryRun, target } = order.request
     await this.#queues.refresh()
@@ -108,6 +125,7 @@ export class ErasureAttempt {
       untilMs,
     } = this.#order
     for (const queue of this.#queues.all) {
+      await this.#checkNotOvertaken()
       const schedules = await this.#queues.ask(queue, 'unschedule', { tags, isDryRun, untilMs })
       if (schedules) await this.#order.count({ schedules })
     }
@@ -140,6 +158,7 @@ export class ErasureAttempt {
   async #eraseMessages(queue: QueueLocation, tags: Tags): Promise<void> {
     const { isDryRun } = this.#order.request
     do {
+      await this.#checkNotOvertaken()
       const erased = await this.#queues.ask(queue, 'deleteMessages', {
         tags,
         isDryRun,
@@ -153,6 +172,7 @@ export class ErasureAttempt {
   async #eraseFamily(roots: readonly Candidate[]): Promise<void> {
     const family = new JobFamily(this.#queues, this.#deps.jobs, this.#deps.host)
     await family.explore(roots)
+    await this.#checkNotOvertaken()
     if (this.#order.request.isDryRun) return this.#preview(family)
     await this.#order.noteFound(family.members.map(({ beganMs }) => beganMs))
     await this.#fenceForks(family)
@@ -231,6 +251,7 @@ export class ErasureAttempt {
         await this.#queues.ask(queue, 'cancel', { instances, force: false })
       if (due.length === 0) await pause(env.timers, Math.min(waitMs, leftMs), signal)
       await family.explore(busy.map(({ candidate }) => candidate))
+      await this.#checkNotOvertaken()
     }
   }
 
@@ -267,6 +288,7 @@ export class ErasureAttempt {
         family.members.map(({ candidate }) => candidate),
         { fences: true },
       )
+      await this.#checkNotOvertaken()
       if (open().length + family.forkable().length === 0) return unfinished
     }
     const [last] = [...open(), ...family.forkable()]

@@ -13,6 +13,10 @@ import {
 import type { ErasureHost } from './erasure-host.ts'
 
 export const ORDERS = 'queue.erasures'
+/** When a repetition has completed, by the id of each order that was running when it began. */
+const OVERTAKEN = 'queue.overtaken_erasures'
+/** An order that a crash has left is continued only when a node or a worker runs again. */
+const OVERTAKEN_KEPT_MS = 365 * 86_400_000
 export const CLEANUP_MS = { default: 10_000, max: 3_600_000 }
 
 export interface ErasureRequest {
@@ -72,6 +76,8 @@ export class ErasureOrder {
   /** The counts that this process has last read or written. */
   #saved: Erased
   readonly #touched: Set<string>
+  /** The ids of the orders with the same target that were running when this one began. */
+  readonly #repeated: string[] = []
   /** The writes keep their order, so that none follows the removal. */
   #written: Promise<unknown> = Promise.resolve()
 
@@ -161,6 +167,29 @@ export class ErasureOrder {
     await this.noteOutside(outside)
     await this.count(erased)
     await this.#write(() => this.#keys.remove(ORDERS, id))
+  }
+
+  noteRepeated(id: string): void {
+    this.#repeated.push(id)
+  }
+
+  /**
+   * Call it when all is erased, and before the caller learns that. The caller may then send new
+   * work, which the slower orders must spare. Their processes overwrite their records, so the time
+   * is stored beside those. Work from the present millisecond may already be new.
+   */
+  async overtakeRepeated(): Promise<void> {
+    const untilMs = Math.floor(this.#clock.wall() * 1000) - 1
+    for (const id of this.#repeated)
+      await this.#keys.put(OVERTAKEN, id, String(untilMs), untilMs + OVERTAKEN_KEPT_MS)
+  }
+
+  /** Lowers {@link untilMs} if a repetition has completed, and resolves with whether it did so. */
+  async yieldToRepetition(): Promise<boolean> {
+    const text = this.request.isDryRun ? undefined : await this.#keys.get(OVERTAKEN, this.id, 0)
+    if (text === undefined || Number(text) >= this.#untilMs) return false
+    this.#untilMs = Number(text)
+    return true
   }
 
   enter(stage: OrderStage): Promise<void> {

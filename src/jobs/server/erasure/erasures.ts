@@ -122,9 +122,9 @@ export class Erasures {
       const page = await this.host.keys().page(ORDERS, after, ORDERS_AT_ONCE, 0)
       for (const { key, value } of page) {
         const stored = JSON.parse(value) as StoredOrder
-        const isWaiting = stored.stage.is === 'waiting' || stored.stage.is === 'leftToNode'
-        if (isWaiting && key !== order.id && order.hasTarget(stored.request.target))
-          await order.absorb(key, stored)
+        if (key === order.id || !order.hasTarget(stored.request.target)) continue
+        if (stored.stage.is === 'running') order.noteRepeated(key)
+        else if (stored.stage.is !== 'erased') await order.absorb(key, stored)
       }
       after = page[ORDERS_AT_ONCE - 1]?.key
     }
@@ -148,7 +148,10 @@ export class Erasures {
     let problem: string
     try {
       await new ErasureAttempt({ ...this.#deps, queues, signal }, order).run()
-      if (queues.problems.size === 0) return undefined
+      if (queues.problems.size === 0) {
+        await order.overtakeRepeated()
+        return undefined
+      }
       problem = problemsText(queues.problems)
     } catch (error) {
       problem = describeThrown(error).message
