@@ -192,10 +192,9 @@ export class WorkerQueues {
    * also searches for deadlocks, and for failed jobs whose dependency has been retried.
    */
   async catchUp(names: readonly string[], what: 'all' | 'releases'): Promise<void> {
-    const queues = names.flatMap((name) => this.#catalog.get(name) ?? [])
-    await Promise.all(queues.map(({ jobs }) => jobs.findBlocked()))
+    await this.#catalog.findBlocked(names)
     if (what === 'releases') return
-    await this.#catalog.reload()
+    const queues = names.flatMap((name) => this.#catalog.get(name) ?? [])
     await Promise.all(queues.map((queue) => this.service.jobs.sweepNow(queue)))
   }
 

@@ -52,6 +52,7 @@ export type { PostgresJob, PostgresJobCounts } from './postgres/job-statements.t
 export type { OpenRows } from './postgres/open-work.ts'
 export type { PendingStart } from './postgres/pending-starts.ts'
 export type {
+  DueUpkeep,
   PostgresClaim,
   PostgresDeliveryCount,
   PostgresJobFacts,

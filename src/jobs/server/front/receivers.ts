@@ -56,6 +56,8 @@ const RECEIVERS_MAX = 1_000
 const EARLY_CANCEL_MS = 2_000
 
 export class Receivers {
+  /** The monotonic time at which the latest wait ran out. */
+  expiredMs = Number.NEGATIVE_INFINITY
   readonly #clock: Env['clock']
   readonly #queue: string
   readonly #line = new LinkedList<Receiver>()
@@ -69,7 +71,10 @@ export class Receivers {
     this.#deadlines = new DeadlineQueue({
       clock,
       timers,
-      onExpire: (receiver) => this.answer(receiver, []),
+      onExpire: (receiver) => {
+        this.expiredMs = clock.monotonic()
+        this.answer(receiver, [])
+      },
     })
   }
 

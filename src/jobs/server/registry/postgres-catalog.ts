@@ -46,6 +46,9 @@ const PRUNE_MS = 10_000
 /** The maximum number of consumers per queue that are counted by name in one reporting interval. */
 const CONSUMERS_COUNTED = 100
 const POLL_MS = 500
+/** A poll waits this long for the state of the queues, while they have few messages. */
+const COUNT_WAIT_MS = 250
+const FEW_MESSAGES = 10_000
 /** The maximum fraction of its time that a node spends counting messages. */
 const COUNT_MESSAGES_SHARE = 0.1
 const COUNT_MESSAGES_PAUSE_MS_MAX = 5_000
@@ -82,6 +85,7 @@ export class PostgresCatalog implements QueueCatalog {
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
   #isCounting = false
+  #found: readonly PostgresQueueState[] = []
   readonly #jobCounts: DutyCycle
   readonly #surveys: DutyCycle
 
@@ -241,13 +245,10 @@ export class PostgresCatalog implements QueueCatalog {
 
   // --- changes made by other nodes ---
 
-  /**
-   * Starts due work, reads the state of all queues unless that has become too costly, and schedules
-   * the next poll.
-   */
+  /** Reads the state of all queues, starts the work that is due, and schedules the next poll. */
   async #poll(): Promise<void> {
     try {
-      const { failed, ready } = await this.#store.sweep()
+      const { failed, ready } = await this.#store.sweep(await this.#countSoon())
       for (const outcome of failed)
         void this.#numbered(outcome.queue)?.engine.settlements.timedOut(outcome)
       for (const queue of ready) this.#numbered(queue)?.engine.wakeUps.wakeAllNodes()
@@ -255,7 +256,7 @@ export class PostgresCatalog implements QueueCatalog {
         this.#withNewBlocked.delete(number)
         await this.#numbered(number)?.jobs.findBlocked()
       }
-      if (this.#messageCounts.isDue && !this.#isCounting) void this.#count()
+      if (failed.length + ready.length > 0 && this.#mayCount) void this.#count()
     } catch (error) {
       this.#pollFailed(error)
     }
@@ -268,11 +269,41 @@ export class PostgresCatalog implements QueueCatalog {
     this.#afterPause(() => this.#follow())
   }
 
-  /** No poll waits for this, or one long backlog would delay the due work of all queues. */
-  async #count(): Promise<void> {
+  /** A short list is cheap for the server, however long a distant one takes to answer. */
+  get #mayCount(): boolean {
+    return !this.#isCounting && (this.#hasFewMessages || this.#messageCounts.isDue)
+  }
+
+  get #hasFewMessages(): boolean {
+    const countOf = (one: PostgresQueueState) => one.waiting + one.inFlight + one.dead + one.held
+    return this.#found.reduce((sum, one) => sum + countOf(one), 0) < FEW_MESSAGES
+  }
+
+  /**
+   * Resolves with undefined if the state is not known soon. The poll then does all upkeep, because
+   * one long backlog must not delay the due work of all queues.
+   */
+  async #countSoon(): Promise<readonly PostgresQueueState[] | undefined> {
+    if (!this.#mayCount) return undefined
+    const late = Promise.withResolvers<undefined>()
+    const cancel = this.#deps.env.timers.after(this.#hasFewMessages ? COUNT_WAIT_MS : 0, () =>
+      late.resolve(undefined),
+    )
+    return Promise.race([this.#count(), late.promise]).finally(cancel)
+  }
+
+  /** Resolves with undefined if it has failed. */
+  async #count(): Promise<readonly PostgresQueueState[] | undefined> {
     this.#isCounting = true
-    await this.#messageCounts.run(() => this.reload()).catch((error) => this.#pollFailed(error))
-    this.#isCounting = false
+    try {
+      await this.#messageCounts.run(() => this.reload())
+      return this.#found
+    } catch (error) {
+      this.#pollFailed(error)
+      return undefined
+    } finally {
+      this.#isCounting = false
+    }
   }
 
   #pollFailed(error: unknown): void {
@@ -346,6 +377,16 @@ export class PostgresCatalog implements QueueCatalog {
       : this.#lookups.waitFor(name, this.reload())
   }
 
+  /** Finds the jobs that other processes have blocked in these queues. */
+  async findBlocked(names: readonly string[]): Promise<void> {
+    await this.reload()
+    const queues = this.#found.flatMap(({ hasBlocked, name }) => {
+      const jobs = names.includes(name) ? this.#queues.get(name)?.jobs : undefined
+      return jobs && (hasBlocked !== false || jobs.summary().blocked > 0) ? jobs : []
+    })
+    await Promise.all(queues.map((jobs) => jobs.findBlocked()))
+  }
+
   triggers(): Promise<readonly QueueTriggers[]> {
     return this.#store.triggers()
   }
@@ -359,6 +400,7 @@ export class PostgresCatalog implements QueueCatalog {
     starts?: ReadonlyMap<PostgresQueue, PollStart>,
   ): void {
     if (this.open.isClosed) return
+    this.#found = found
     // After a restore of the database, a number may mean another queue.
     const ids = new Set(found.map(({ id }) => id))
     for (const queue of [...this.#queues.values()]) if (!ids.has(queue.id)) this.#removeHere(queue)

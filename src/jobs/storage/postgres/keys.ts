@@ -36,12 +36,14 @@ const superseding = (ids: string): string => `
   SELECT queue, name AS id, died IS NOT NULL AS "wasDead" FROM deleted`
 
 /** Skips the marked messages that a consumer still has, or that another node is about to delete. */
-const supersedeAll = statement<object, PostgresReplaced>(
-  superseding(`
+export const SUPERSEDED = `
     ${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')}
       AND (
         is_replaced AND due > now() AND (consumers IS NOT NULL OR due <= now() + ${REPLACED_GRACE})
-      ) IS NOT TRUE
+      ) IS NOT TRUE`
+
+const supersedeAll = statement<object, PostgresReplaced>(
+  superseding(`${SUPERSEDED}
     LIMIT ${AT_ONCE}`),
 )
 

@@ -16,7 +16,18 @@ export interface PostgresQueueDefinition {
   readonly isPaused: boolean
 }
 
-export interface PostgresQueueState extends PostgresQueueDefinition {
+/** The upkeep that a sweep may find. A flag that is absent is unknown, and counts as true. */
+export interface DueUpkeep {
+  readonly hasSuperseded?: boolean
+  readonly hasTimeouts?: boolean
+  readonly hasPromotions?: boolean
+  readonly hasWakes?: boolean
+}
+
+export interface PostgresQueueState extends PostgresQueueDefinition, DueUpkeep {
+  /** Whether a failed job waits for its handler, or soon will. It is absent if unknown. */
+  readonly hasFailures?: boolean
+  readonly hasBlocked?: boolean
   /** How many runs wait for a slot, and whether any is being cancelled. */
   readonly held: number
   readonly hasCancelling: boolean

@@ -27,6 +27,7 @@ import { PostgresLimitTable } from './limits.ts'
 import { REASON_CODES } from './older-rows.ts'
 import { PostgresOpenWork } from './open-work.ts'
 import type {
+  DueUpkeep,
   PostgresAdded,
   PostgresChanges,
   PostgresChoice,
@@ -56,6 +57,7 @@ import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
+import { pollQueues } from './statements/poll.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 import {
@@ -155,7 +157,9 @@ export class PostgresQueueTables {
 
   /** Lists the queues of the cluster in the order of their creation, or only the given one. */
   async list(queue?: number): Promise<readonly PostgresQueueState[]> {
-    const found = await queues.listQueues(this.#query, { ...this.#scope, queue })
+    // A passive node does no upkeep, and may read the schema of the last release.
+    const read = queue === undefined && !this.isPassive ? pollQueues : queues.listQueues
+    const found = await read(this.#query, { ...this.#scope, queue })
     if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
     return found
   }
@@ -469,19 +473,24 @@ export class PostgresQueueTables {
    * Promotes the messages whose delay is over, and reclaims the deliveries that timed out or that
    * never reached a consumer.
    */
-  async sweep(): Promise<PostgresChanges> {
+  async sweep(polled: readonly DueUpkeep[] = [{}]): Promise<PostgresChanges> {
+    const isDue = (upkeep: keyof DueUpkeep) => polled.some((one) => one[upkeep] !== false)
     // Superseded messages are removed first, so that none of them becomes ready.
-    this.#onReplaced(await removeSuperseded(this.#query))
+    if (isDue('hasSuperseded')) this.#onReplaced(await removeSuperseded(this.#query))
     const { owner } = this.#deps
     const returned = await this.#fetches.lost.recover((tokens) =>
       deliveries.returnLost(this.#query, { ...this.#scope, owner, tokens }),
     )
     const own = { owner, ...this.leases.noteSweep(performance.now()) }
-    if (this.#deps.revokesLeases && !own.judgesOthers)
+    if (this.#deps.revokesLeases && !own.judgesOthers && isDue('hasTimeouts'))
       await deliveries.revokeLeases(this.#query, this.#scope)
-    const failed = await deliveries.reclaimOverdue(this.#query, { ...this.#scope, ...own })
-    const promoted = await deliveries.promoteDelayed(this.#query, this.#scope)
-    const resumed = await this.jobs.steps.wakeDue()
+    const failed = isDue('hasTimeouts')
+      ? await deliveries.reclaimOverdue(this.#query, { ...this.#scope, ...own })
+      : []
+    const promoted = isDue('hasPromotions')
+      ? await deliveries.promoteDelayed(this.#query, this.#scope)
+      : []
+    const resumed = isDue('hasWakes') ? await this.jobs.steps.wakeDue() : []
     await this.#removeReplaced([...returned, ...failed])
     const ready = [...returned, ...promoted].map(({ queue }) => queue)
     return { failed, ready: [...new Set([...ready, ...resumed])] }

@@ -8,6 +8,7 @@ import { errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
 import { EVENTS_QUEUE, type ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
+import { isFair } from '../../front/key-options.ts'
 import { messageIn } from '../../front/message-format.ts'
 import { fitting } from '../../front/message-size.ts'
 import type { ReceiveRequest, Receiver } from '../../front/receivers.ts'
@@ -66,6 +67,7 @@ export class PostgresDeliveries {
   async take(request: ReceiveRequest): Promise<ReceivedQueueMessage[]> {
     if (this.#rows.state.gate.is('held')) return []
     this.#hasConsumer = true
+    if (this.#mayJustWait(request)) return []
     const { token, messages } = await this.#takeFitting(request)
     // The consumer may have given up while the database was slow.
     if (request.call?.abortReason !== undefined || request.signal?.aborted === true) {
@@ -74,6 +76,12 @@ export class PostgresDeliveries {
     }
     for (const message of messages) this.#countReceived(message, 1)
     return messages
+  }
+
+  #mayJustWait({ waitSeconds = 0 }: ReceiveRequest): boolean {
+    const { absences, counts, slots, state } = this.#rows
+    if (waitSeconds === 0 || counts.waiting > counts.delayed || slots.hasCancelling) return false
+    return absences.hasNoMessage(state.receivers.expiredMs)
   }
 
   /** A fetch at a limited rate must lock the queue first, and so takes no new messages along. */
@@ -206,7 +214,7 @@ export class PostgresDeliveries {
     consumer: string | undefined,
     { onlyCancelling = false } = {},
   ): Promise<Taken> {
-    const { counts, number, state, store, wakeUps } = this.#rows
+    const { absences, counts, number, state, store, wakeUps } = this.#rows
     while (this.#flightRoom <= 0 && this.#asked > 0 && !onlyCancelling) await this.#taking
     const room = onlyCancelling ? max : this.#flightRoom
     if (room <= 0) {
@@ -218,6 +226,7 @@ export class PostgresDeliveries {
     const patterns = consumer === undefined ? state.subscriptions.topicPatterns() : ['#']
     const wanted = Math.min(max, room)
     const askedMs = state.env.clock.monotonic()
+    const wakes = wakeUps.count
     this.#asked += wanted
     const answer = (this.#flows ?? store)
       .fetch(number, {
@@ -234,6 +243,9 @@ export class PostgresDeliveries {
       })
     this.#taking = Promise.allSettled([this.#taking, answer])
     const { token, messages, waitSeconds } = await answer
+    // Any other fetch that has delivered something is followed by one that takes settlements along.
+    const isShort = messages.length < (isFair(config) ? wanted : 1)
+    absences.fetched(wakes, { isEmpty: isShort && consumer !== undefined && !onlyCancelling })
     if (waitSeconds > 0 && !state.isClosed) {
       this.#cancelRateWait?.()
       this.#cancelRateWait = state.env.timers.after(waitSeconds * 1000, () =>

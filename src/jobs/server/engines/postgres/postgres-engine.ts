@@ -32,6 +32,7 @@ import type { QueueState } from '../../front/queue-state.ts'
 import type { ReceiveRequest } from '../../front/receivers.ts'
 import type { HeldMessages } from '../../front/stored-message.ts'
 import { ConsumerStays } from './consumer-stays.ts'
+import { KnownAbsences } from './known-absences.ts'
 import { type DeliveryListener, PostgresDeliveries } from './postgres-deliveries.ts'
 import { PostgresErasure } from './postgres-erasure.ts'
 import { PostgresFairShare } from './postgres-fair-share.ts'
@@ -60,6 +61,7 @@ export interface PollStart {
   readonly sequence: number
   /** The number of deliveries that this node had made. */
   readonly delivered: number
+  readonly wakes: number
 }
 
 const NOTES_LISTED = 100
@@ -101,6 +103,7 @@ export class PostgresEngine implements QueueEngine {
       number,
       counts: new RowCounts(),
       wakeUps: this.wakeUps,
+      absences: new KnownAbsences(state.env.clock, this.wakeUps),
       recentJobs: new RecentJobs(),
       slots: new PostgresSlots(state, store, {
         number,
@@ -299,7 +302,11 @@ export class PostgresEngine implements QueueEngine {
 
   /** Call it before the database is read, and pass its result to {@link polled}. */
   beginPoll(): PollStart {
-    return { sequence: ++this.#pollsBegun, delivered: this.#rows.counts.delivered }
+    return {
+      sequence: ++this.#pollsBegun,
+      delivered: this.#rows.counts.delivered,
+      wakes: this.wakeUps.count,
+    }
   }
 
   noteDefinition({ firstConfig, isPaused }: PostgresQueueDefinition): void {
@@ -327,6 +334,7 @@ export class PostgresEngine implements QueueEngine {
     this.#pollFailure = undefined
     this.noteCounts(found, start.delivered)
     this.noteDefinition(found)
+    this.#rows.absences.polled(start.wakes, found)
     this.#deliveries.leftFlight()
     this.settlements.pushed.expire()
     // This node may have missed the notification of a message.

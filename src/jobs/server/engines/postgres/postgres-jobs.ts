@@ -56,6 +56,7 @@ import { causeOf } from '../../front/jobs/run-waits.ts'
 import type { SlotStore } from '../../front/jobs/slot-store.ts'
 import type { StepClaim } from '../../front/jobs/step-store.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import type { KnownAbsences } from './known-absences.ts'
 import type { RecentJobs } from './postgres-rows.ts'
 import { PostgresSignals, type SignalledJobs } from './postgres-signals.ts'
 import { PostgresSteps, type PostgresStepsQueue } from './postgres-steps.ts'
@@ -70,6 +71,7 @@ export interface PostgresJobsQueue extends PostgresStepsQueue {
   readonly wakes: PostgresQueueStore['wakes']
   readonly recent: RecentJobs
   readonly slots: SlotStore
+  readonly absences: Pick<KnownAbsences, 'hasNoFailure'>
 }
 
 /** The version of a watched id that has no job. */
@@ -321,7 +323,8 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     return this.#store.partSizes(this.#queue.number, id, prefix)
   }
 
-  leaseFailure(): Promise<string | undefined> {
+  async leaseFailure(): Promise<string | undefined> {
+    if (this.#queue.absences.hasNoFailure) return undefined
     return this.#store.leaseFailure(this.#queue.number, JOB_FAILURE_LEASE_SECONDS)
   }
 
@@ -430,7 +433,7 @@ export class PostgresJobs implements JobStore, SignalledJobs {
     const found = new Set(ids)
     for (const id of before) if (!found.has(id)) this.#setBlocked(id, false)
     for (const id of ids) this.#setBlocked(id, true)
-    const oldest = await this.reports(ids.slice(0, WAITS_LISTED))
+    const oldest = ids.length === 0 ? [] : await this.reports(ids.slice(0, WAITS_LISTED))
     this.#waits = oldest.map(({ job_id, waits_for }) => ({ job_id, waits_for }))
   }
 

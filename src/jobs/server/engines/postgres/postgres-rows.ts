@@ -4,6 +4,7 @@ import type { PostgresQueueState, PostgresQueueStore, WakeCause } from '../../..
 import type { JobReport } from '../../../wire/index.ts'
 import type { MessageCounts } from '../../front/queue-engine.ts'
 import type { QueueState } from '../../front/queue-state.ts'
+import type { KnownAbsences } from './known-absences.ts'
 import type { PostgresSlots } from './postgres-slots.ts'
 
 export interface PostgresRows {
@@ -13,6 +14,7 @@ export interface PostgresRows {
   readonly number: number
   readonly counts: RowCounts
   readonly wakeUps: WakeUps
+  readonly absences: KnownAbsences
   readonly recentJobs: RecentJobs
   readonly slots: PostgresSlots
 }

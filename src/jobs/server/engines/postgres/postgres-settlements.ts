@@ -53,6 +53,7 @@ export class PostgresSettlements implements Settlements {
       wakes: store.wakes,
       recent: recentJobs,
       slots: rows.slots,
+      absences: rows.absences,
     })
   }
 

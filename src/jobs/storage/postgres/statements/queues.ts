@@ -36,7 +36,7 @@ const DEFINITION = `number, id::text AS id, name, config,
     first_config AS "firstConfig",
     paused AS "isPaused"`
 
-const STATES = `
+export const STATES = `
   SELECT ${DEFINITION},
     routes::text AS routes,
     shares::text AS shares,

@@ -1,0 +1,62 @@
+/**
+ * Remembers that a queue had nothing to hand out, so that asking again needs no statement. A
+ * wake-up ends that knowledge. A change without one is found by the next poll, as it is for a
+ * consumer that is waiting.
+ */
+import type { Clock } from '../../../../core/base/index.ts'
+import type { PostgresQueueState } from '../../../storage/index.ts'
+import type { WakeUps } from './postgres-rows.ts'
+
+interface Absence {
+  /** The number of wake-ups before the statement that has found nothing. */
+  readonly wakes: number
+  /** The monotonic time until which it counts. */
+  readonly untilMs: number
+}
+
+/** The result of a poll counts until two further ones have been missed. */
+const POLLED_MS = 1_200
+/** A consumer that asks again within this time has in effect never stopped waiting. */
+const GAP_MS = 100
+
+export class KnownAbsences {
+  readonly #clock: Clock
+  readonly #wakeUps: WakeUps
+  #ofFailures: Absence | undefined
+  #ofMessages: Absence | undefined
+  #isNew = true
+
+  constructor(clock: Clock, wakeUps: WakeUps) {
+    this.#clock = clock
+    this.#wakeUps = wakeUps
+  }
+
+  get hasNoFailure(): boolean {
+    return this.#holds(this.#ofFailures)
+  }
+
+  /** @param awaitedMs The monotonic time at which the last wait of a consumer ran out. */
+  hasNoMessage(awaitedMs: number): boolean {
+    return this.#holds(this.#ofMessages, awaitedMs + GAP_MS)
+  }
+
+  /** The first poll also stands for the first fetch, so that a start needs none for each queue. */
+  polled(wakes: number, { delayed, hasFailures, waiting }: PostgresQueueState): void {
+    this.#ofFailures = hasFailures === false ? this.#absence(wakes, POLLED_MS) : undefined
+    if (this.#isNew && waiting === delayed) this.#ofMessages = this.#absence(wakes, POLLED_MS)
+    this.#isNew = false
+  }
+
+  fetched(wakes: number, { isEmpty }: { readonly isEmpty: boolean }): void {
+    this.#ofMessages = isEmpty ? this.#absence(wakes, GAP_MS) : undefined
+  }
+
+  #absence(wakes: number, forMs: number): Absence {
+    return { wakes, untilMs: this.#clock.monotonic() + forMs }
+  }
+
+  #holds(known: Absence | undefined, alsoUntilMs = Number.NEGATIVE_INFINITY): boolean {
+    if (known?.wakes !== this.#wakeUps.count) return false
+    return this.#clock.monotonic() < Math.max(known.untilMs, alsoUntilMs)
+  }
+}

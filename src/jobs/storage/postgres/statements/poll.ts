@@ -1,0 +1,32 @@
+/**
+ * The one question of an idle process: what is in the queues, and is any upkeep due? Each flag
+ * guards a statement that would otherwise run at every poll. It must be true whenever that
+ * statement would find something, and it may be true more often.
+ */
+import { statement } from '../../../../core/storage/postgres/statement.ts'
+import { DUE_SOON_MS } from '../../job-table.ts'
+import { SUPERSEDED } from '../keys.ts'
+import type { PostgresQueueState } from '../queue-store-types.ts'
+import { STATES } from './queues.ts'
+import { type Bounds, TIMED, WAKE_FLOOR } from './spans.ts'
+
+/** A process sets a timer for the runs that wake this soon. */
+const SOON = `now() + interval '${DUE_SOON_MS} ms'`
+
+const isOverdue = (condition: string): string => `EXISTS (
+      SELECT FROM mpreg.message WHERE queue = number AND ${TIMED} AND due <= now() AND ${condition})`
+
+export const pollQueues = statement<Bounds & { cluster: string }, PostgresQueueState>(`
+  SELECT *,
+    ${isOverdue('consumers IS NOT NULL')} AS "hasTimeouts",
+    EXISTS (SELECT FROM mpreg.key_change) OR ${isOverdue('consumers IS NULL')} AS "hasPromotions",
+    EXISTS (${SUPERSEDED}) AS "hasSuperseded",
+    EXISTS (SELECT FROM mpreg.pending_signal)
+      OR EXISTS (
+        SELECT FROM mpreg.job WHERE state = 'suspended' AND wake BETWEEN ${WAKE_FLOOR} AND ${SOON})
+      OR EXISTS (SELECT FROM mpreg.job WHERE deadline <= ${SOON} AND ended IS NULL) AS "hasWakes",
+    EXISTS (SELECT FROM mpreg.job WHERE queue + 0 = number AND failure_due <= ${SOON}) AS "hasFailures",
+    EXISTS (SELECT FROM mpreg.job WHERE queue = number AND state = 'blocked') AS "hasBlocked"
+  FROM (${STATES}
+    WHERE cluster = @cluster) states
+  ORDER BY number`)
