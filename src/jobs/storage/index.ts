@@ -67,6 +67,7 @@ export type {
   PostgresReplaced,
   PostgresSchedule,
   PostgresService,
+  PostgresTaken,
   ScheduleTick,
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'

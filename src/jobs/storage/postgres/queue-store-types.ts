@@ -207,8 +207,9 @@ export interface PostgresTaken {
   /** The number of deliveries, including this one. */
   readonly attempt: number
   readonly body: string
-  /** If the message was inserted as delivered, the time of that statement in Unix seconds. */
-  readonly insertedAt?: number
+  /** A time at which its job had no step and no signal, in Unix seconds, if the fetch knows one. */
+  readonly unbegunAt?: number | null
+  readonly fairKey?: string | null
 }
 
 /** Identifies the delivery that a consumer acknowledges, fails or otherwise updates. */
