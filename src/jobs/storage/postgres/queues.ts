@@ -472,6 +472,7 @@ export class PostgresQueueTables {
   /**
    * Promotes the messages whose delay is over, and reclaims the deliveries that timed out or that
    * never reached a consumer.
+   * @param polled The result of {@link list}. Without it, all upkeep is done.
    */
   async sweep(polled: readonly DueUpkeep[] = [{}]): Promise<PostgresChanges> {
     const isDue = (upkeep: keyof DueUpkeep) => polled.some((one) => one[upkeep] !== false)
