@@ -67,7 +67,6 @@ export type {
   PostgresReplaced,
   PostgresSchedule,
   PostgresService,
-  PostgresTaken,
   ScheduleTick,
 } from './postgres/queue-store-types.ts'
 export type { PostgresQueueStore } from './postgres/queues.ts'

@@ -228,7 +228,7 @@ export class Fetches {
     for (const { message } of delivered) {
       const place = found.length + 1
       const { body } = message
-      found.push({ place, attempt: 1, body, hasKey: false, wait: 0, unbegunAt: room.wait })
+      found.push({ place, attempt: 1, body, hasKey: false, wait: 0, insertedAt: room.wait })
     }
     // As with an ordinary insert, the senders go on before the handlers begin.
     await new Promise<void>(afterMicrotasks)

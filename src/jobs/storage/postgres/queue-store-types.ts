@@ -207,9 +207,8 @@ export interface PostgresTaken {
   /** The number of deliveries, including this one. */
   readonly attempt: number
   readonly body: string
-  /** A time at which its job had no step and no signal, in Unix seconds, if the fetch knows one. */
-  readonly unbegunAt?: number | null
-  readonly fairKey?: string | null
+  /** If the message was inserted as delivered, the time of that statement in Unix seconds. */
+  readonly insertedAt?: number
 }
 
 /** Identifies the delivery that a consumer acknowledges, fails or otherwise updates. */

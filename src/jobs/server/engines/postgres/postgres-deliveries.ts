@@ -5,7 +5,6 @@
 import type { Cancel } from '../../../../core/base/index.ts'
 import { logOncePer } from '../../../../core/telemetry/index.ts'
 import { errorLine, workflowOfQueue } from '../../../../core/wire/index.ts'
-import type { PostgresTaken } from '../../../storage/index.ts'
 import { EVENTS_QUEUE, type ReceivedQueueMessage } from '../../../wire/index.ts'
 import { QueueMessageTooLargeError } from '../../front/errors.ts'
 import { timeoutMsOf } from '../../front/jobs/job-parts.ts'
@@ -17,7 +16,6 @@ import { FlowTurns } from './flow-turns.ts'
 import { keyLimitsOf } from './postgres-fair-share.ts'
 import { type PostgresRows, retried } from './postgres-rows.ts'
 import type { PostgresSettlements } from './postgres-settlements.ts'
-import type { UnbegunRun } from './postgres-steps.ts'
 
 /**
  * Reports the messages that this node has delivered.
@@ -263,9 +261,16 @@ export class PostgresDeliveries {
       token,
     }))
     this.#settlements.taken?.delivered(taken, consumer)
-    const runs =
-      workflowOfQueue(state.name) === undefined ? undefined : unbegunAmong(taken, messages)
-    if (runs?.size) this.#settlements.jobs.steps.unbegun = { runs, token, askedMs }
+    const at = messages.at(-1)?.insertedAt
+    if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
+      // Only the database can tell the worker when a run's deadline is.
+      const fresh = taken.filter(
+        ({ options }, place) =>
+          messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined,
+      )
+      const ids = new Set(fresh.map(({ message_id }) => message_id))
+      this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
+    }
     return { token, messages: taken }
   }
 
@@ -278,17 +283,4 @@ export class PostgresDeliveries {
     counts.move('inFlight', 'waiting', ids.length)
     wakeUps.wakeAllNodes()
   }
-}
-
-function unbegunAmong(
-  taken: readonly ReceivedQueueMessage[],
-  rows: readonly PostgresTaken[],
-): Map<string, UnbegunRun> {
-  const runs = new Map<string, UnbegunRun>()
-  for (const [place, { message_id: id, options }] of taken.entries()) {
-    const { fairKey, unbegunAt: at } = rows[place] as PostgresTaken
-    // Only the database can tell the worker when a run's deadline is.
-    if (at && timeoutMsOf(options) === undefined) runs.set(id, { at, fairKey })
-  }
-  return runs
 }

@@ -31,26 +31,21 @@ export interface PostgresStepsQueue {
 /** Jobs that are due within this time of each other are resumed by one statement. */
 const WAKE_PAUSE_MS = 10
 
-/** The worker of a run that has not begun must ask for its history within this time. */
-const UNBEGUN_MS_MAX = 100
+/** The worker of a run that was delivered on insert must ask for its history within this time. */
+const INSERTED_MS_MAX = 100
 
-export interface UnbegunRun {
-  /** The time of the fetch in Unix seconds. */
-  readonly at: number
-  readonly fairKey: string | null | undefined
-}
-
-/** The runs that one fetch has found without a history. */
-interface UnbegunRuns {
-  readonly runs: Map<string, UnbegunRun>
+/** The jobs that one statement has inserted as delivered. */
+export interface InsertedJobs {
+  readonly ids: Set<string>
   readonly token: string
-  /** When the statement was sent, in monotonic milliseconds. */
+  /** The time of the statement in Unix seconds, and when it was sent in monotonic milliseconds. */
+  readonly at: number
   readonly askedMs: number
 }
 
 export class PostgresSteps implements StepStore {
-  /** The first read of their histories needs no statement. */
-  unbegun: UnbegunRuns | undefined
+  /** Their histories were empty when they were inserted, so the first read needs no statement. */
+  inserted: InsertedJobs | undefined
   readonly #state: QueueState
   readonly #store: PostgresQueueStore['jobs']['steps']
   readonly #queue: PostgresStepsQueue
@@ -81,13 +76,11 @@ export class PostgresSteps implements StepStore {
     signalPlace: number,
     claim?: StepClaim,
   ): Promise<JobHistoryPage> {
-    const { unbegun } = this
-    const run = claim?.token === unbegun?.token ? unbegun?.runs.get(id) : undefined
-    if (unbegun !== undefined && run !== undefined) {
-      unbegun.runs.delete(id)
-      const page = { steps: [], signals: [], is_complete: true, now: run.at, is_held: true }
-      if (this.#state.env.clock.monotonic() - unbegun.askedMs < UNBEGUN_MS_MAX)
-        return Promise.resolve(run.fairKey ? { ...page, fair_key: run.fairKey } : page)
+    const { inserted } = this
+    if (inserted !== undefined && claim?.token === inserted.token && inserted.ids.delete(id)) {
+      const page = { steps: [], signals: [], is_complete: true, now: inserted.at, is_held: true }
+      if (this.#state.env.clock.monotonic() - inserted.askedMs < INSERTED_MS_MAX)
+        return Promise.resolve(page)
     }
     return this.#store.history({ ...claim, queue: this.#queue.number, id, stepPlace, signalPlace })
   }

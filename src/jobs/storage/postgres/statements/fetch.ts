@@ -1,8 +1,6 @@
 /** Statements that hand ready messages to consumers. */
 
 import { type Statement, statement } from '../../../../core/storage/postgres/statement.ts'
-import { JOB_PARTS } from '../../job-table.ts'
-import { leadingId } from '../functions/fragments.ts'
 import { inSlotStages } from '../job-slots.ts'
 import { GIVE_UP, isWanted, mayLeadKey } from '../key-schema.ts'
 import { EVENTS } from '../life-cycle.ts'
@@ -152,26 +150,9 @@ export const fetchCancelling = statement<Fetch, Fetched>(`
   FROM taken
   ORDER BY place`)
 
-const hasPart = (prefix: string): string => `EXISTS (
-        SELECT FROM mpreg.job_part
-        WHERE queue = @queue AND job = m.name AND name >= '${prefix}' AND name < '${prefix}~')`
-
-/**
- * The function serves the keys of a fair queue in turn. The rest of the statement sees the state
- * from before that, and finds the runs whose history need not be read. If this transaction has
- * replaced the very version of the message that it sees, no other delivery has come in between.
- */
+/** The function serves the keys of a fair queue in turn. */
 export const fetchFairly = statement<Fetch, Fetched>(`
-  SELECT taken.*, unbegun.*
-  FROM mpreg.take_in_turn(
+  SELECT * FROM mpreg.take_in_turn(
     @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @token::text,
-    @perSecond, @keyPerSecond, @keyInFlight) taken
-  LEFT JOIN LATERAL (
-    SELECT date_part('epoch', now()) AS "unbegunAt", fair_key AS "fairKey"
-    FROM mpreg.message m
-    WHERE taken.attempt = 1 AND queue = @queue AND name = (${leadingId('ltrim(substr(taken.body, 2, 600))')})
-      AND m.xmax::text::bigint = txid_current() % 4294967296
-      AND NOT ${hasPart(JOB_PARTS.step)} AND NOT ${hasPart(JOB_PARTS.signal)}
-      AND NOT EXISTS (SELECT FROM mpreg.pending_signal WHERE queue = @queue AND job = m.name)
-    LIMIT 1) unbegun ON true
+    @perSecond, @keyPerSecond, @keyInFlight)
   ORDER BY place`)
