@@ -194,6 +194,7 @@ export class WorkerQueues {
   async catchUp(names: readonly string[], what: 'all' | 'releases'): Promise<void> {
     await this.#catalog.findBlocked(names)
     if (what === 'releases') return
+    await this.#catalog.reload()
     const queues = names.flatMap((name) => this.#catalog.get(name) ?? [])
     await Promise.all(queues.map((queue) => this.service.jobs.sweepNow(queue)))
   }

@@ -10,7 +10,7 @@ import { useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
 import { isPostgresNeeded } from './postgres-server.ts'
 
-const BUDGETS = { idleNodePerSecond: 7, idleCall: 40, coldCall: 40, oneStep: 5, fiveSteps: 9 }
+const BUDGETS = { idleNodePerSecond: 7, idleCall: 43, coldCall: 43, oneStep: 6, fiveSteps: 10 }
 const CALL = { forMs: 50_000, scheduled: true }
 /** Consumers renew their waits within this time. */
 const IDLE_SECONDS = 21

@@ -217,6 +217,8 @@ export class PostgresCatalog implements QueueCatalog {
     const { found, identify, shared } = storage()
     identify(nodeId())
     this.#apply(found)
+    // The first poll follows at once, and finds what has come since that list was read.
+    for (const queue of this.#queues.values()) queue.engine.assumeFetched()
     shared.wakes.listen({
       woken: (number, cause) => this.#numbered(number)?.engine.wakeUps.wakeThisNode(cause),
       completed: (job) => this.#numbered(job[0])?.engine.jobs.completedElsewhere(job),
@@ -379,12 +381,13 @@ export class PostgresCatalog implements QueueCatalog {
 
   /** Finds the jobs that other processes have blocked in these queues. */
   async findBlocked(names: readonly string[]): Promise<void> {
-    await this.reload()
-    const queues = this.#found.flatMap(({ hasBlocked, name }) => {
-      const jobs = names.includes(name) ? this.#queues.get(name)?.jobs : undefined
-      return jobs && (hasBlocked !== false || jobs.summary().blocked > 0) ? jobs : []
-    })
-    await Promise.all(queues.map((jobs) => jobs.findBlocked()))
+    const queues = names.flatMap((name) => this.#queues.get(name) ?? [])
+    const found = await this.#store.withBlockedJobs(queues.map(({ number }) => number))
+    await Promise.all(
+      queues
+        .filter(({ jobs, number }) => found.includes(number) || jobs.summary().blocked > 0)
+        .map(({ jobs }) => jobs.findBlocked()),
+    )
   }
 
   triggers(): Promise<readonly QueueTriggers[]> {

@@ -36,14 +36,21 @@ const superseding = (ids: string): string => `
   SELECT queue, name AS id, died IS NOT NULL AS "wasDead" FROM deleted`
 
 /** Skips the marked messages that a consumer still has, or that another node is about to delete. */
-export const SUPERSEDED = `
-    ${supersededAmong('mpreg.message m WHERE m.replace_key IS NOT NULL')}
+const removableAmong = (messages: string): string => `
+    ${supersededAmong(messages)}
       AND (
         is_replaced AND due > now() AND (consumers IS NOT NULL OR due <= now() + ${REPLACED_GRACE})
       ) IS NOT TRUE`
 
+const WITH_KEYS = 'mpreg.message m WHERE m.replace_key IS NOT NULL'
+
+/** Whether {@link removeSuperseded} may find anything. It reads a limited number of messages. */
+export const MAY_HAVE_SUPERSEDED = `(
+      EXISTS (SELECT FROM ${WITH_KEYS} OFFSET ${AT_ONCE})
+      OR EXISTS (${removableAmong(`(SELECT id, queue, replace_key, first_id, is_replaced, due, consumers FROM ${WITH_KEYS} LIMIT ${AT_ONCE}) m`)}))`
+
 const supersedeAll = statement<object, PostgresReplaced>(
-  superseding(`${SUPERSEDED}
+  superseding(`${removableAmong(WITH_KEYS)}
     LIMIT ${AT_ONCE}`),
 )
 

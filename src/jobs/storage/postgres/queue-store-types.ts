@@ -27,7 +27,6 @@ export interface DueUpkeep {
 export interface PostgresQueueState extends PostgresQueueDefinition, DueUpkeep {
   /** Whether a failed job waits for its handler, or soon will. It is absent if unknown. */
   readonly hasFailures?: boolean
-  readonly hasBlocked?: boolean
   /** How many runs wait for a slot, and whether any is being cancelled. */
   readonly held: number
   readonly hasCancelling: boolean

@@ -57,7 +57,7 @@ import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
-import { pollQueues } from './statements/poll.ts'
+import { findQueuesWithBlocked, pollQueues } from './statements/poll.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 import {
@@ -170,6 +170,11 @@ export class PostgresQueueTables {
     ages: queues.Ages,
   ): Promise<readonly PostgresQueueDeaths[]> {
     return queues.listQueuesWithDeaths(this.#query, { ...this.#scope, names, ...ages })
+  }
+
+  /** Returns those of these queues that have blocked jobs. */
+  async withBlockedJobs(queues: readonly number[]): Promise<number[]> {
+    return (await findQueuesWithBlocked(this.#query, { queues })).map(({ number }) => number)
   }
 
   /** Unlike {@link list}, this counts no messages. */

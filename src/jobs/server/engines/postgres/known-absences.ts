@@ -14,7 +14,7 @@ interface Absence {
   readonly untilMs: number
 }
 
-/** The result of a poll counts until two further ones have been missed. */
+/** Nothing counts as known once two polls have been missed. */
 const POLLED_MS = 1_200
 /** A consumer that asks again within this time has in effect never stopped waiting. */
 const GAP_MS = 100
@@ -22,9 +22,8 @@ const GAP_MS = 100
 export class KnownAbsences {
   readonly #clock: Clock
   readonly #wakeUps: WakeUps
-  #ofFailures: Absence | undefined
+  #polled: (Absence & { readonly hasNoFailure: boolean }) | undefined
   #ofMessages: Absence | undefined
-  #isNew = true
 
   constructor(clock: Clock, wakeUps: WakeUps) {
     this.#clock = clock
@@ -32,23 +31,31 @@ export class KnownAbsences {
   }
 
   get hasNoFailure(): boolean {
-    return this.#holds(this.#ofFailures)
+    return this.#polled?.hasNoFailure === true && this.#holds(this.#polled)
   }
 
   /** @param awaitedMs The monotonic time at which the last wait of a consumer ran out. */
   hasNoMessage(awaitedMs: number): boolean {
-    return this.#holds(this.#ofMessages, awaitedMs + GAP_MS)
+    const isPolled = this.#clock.monotonic() < (this.#polled?.untilMs ?? Number.NEGATIVE_INFINITY)
+    return isPolled && this.#holds(this.#ofMessages, awaitedMs + GAP_MS)
   }
 
-  /** The first poll also stands for the first fetch, so that a start needs none for each queue. */
-  polled(wakes: number, { delayed, hasFailures, waiting }: PostgresQueueState): void {
-    this.#ofFailures = hasFailures === false ? this.#absence(wakes, POLLED_MS) : undefined
-    if (this.#isNew && waiting === delayed) this.#ofMessages = this.#absence(wakes, POLLED_MS)
-    this.#isNew = false
+  polled(wakes: number, { hasFailures }: PostgresQueueState): void {
+    this.#polled = { ...this.#absence(wakes, POLLED_MS), hasNoFailure: hasFailures === false }
   }
 
   fetched(wakes: number, { isEmpty }: { readonly isEmpty: boolean }): void {
     this.#ofMessages = isEmpty ? this.#absence(wakes, GAP_MS) : undefined
+  }
+
+  /** A poll that has found a ready message has also woken the queue, which ends this absence. */
+  assumeFetched(): void {
+    this.#ofMessages = this.#polled
+  }
+
+  /** Consumers must learn of an outage from their own statements. */
+  forget(): void {
+    this.#polled = this.#ofMessages = undefined
   }
 
   #absence(wakes: number, forMs: number): Absence {

@@ -32,6 +32,8 @@ interface Taken {
 /** The number of messages that the subscribers of one node may have at a time. */
 const PUSHED_MAX = 100
 const LOG_INTERVAL_MS = 10_000
+/** A wait of this length includes a poll. A shorter one always begins with a fetch. */
+const POLLED_WAIT_SECONDS = 1
 
 export class PostgresDeliveries {
   readonly #rows: PostgresRows
@@ -80,7 +82,8 @@ export class PostgresDeliveries {
 
   #mayJustWait({ waitSeconds = 0 }: ReceiveRequest): boolean {
     const { absences, counts, slots, state } = this.#rows
-    if (waitSeconds === 0 || counts.waiting > counts.delayed || slots.hasCancelling) return false
+    if (waitSeconds < POLLED_WAIT_SECONDS || counts.waiting > counts.delayed || slots.hasCancelling)
+      return false
     return absences.hasNoMessage(state.receivers.expiredMs)
   }
 

@@ -347,6 +347,12 @@ export class PostgresEngine implements QueueEngine {
 
   pollFailed(reason: string): void {
     this.#pollFailure = reason
+    this.#rows.absences.forget()
+  }
+
+  /** Lets the latest poll stand for the first fetch, so that a start needs none for each queue. */
+  assumeFetched(): void {
+    this.#rows.absences.assumeFetched()
   }
 
   /** Records which consumers, on any node, have recently received messages. */
