@@ -23,6 +23,7 @@ import { benchLedger } from './ledger.ts'
 import { benchMonitoring } from './monitoring.ts'
 import { NEWEST_DEFAULTS } from './node.ts'
 import type { BenchOptions } from './options.ts'
+import { benchOrdinary, WORKFLOWS } from './ordinary.ts'
 import { benchPostgres } from './postgres.ts'
 import { benchProcesses } from './processes.ts'
 import { benchProfiles } from './profiles.ts'
@@ -47,6 +48,8 @@ interface Bench {
   readonly run: (options: BenchOptions) => Promise<void>
   /** The default for `--runs`, if the runs are too long for the usual number. */
   readonly runs?: number
+  /** The default for `--seconds`, if the usual length is too short. */
+  readonly seconds?: number
 }
 
 const benches: Readonly<Record<string, Bench>> = {
@@ -82,6 +85,13 @@ const benches: Readonly<Record<string, Bench>> = {
   workflows: {
     about: 'steps in PostgreSQL beside DBOS, 100,000 waiting runs, and long runs',
     run: benchWorkflows,
+  },
+  ordinary: {
+    about:
+      'a distant database, idle and at a few runs a second, beside DBOS and two queue libraries',
+    run: benchOrdinary,
+    runs: 12,
+    seconds: 15,
   },
   events: {
     about: 'runs that events start beside workflows.start, and events among 100,000 open runs',
@@ -187,7 +197,8 @@ ${Object.entries(benches)
   .join('\n')}
 
   --runs N      runs of each contender, interleaved (${RUNS}, or fewer if they are long); an interval takes 6
-  --seconds S   length of a run (${SECONDS})
+  --seconds S   length of a run (${SECONDS}, but longer for ordinary)
+  --workflows N workflows of each application, for ordinary (${WORKFLOWS})
   --minutes M   keeps one system under load for so long, for postgres
   --snapshot    holds a snapshot of the database during those minutes
   --monitoring-cost
@@ -205,6 +216,7 @@ async function main(args: string[]): Promise<void> {
       runs: { type: 'string' },
       seconds: { type: 'string' },
       minutes: { type: 'string' },
+      workflows: { type: 'string' },
       snapshot: { type: 'boolean' },
       'monitoring-cost': { type: 'boolean' },
       beside: { type: 'string' },
@@ -216,7 +228,8 @@ async function main(args: string[]): Promise<void> {
   const [name = ''] = positionals
   const bench = Object.hasOwn(benches, name) ? benches[name] : undefined
   const runs = Number(values.runs ?? bench?.runs ?? RUNS)
-  const seconds = Number(values.seconds ?? SECONDS)
+  const seconds = Number(values.seconds ?? bench?.seconds ?? SECONDS)
+  const workflows = Number(values.workflows ?? WORKFLOWS)
   const minutes = values.minutes === undefined ? undefined : Number(values.minutes)
   if (
     bench === undefined ||
@@ -224,6 +237,8 @@ async function main(args: string[]): Promise<void> {
     values.help ||
     !Number.isInteger(runs) ||
     runs < 1 ||
+    !Number.isInteger(workflows) ||
+    workflows < 1 ||
     !(seconds > 0) ||
     !((minutes ?? 1) > 0)
   ) {
@@ -233,7 +248,7 @@ async function main(args: string[]): Promise<void> {
   }
   if (values['newest-defaults']) process.env[NEWEST_DEFAULTS] = '1'
   const { beside, 'monitoring-cost': monitoringCost, only, snapshot } = values
-  await bench.run({ runs, seconds, minutes, snapshot, beside, only, monitoringCost })
+  await bench.run({ runs, seconds, minutes, workflows, snapshot, beside, only, monitoringCost })
 }
 
 await main(process.argv.slice(2))

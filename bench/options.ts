@@ -12,6 +12,8 @@ export interface BenchOptions {
   readonly monitoringCost?: boolean | undefined
   /** The length of a sustained run, for benchmarks that have one. */
   readonly minutes?: number | undefined
+  /** The number of workflows that each application defines, for `ordinary`. */
+  readonly workflows?: number | undefined
   /** Holds a snapshot of the database during a sustained run, as a long report would. */
   readonly snapshot?: boolean | undefined
 }
