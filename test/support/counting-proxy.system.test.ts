@@ -7,8 +7,8 @@ import {
 } from '../node/storage/postgres-server.ts'
 import { CountingProxy, LOGIN } from './counting-proxy.ts'
 
-async function connectTo({ url }: CountingProxy, { ssl = false } = {}): Promise<Client> {
-  const client = new Client({ connectionString: url, ssl }).on('error', () => {})
+async function connectTo({ url }: { readonly url: string }): Promise<Client> {
+  const client = new Client({ connectionString: url }).on('error', () => {})
   onTestFinished(() => client.end())
   await client.connect()
   return client
@@ -40,7 +40,7 @@ describe.runIf(isPostgresNeeded)('a counting proxy', () => {
     proxy.reset()
     const value = Buffer.from('Z\0\0\0\x05I'.repeat(50_000))
     const query = { text: 'SELECT $1::bytea', values: [value], binary: true }
-    expect((await client.query(query)).rowCount).toBe(1)
+    expect((await client.query(query)).rows).toHaveLength(1)
     expect(proxy.statements).toBe(1)
   })
 
@@ -52,6 +52,8 @@ describe.runIf(isPostgresNeeded)('a counting proxy', () => {
     expect(proxy).toMatchObject({ connections: 2, peakConnections: 2 })
     proxy.reset()
     expect(proxy).toMatchObject({ connections: 0, peakConnections: 1, statements: 0 })
-    await expect(connectTo(proxy, { ssl: true })).rejects.toThrow('does not support SSL')
+    await expect(connectTo({ url: `${proxy.url}?sslmode=no-verify` })).rejects.toThrow(
+      'does not support SSL',
+    )
   })
 })
