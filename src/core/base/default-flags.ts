@@ -255,6 +255,12 @@ export const DEFAULT_FLAGS = {
     on: 'A run that continues as a new one begins a new, linked trace. So does a chain of messages, jobs, runs or events after 20 of them.',
     off: 'All of it stays in the trace that has started it.',
   },
+  boundsEvents: {
+    since: '0.8',
+    subject: "The timelines of requests in a node's [memory](deployment.md#memory)",
+    on: "They have a bound in bytes. A consumer's successful polls are counted, but have no timeline.",
+    off: 'Only their number is limited, and polls take their share of it.',
+  },
   printsTraceIds: {
     since: '0.8',
     subject: 'The member `traceId` of an error',

@@ -24,6 +24,7 @@ import {
 import type { Settings } from '../../core/settings/index.ts'
 import {
   AdmissionMeters,
+  EVENT_BYTES_MAX,
   EventLog,
   FailingFunctions,
   FederationLinks,
@@ -87,6 +88,8 @@ export interface MetersDeps {
 const WAIT_MS = 50
 /** A look follows only the oldest forwarded calls, to leave room for the other sources. */
 const FORWARDED_MAX = 2_000
+/** Consumers send these requests all the time. Each message that they get has its own timeline. */
+const CONSUMER_POLLS: ReadonlySet<string> = new Set(['queue_receive', 'queue_job_take_failure'])
 const NO_LABELS = {}
 /** The operation is the only label that a row keeps when the table folds it. */
 const FORBIDDEN = { operation: 'forbidden' } as const
@@ -117,6 +120,7 @@ export class Meters implements RequestObserver {
   /** Returns the storage with its operations measured. */
   readonly measuredStorage: (storage: QueueStorage) => QueueStorage
   readonly #waitingFunctions: ReadonlySet<string>
+  readonly #keepsPolls: boolean
   readonly #clusterId: Settings['clusterId']
   readonly #clock: Clock
   readonly #work: WorkTable
@@ -163,7 +167,8 @@ export class Meters implements RequestObserver {
     this.#published = work.meter('topic_operation', 'publish')
     this.#delivered = work.meter('topic_operation', 'deliver')
     this.#subscribed = work.meter('topic_operation', 'subscribe')
-    this.events = new EventLog(env)
+    this.events = new EventLog(env, { bytesMax: flags.boundsEvents ? EVENT_BYTES_MAX : undefined })
+    this.#keepsPolls = !flags.boundsEvents
     this.links = new FederationLinks({
       clock,
       work,
@@ -233,7 +238,11 @@ export class Meters implements RequestObserver {
     if (durationMs >= SLOW_CALL_MS && !isFailed && !hasWaited)
       for (const command of cmds) this.hangs.took(command.fun, durationMs)
     const failure = isFailed ? errorLine(error) : undefined
-    this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
+    // A poll that was forwarded has a timeline already, which needs its end.
+    const isOnlyCounted =
+      !this.#keepsPolls && !isFailed && CONSUMER_POLLS.has(fun) && !this.events.isKept(u)
+    if (isOnlyCounted) this.events.counts.correlationSeen()
+    else this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }
 
   /** Records the end of a call over a link to another node. */

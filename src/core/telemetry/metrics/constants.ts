@@ -22,9 +22,11 @@ export const EVENTS_MAX = 45_000
  * Maximum number of maintenance events (gossip, dials, health checks), which are kept separately.
  */
 export const UPKEEP_EVENTS_MAX = 5_000
+/** Maximum memory of all events together. Only events with long, distinct texts reach it. */
+export const EVENT_BYTES_MAX = 12_000_000
 /**
- * Maximum number of events per correlation id, so that a looping request cannot fill the whole
- * history.
+ * Maximum number of events that are returned for one correlation id, so that the timeline of a
+ * looping request stays readable.
  */
 export const EVENTS_PER_CHAIN_MAX = 1_000
 /**

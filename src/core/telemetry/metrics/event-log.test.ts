@@ -1,6 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { reachableBytes } from '../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../base/index.ts'
+import { EVENT_BYTES_MAX } from './constants.ts'
 import { EventLog, type EventLogOptions } from './event-log.ts'
 import { systemTrackingId } from './tracking-id.ts'
 
@@ -232,6 +234,13 @@ describe('event log', () => {
     expect(events.activeCorrelations).toBe(0)
   })
 
+  it('shows only the latest 1,000 events of one id', () => {
+    const { events } = setup()
+    for (let latency_ms = 0; latency_ms < 1_200; latency_ms++) events.record({ ...raw, latency_ms })
+    const story = events.story('c')
+    expect([story.length, story[0]?.latency_ms]).toEqual([1_000, 200])
+  })
+
   it('stops calling a request running that never completes', async () => {
     const { env, events } = setup()
     events.report({ kind: 'request_start', id: 'lost', system: 'rpc' })
@@ -241,5 +250,48 @@ describe('event log', () => {
     events.sweep()
     expect(events.activeCorrelations).toBe(1)
     expect(events.timeline('lost')).toHaveLength(1)
+  })
+})
+
+describe('the memory of the event log', () => {
+  /** Returns the bytes that a log holds after it was given more requests than it can keep. */
+  function filled(options: EventLogOptions, errorOf: (request: number) => string | undefined) {
+    const { env, events } = setup({ chainsPerSecondMax: Number.POSITIVE_INFINITY, ...options })
+    const before = reachableBytes()
+    let id = ''
+    for (let request = 0; request < 30_000; request++) {
+      id = env.random.ulid()
+      events.answered(id, 'rpc', `function-${request % 20}`, request / 7, 0, errorOf(request))
+    }
+    return { bytes: reachableBytes() - before, events, latest: events.story(id) }
+  }
+
+  it('is less than 8 MB for 45,000 events of ordinary requests', () => {
+    const { bytes, events, latest } = filled({ bytesMax: EVENT_BYTES_MAX }, () => undefined)
+    expect(events.snapshot().events).toBe(45_000)
+    expect(bytes).toBeLessThan(8e6)
+    expect(latest).toMatchObject([
+      { event_type: 'request_start', latency_ms: 0, metadata: { subject: 'function-19' } },
+      { event_type: 'request_complete', latency_ms: 29_999 / 7, success: true },
+    ])
+  })
+
+  it('stays within its bound when each request fails with a long error of its own', () => {
+    const errorOf = (request: number) => `${request} ${'é€'.repeat(300)}`
+    const { bytes, events, latest } = filled({ bytesMax: EVENT_BYTES_MAX }, errorOf)
+    expect(bytes).toBeLessThan(EVENT_BYTES_MAX)
+    expect(events.snapshot().events).toBeGreaterThan(10_000)
+    expect(latest[1]?.error_message).toMatch(/^29999 é€/)
+
+    // The room of the long errors becomes free again.
+    for (let request = 0; request < 30_000; request++)
+      events.answered(`request-${request}`, 'rpc', 'echo', 1, 0)
+    expect(events.snapshot().events).toBe(45_000)
+    expect(events.counts.metrics().correlation_success_rate_percent).toBe(100)
+  })
+
+  it('has room for all events without a bound in bytes', () => {
+    const { events } = filled({}, (request) => `${request} ${'x'.repeat(600)}`)
+    expect(events.snapshot().events).toBe(45_000)
   })
 })

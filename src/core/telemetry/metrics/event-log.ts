@@ -2,11 +2,11 @@
  * The history of cross-system events. It keeps a chain of events per correlation id and tracks the
  * running requests.
  *
- * Memory is bounded by the event ring buffer and the size of each event: chains only refer to
- * events in the buffer and lose those that are evicted. Maintenance events (gossip, dials, health
- * checks) have their own smaller buffer. Under load, only a limited number of new chains per second
- * are kept in detail, and the rest are only counted. All counters are updated as events arrive, so
- * reading them scans nothing.
+ * Memory is bounded by the number of events and by their bytes. A chain lasts as long as one of its
+ * events is kept. Maintenance events (gossip, dials, health checks) have their own smaller ring.
+ * Under load, only a limited number of new chains per second are kept in detail, and the rest are
+ * only counted. All counters are updated as events arrive, so reading them scans nothing. Reading a
+ * timeline scans the rings.
  *
  * @example
  * const events = new EventLog(env)
@@ -14,7 +14,7 @@
  * events.report({ kind: 'request_complete', id: u, system: 'rpc', latencyMs: 3, ok: true })
  * events.timeline(u)
  */
-import { BoundedQueue, type Env } from '../../base/index.ts'
+import type { Env } from '../../base/index.ts'
 import type { EventSystem, MonitoringEvent, MonitoringEventType } from '../../wire/index.ts'
 import {
   ACTIVE_CLEANUPS_MAX,
@@ -29,18 +29,23 @@ import {
 } from './constants.ts'
 import { type CorrelationCounts, createCorrelationCounts } from './correlation-counts.ts'
 import { type CrossSystemEvent, type EventInput, eventInput } from './cross-system-event.ts'
-import { keptId, keptMetadata, keptText, shortId } from './kept-text.ts'
+import { EventRing, entryBytes } from './event-ring.ts'
+import { keptId, shortId, shortMetadata, shortText } from './kept-text.ts'
 
 /** Overrides for the default limits of a node. */
 export interface EventLogOptions {
   readonly eventsMax?: number
   readonly upkeepEventsMax?: number
+  /** By default, only the number of events is limited. */
+  readonly bytesMax?: number | undefined
   readonly chainsPerSecondMax?: number
   readonly activeMax?: number
 }
 
 interface Chain {
-  readonly events: MonitoringEvent[]
+  readonly id: string
+  /** The number of its events that are kept. */
+  size: number
   /** Whether the chain belongs to a request and therefore counts as a correlation. */
   counted: boolean
   failed: boolean
@@ -59,14 +64,13 @@ export class EventLog {
   readonly counts: CorrelationCounts
   readonly #clock: Env['clock']
   readonly #random: Env['random']
-  readonly #eventsMax: number
-  readonly #upkeepEventsMax: number
+  readonly #bytesMax: number
   readonly #activeMax: number
   readonly #chains = new Map<string, Chain>()
   /** The running requests, with their start times in monotonic ms. */
   readonly #active = new Map<string, number>()
-  readonly #events: BoundedQueue<MonitoringEvent>
-  readonly #upkeepEvents: BoundedQueue<MonitoringEvent>
+  readonly #events: EventRing<Chain>
+  readonly #upkeepEvents: EventRing<Chain>
   readonly #admission: ReturnType<typeof createAdmission>
   readonly #upkeepAdmission = createAdmission(UPKEEP_CHAINS_PER_SECOND_MAX)
   /**
@@ -74,20 +78,16 @@ export class EventLog {
    * matters because hashing its id costs more than everything else.
    */
   #openChains = 0
+  #chainBytes = 0
 
   constructor({ clock, random }: Pick<Env, 'clock' | 'random'>, options: EventLogOptions = {}) {
     this.#clock = clock
     this.#random = random
-    this.#eventsMax = options.eventsMax ?? EVENTS_MAX
-    this.#upkeepEventsMax = options.upkeepEventsMax ?? UPKEEP_EVENTS_MAX
+    this.#bytesMax = options.bytesMax ?? Number.POSITIVE_INFINITY
     this.#activeMax = options.activeMax ?? ACTIVE_MAX
     this.counts = createCorrelationCounts()
-    this.#events = new BoundedQueue<MonitoringEvent>(this.#eventsMax, (event) =>
-      this.#forget(event),
-    )
-    this.#upkeepEvents = new BoundedQueue<MonitoringEvent>(this.#upkeepEventsMax, (event) =>
-      this.#forget(event),
-    )
+    this.#events = new EventRing(options.eventsMax ?? EVENTS_MAX)
+    this.#upkeepEvents = new EventRing(options.upkeepEventsMax ?? UPKEEP_EVENTS_MAX)
     this.#admission = createAdmission(options.chainsPerSecondMax ?? CHAINS_PER_SECOND_MAX)
   }
 
@@ -159,11 +159,13 @@ export class EventLog {
   }
 
   /**
-   * Returns the events of a correlation id in the order in which they were recorded, or an empty
-   * list if the id is unknown.
+   * Returns the events of a correlation id in the order in which they were recorded, with those of
+   * maintenance last. The list is empty if the id is unknown.
    */
   timeline(correlationId: string): readonly MonitoringEvent[] {
-    return [...(this.#chains.get(shortId(correlationId))?.events ?? [])]
+    const chain = this.#chains.get(shortId(correlationId))
+    if (chain === undefined) return []
+    return this.#filter((owner) => owner === chain).slice(-EVENTS_PER_CHAIN_MAX)
   }
 
   /**
@@ -172,9 +174,9 @@ export class EventLog {
    */
   story(id: string): readonly MonitoringEvent[] {
     const known = shortId(id)
-    const events =
-      this.#chains.get(known)?.events ??
-      [...this.#events, ...this.#upkeepEvents].filter((event) => event.tracking_id === known)
+    const events = this.#chains.has(known)
+      ? this.timeline(known)
+      : this.#filter((_, trackingId) => trackingId === known)
     return events.toSorted((a, b) => a.timestamp - b.timestamp)
   }
 
@@ -195,13 +197,17 @@ export class EventLog {
   snapshot() {
     return {
       events: this.#events.length,
-      events_max: this.#eventsMax,
+      events_max: this.#events.capacity,
       upkeep_events: this.#upkeepEvents.length,
-      upkeep_events_max: this.#upkeepEventsMax,
+      upkeep_events_max: this.#upkeepEvents.capacity,
       chains: this.#chains.size,
       active: this.#active.size,
       active_max: this.#activeMax,
     }
+  }
+
+  #filter(matches: (chain: Chain, trackingId: string) => boolean): MonitoringEvent[] {
+    return [...this.#events.filter(matches), ...this.#upkeepEvents.filter(matches)]
   }
 
   /** Returns whether an event may start a new chain. A request that may not is still counted. */
@@ -215,22 +221,29 @@ export class EventLog {
 
   #eventOf(input: EventInput, id: string, correlationId: string): MonitoringEvent {
     return {
-      tracking_id: keptId(id),
-      correlation_id: keptId(correlationId),
+      tracking_id: id,
+      correlation_id: correlationId,
       event_type: input.event_type,
       source_system: input.source_system,
       target_system: input.target_system ?? null,
       timestamp: input.timestamp ?? this.#clock.wall(),
       latency_ms: input.latency_ms ?? 0,
       success: input.success ?? true,
-      metadata: keptMetadata(input.metadata ?? {}) as MonitoringEvent['metadata'],
-      error_message: input.error_message ? keptText(input.error_message) : null,
+      metadata: shortMetadata(input.metadata ?? {}) as MonitoringEvent['metadata'],
+      error_message: input.error_message ? shortText(input.error_message) : null,
     }
   }
 
   #newChain(correlationId: string, upkeep: boolean): Chain {
-    const chain = { events: [], counted: false, failed: false, open: !upkeep }
-    this.#chains.set(correlationId, chain)
+    const chain = {
+      id: keptId(correlationId),
+      size: 0,
+      counted: false,
+      failed: false,
+      open: !upkeep,
+    }
+    this.#chains.set(chain.id, chain)
+    this.#chainBytes += entryBytes(chain.id)
     if (!upkeep) this.#openChains++
     return chain
   }
@@ -251,22 +264,25 @@ export class EventLog {
       chain.failed = true
       if (chain.counted) this.counts.chainFailed(1)
     }
-    chain.events.push(event)
-    if (chain.events.length > EVENTS_PER_CHAIN_MAX) chain.events.shift()
-    ;(upkeep ? this.#upkeepEvents : this.#events).push(event)
+    chain.size++
+    const ring = upkeep ? this.#upkeepEvents : this.#events
+    if (ring.length === ring.capacity) this.#dropOldest(ring)
+    ring.push(event, chain)
+    this.#fitBytes()
   }
 
-  /** Removes an evicted event from its chain, where it is usually the oldest. */
-  #forget(event: MonitoringEvent): void {
-    const chain = this.#chains.get(event.correlation_id)
-    if (chain === undefined) return
-    const at = chain.events.indexOf(event)
-    if (at >= 0) chain.events.splice(at, 1)
-    if (chain.events.length === 0) this.#removeChain(event.correlation_id, chain)
+  /** Drops the oldest events of the longer ring until the rest fits. */
+  #fitBytes(): void {
+    const [events, upkeep] = [this.#events, this.#upkeepEvents]
+    while (this.#chains.size > 0 && events.bytes + upkeep.bytes + this.#chainBytes > this.#bytesMax)
+      this.#dropOldest(events.length > upkeep.length ? events : upkeep)
   }
 
-  #removeChain(correlationId: string, chain: Chain): void {
-    this.#chains.delete(correlationId)
+  #dropOldest(ring: EventRing<Chain>): void {
+    const chain = ring.shift()
+    if (--chain.size > 0) return
+    this.#chains.delete(chain.id)
+    this.#chainBytes -= entryBytes(chain.id)
     if (chain.open) this.#openChains--
     if (!chain.counted) return
     this.counts.chainKept(-1)
