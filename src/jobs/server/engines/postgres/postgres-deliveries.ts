@@ -45,7 +45,7 @@ export class PostgresDeliveries {
   /** The number of messages requested by statements that are still running. */
   #asked = 0
   /** Resolves when the running fetch statements have finished. */
-  #taking: Promise<unknown> = Promise.resolve()
+  #taking: Promise<void> = Promise.resolve()
   /** Whether the latest take was stopped by `max_in_flight`. */
   #isAtLimit = false
   #cancelRateWait: Cancel | undefined
@@ -244,7 +244,8 @@ export class PostgresDeliveries {
       .finally(() => {
         this.#asked -= wanted
       })
-    this.#taking = Promise.allSettled([this.#taking, answer])
+    // The result is dropped, because it would hold this answer and all earlier ones.
+    this.#taking = Promise.allSettled([this.#taking, answer]).then(() => {})
     const { token, messages, waitSeconds } = await answer
     // Any other fetch that has delivered something is followed by one that takes settlements along.
     const isShort = messages.length < (isFair(config) ? wanted : 1)

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { reachableBytes } from '../../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../../../core/base/index.ts'
 import type { PostgresQueueStore } from '../../../storage/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
@@ -72,5 +73,30 @@ it('a message that returns because its subscriber has gone is no failure of cons
   await env.advance(0)
   expect(failures).toEqual(['its subscriber has gone'])
   expect(queue.outcomes.streak(env.clock.monotonic())).toBeUndefined()
+  queue.close()
+})
+
+it('a shared queue holds on to nothing that its store has returned earlier', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  let fetches = 0
+  const store = {
+    // Each answer takes 0.8 MB, which stands for the payloads of its messages.
+    fetch: async () => ({ messages: [], waitSeconds: 0, padding: Array(100_000).fill(fetches++) }),
+    wakes: { wake() {} },
+    jobs: {
+      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
+      steps: { followDue: () => () => {} },
+    },
+  } as unknown as PostgresQueueStore
+  const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
+  const deps = { env, name: 'q', config, number: 1, id: 'q', store, onDelivered() {} }
+  const queue = new PostgresQueue(deps)
+  const before = reachableBytes()
+  for (let poll = 0; poll < 20; poll++) {
+    void queue.receive({ subscriberId: 'w', waitSeconds: 1 })
+    await env.advance(2_000)
+  }
+  expect(fetches).toBeGreaterThanOrEqual(20)
+  expect(reachableBytes() - before).toBeLessThan(2_000_000)
   queue.close()
 })
