@@ -52,6 +52,8 @@ const OWN_WORDS: readonly TableKind[] = [
 ]
 
 export class KindRows<Kind extends TableKind = TableKind> {
+  /** The number of rows that have ever given up their place. */
+  retired = 0
   readonly #kind: Kind
   readonly #errors: ErrorForms | undefined
   /** The tracked rows by name, and then by the key of their labels. */
@@ -164,6 +166,7 @@ export class KindRows<Kind extends TableKind = TableKind> {
         tally.isRetired = true
         rows.delete(key)
         this.#size--
+        this.retired++
       }
       if (rows.size === 0) this.#names.delete(name)
     }

@@ -10,6 +10,8 @@ import type { Tally } from './tally.ts'
 const NOTABLE_MS = 100
 /** A series forgets all its meters when it has this many. They are cheap to create again. */
 const METERS_MAX = 12_000
+/** It also forgets them when this many rows have been retired, because a meter holds its last row. */
+const RETIRED_ROWS_MAX = 1_000
 
 /** Records the work of one row. It stays valid when the table drops or folds that row. */
 export class WorkMeter {
@@ -138,6 +140,8 @@ export class WorkSeries {
   readonly #foldsIds: boolean
   #meters = new WeakMap<WorkLabels, Map<string, WorkMeter>>()
   #size = 0
+  /** The number of retired rows when the meters were last forgotten. */
+  #retired = 0
   #lastUnfolded = ''
   #lastFolded = ''
   #lastName = ''
@@ -175,7 +179,9 @@ export class WorkSeries {
     const name = this.#foldsIds ? this.#folded(given) : given
     const known = this.#meters.get(labels)?.get(name)
     if (known !== undefined) return known
-    if (++this.#size > METERS_MAX) {
+    const { retired } = this.#rows
+    if (++this.#size > METERS_MAX || retired - this.#retired > RETIRED_ROWS_MAX) {
+      this.#retired = retired
       this.#meters = new WeakMap()
       this.#size = 1
     }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { reachableBytes } from '../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv, foldIds } from '../../base/index.ts'
 import { OTHER_WORK, type WorkInterval } from '../../wire/index.ts'
 import { mergeCells } from './cells.ts'
@@ -20,6 +21,24 @@ function observedTable() {
 const NO_LABELS = {}
 
 describe('the table of measurements', () => {
+  it('lets go of the rows of names that have come and gone', async () => {
+    const env = createVirtualEnv({ seed: 1 })
+    const table = new WorkTable(env, () => 'api-1')
+    table.onInterval(() => {})
+    const series = table.series('call')
+    async function work(firstInterval: number, intervals: number): Promise<number> {
+      for (let interval = firstInterval; interval < firstInterval + intervals; interval++) {
+        for (let name = 0; name < 50; name++)
+          series.meter(`quote-${interval}-${name}`, NO_LABELS).done(8)
+        await env.advance(10_000)
+      }
+      return reachableBytes()
+    }
+    const before = await work(0, 40)
+    expect((await work(40, 190)) - before).toBeLessThan(1_500_000)
+    expect(series.meter('quote', NO_LABELS)).toBe(series.meter('quote', NO_LABELS))
+  })
+
   it('reports each interval once, and keeps a meter valid after its row was idle', async () => {
     const { endInterval, table } = observedTable()
     const meter = table.meter('call', 'quote', { version: '1.0.0' })
