@@ -257,8 +257,9 @@ export const DEFAULT_FLAGS = {
   },
   boundsEvents: {
     since: '0.8',
-    subject: "The timelines of requests in a node's [memory](deployment.md#memory)",
-    on: "They have a bound in bytes. A consumer's successful polls are counted, but have no timeline.",
+    subject:
+      "The timelines of requests and the dashboard's events in a node's [memory](deployment.md#memory)",
+    on: "Their size is limited. A consumer's successful polls are counted, but have no timeline.",
     off: 'Only their number is limited, and polls take their share of it.',
   },
   printsTraceIds: {

@@ -4,9 +4,9 @@ import type { ManagementEvent } from '../../../core/wire/index.ts'
 import { createEventRing } from './event-ring.ts'
 
 describe('the events of the management API', () => {
-  function setUp() {
+  function setUp(charactersMax?: number) {
     const env = createVirtualEnv({ seed: 1 })
-    const ring = createEventRing(env, 3)
+    const ring = createEventRing(env, { eventsMax: 3, charactersMax })
     const seen: ManagementEvent[] = []
     ring.observe((event) => seen.push(event))
     return {
@@ -37,6 +37,16 @@ describe('the events of the management API', () => {
     for (const id of ['a', 'b', 'c', 'd', 'e']) leave(id)
     expect(ring.after(seen[0]?.event_id ?? '')).toBeUndefined()
     expect(leavers(ring.after(seen[1]?.event_id ?? ''))).toEqual(['c', 'd', 'e'])
+  })
+
+  it('are lost sooner if they are large', () => {
+    const { leave, ring, seen } = setUp(2_500)
+    const [b, c] = ['b'.repeat(1_000), 'c'.repeat(1_000)]
+    for (const id of ['first', 'a'.repeat(1_000), b, c]) leave(id)
+    expect(ring.after(seen[0]?.event_id ?? '')).toBeUndefined()
+    expect(leavers(ring.after(seen[1]?.event_id ?? ''))).toEqual([b, c])
+    for (const id of ['d', 'e', 'f']) leave(id)
+    expect(leavers(ring.after(seen[3]?.event_id ?? ''))).toEqual(['d', 'e', 'f'])
   })
 
   it('go on after numbers, which are not kept', () => {

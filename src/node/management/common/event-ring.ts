@@ -6,7 +6,13 @@
  * that event is no longer buffered. `numbers` events are not buffered, because they would soon
  * displace all others.
  */
-import { BoundedQueue, type Cancel, type Env } from '../../../core/base/index.ts'
+import {
+  BoundedQueue,
+  type Cancel,
+  type DefaultsRelease,
+  defaultFlagsOf,
+  type Env,
+} from '../../../core/base/index.ts'
 import type { ManagementEvent, ManagementEventType } from '../../../core/wire/index.ts'
 
 export type EventRing = ReturnType<typeof createEventRing>
@@ -17,18 +23,45 @@ type PayloadOf<K extends ManagementEventType> = Extract<
 >['payload']
 type About = Partial<Pick<ManagementEvent, 'cluster_id' | 'node_id'>>
 
+export interface EventRingLimits {
+  readonly eventsMax?: number
+  /** Limits the JSON of all payloads together. By default, only the number of events is limited. */
+  readonly charactersMax?: number | undefined
+}
+
+interface KeptEvent {
+  readonly event: ManagementEvent
+  readonly characters: number
+}
+
 const EVENTS_KEPT = 10_000
+const CHARACTERS_KEPT = 2_000_000
+
+export function eventLimitsOf(defaults: DefaultsRelease | null | undefined): EventRingLimits {
+  return defaultFlagsOf(defaults).boundsEvents ? { charactersMax: CHARACTERS_KEPT } : {}
+}
 
 export function createEventRing(
   { clock, random }: Pick<Env, 'clock' | 'random'>,
-  max: number = EVENTS_KEPT,
+  { charactersMax, eventsMax = EVENTS_KEPT }: EventRingLimits = {},
 ) {
   const observers = new Set<(event: ManagementEvent) => void>()
   /** Events up to and including this id are no longer available. */
   let lost = random.ulid()
-  const kept = new BoundedQueue<ManagementEvent>(max, ({ event_id }) => {
-    lost = event_id
-  })
+  let keptCharacters = 0
+  const kept = new BoundedQueue<KeptEvent>(eventsMax, forget)
+
+  function forget({ characters, event }: KeptEvent): void {
+    lost = event.event_id
+    keptCharacters -= characters
+  }
+
+  function keep(event: ManagementEvent): void {
+    const characters = charactersMax === undefined ? 0 : JSON.stringify(event.payload).length
+    keptCharacters += characters
+    kept.push({ event, characters })
+    while (keptCharacters > (charactersMax ?? 0)) forget(kept.shift() as KeptEvent)
+  }
 
   return {
     /**
@@ -48,7 +81,7 @@ export function createEventRing(
         node_id,
         payload,
       } as ManagementEvent
-      if (type !== 'numbers') kept.push(event)
+      if (type !== 'numbers') keep(event)
       for (const observer of observers) observer(event)
     },
     /**
@@ -56,9 +89,11 @@ export function createEventRing(
      * buffered.
      */
     after: (eventId: string): readonly ManagementEvent[] | undefined =>
-      eventId < lost ? undefined : [...kept].filter(({ event_id }) => event_id > eventId),
+      eventId < lost
+        ? undefined
+        : Array.from(kept, ({ event }) => event).filter(({ event_id }) => event_id > eventId),
     get oldestId(): string | null {
-      return kept.peek()?.event_id ?? null
+      return kept.peek()?.event.event_id ?? null
     },
     /** Registers an observer that is called synchronously for each event. */
     observe(observer: (event: ManagementEvent) => void): Cancel {
