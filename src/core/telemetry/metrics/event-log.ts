@@ -5,8 +5,7 @@
  * Memory is bounded by the number of events and by their bytes. A chain lasts as long as one of its
  * events is kept. Maintenance events (gossip, dials, health checks) have their own smaller ring.
  * Under load, only a limited number of new chains per second are kept in detail, and the rest are
- * only counted. All counters are updated as events arrive, so reading them scans nothing. Reading a
- * timeline scans the rings.
+ * only counted. All counters are updated as events arrive, so reading them scans nothing.
  *
  * @example
  * const events = new EventLog(env)
@@ -44,6 +43,8 @@ export interface EventLogOptions {
 
 interface Chain {
   readonly id: string
+  /** The end of the requests' ring when the chain began. A search for its events starts there. */
+  readonly from: number
   /** The number of its events that are kept. */
   size: number
   /** Whether the chain belongs to a request and therefore counts as a correlation. */
@@ -165,7 +166,10 @@ export class EventLog {
   timeline(correlationId: string): readonly MonitoringEvent[] {
     const chain = this.#chains.get(shortId(correlationId))
     if (chain === undefined) return []
-    return this.#filter((owner) => owner === chain).slice(-EVENTS_PER_CHAIN_MAX)
+    const isOwn = (owner: Chain): boolean => owner === chain
+    const events = this.#events.filter(isOwn, { from: chain.from, max: chain.size })
+    const upkeep = this.#upkeepEvents.filter(isOwn, { max: chain.size - events.length })
+    return [...events, ...upkeep].slice(-EVENTS_PER_CHAIN_MAX)
   }
 
   /**
@@ -176,7 +180,9 @@ export class EventLog {
     const known = shortId(id)
     const events = this.#chains.has(known)
       ? this.timeline(known)
-      : this.#filter((_, trackingId) => trackingId === known)
+      : [this.#events, this.#upkeepEvents].flatMap((ring) =>
+          ring.filter((_, trackingId) => trackingId === known),
+        )
     return events.toSorted((a, b) => a.timestamp - b.timestamp)
   }
 
@@ -206,10 +212,6 @@ export class EventLog {
     }
   }
 
-  #filter(matches: (chain: Chain, trackingId: string) => boolean): MonitoringEvent[] {
-    return [...this.#events.filter(matches), ...this.#upkeepEvents.filter(matches)]
-  }
-
   /** Returns whether an event may start a new chain. A request that may not is still counted. */
   #admits(type: MonitoringEventType, upkeep: boolean, nowMs: number): boolean {
     const admission = upkeep ? this.#upkeepAdmission : this.#admission
@@ -237,6 +239,7 @@ export class EventLog {
   #newChain(correlationId: string, upkeep: boolean): Chain {
     const chain = {
       id: keptId(correlationId),
+      from: this.#events.end,
       size: 0,
       counted: false,
       failed: false,

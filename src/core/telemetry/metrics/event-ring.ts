@@ -40,6 +40,8 @@ export function entryBytes(key: string): number {
 export class EventRing<O extends Owner> {
   readonly capacity: number
   length = 0
+  /** The position of the next event, which is the number of events that were ever added. */
+  end = 0
   readonly #owners: (O | undefined)[] = []
   /** Undefined where the tracking id is the correlation id. */
   readonly #trackingIds: (string | undefined)[] = []
@@ -47,7 +49,6 @@ export class EventRing<O extends Owner> {
   readonly #latenciesMs: number[] = []
   readonly #details: (Details | undefined)[] = []
   readonly #detailsByText = new Map<string, Details>()
-  #oldest = 0
   #textBytes = 0
 
   constructor(capacity: number) {
@@ -61,7 +62,8 @@ export class EventRing<O extends Owner> {
 
   /** Adds an event, and copies its texts. The caller must have made room for it. */
   push(event: MonitoringEvent, owner: O): void {
-    const slot = (this.#oldest + this.length++) % this.capacity
+    const slot = this.end++ % this.capacity
+    this.length++
     const trackingId = event.tracking_id === owner.id ? undefined : keptId(event.tracking_id)
     if (trackingId !== undefined) this.#textBytes += entryBytes(trackingId)
     this.#owners[slot] = owner
@@ -73,22 +75,25 @@ export class EventRing<O extends Owner> {
 
   /** Removes the oldest event, and returns its owner. The ring must not be empty. */
   shift(): O {
-    const slot = this.#oldest
+    const slot = (this.end - this.length) % this.capacity
     const owner = this.#owners[slot] as O
     const trackingId = this.#trackingIds[slot]
     if (trackingId !== undefined) this.#textBytes -= entryBytes(trackingId)
     this.#release(this.#details[slot] as Details)
     this.#owners[slot] = this.#trackingIds[slot] = this.#details[slot] = undefined
-    this.#oldest = (slot + 1) % this.capacity
     this.length--
     return owner
   }
 
-  /** Returns the matching events, oldest first. */
-  filter(matches: (owner: O, trackingId: string) => boolean): MonitoringEvent[] {
+  /** Returns the first `max` matching events from the position `from` on, oldest first. */
+  filter(
+    matches: (owner: O, trackingId: string) => boolean,
+    { from = 0, max = Number.POSITIVE_INFINITY } = {},
+  ): MonitoringEvent[] {
     const found: MonitoringEvent[] = []
-    for (let index = 0; index < this.length; index++) {
-      const slot = (this.#oldest + index) % this.capacity
+    const first = Math.max(from, this.end - this.length)
+    for (let position = first; position < this.end && found.length < max; position++) {
+      const slot = position % this.capacity
       const owner = this.#owners[slot] as O
       if (matches(owner, this.#trackingIds[slot] ?? owner.id)) found.push(this.#eventAt(slot))
     }
