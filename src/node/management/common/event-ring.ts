@@ -13,7 +13,11 @@ import {
   defaultFlagsOf,
   type Env,
 } from '../../../core/base/index.ts'
-import type { ManagementEvent, ManagementEventType } from '../../../core/wire/index.ts'
+import {
+  encodeJson,
+  type ManagementEvent,
+  type ManagementEventType,
+} from '../../../core/wire/index.ts'
 
 export type EventRing = ReturnType<typeof createEventRing>
 
@@ -57,7 +61,7 @@ export function createEventRing(
   }
 
   function keep(event: ManagementEvent): void {
-    const characters = charactersMax === undefined ? 0 : JSON.stringify(event.payload).length
+    const characters = charactersMax === undefined ? 0 : encodeJson(event.payload).length
     keptCharacters += characters
     kept.push({ event, characters })
     while (keptCharacters > (charactersMax ?? 0)) forget(kept.shift() as KeptEvent)
