@@ -10,7 +10,7 @@ import type { Tally } from './tally.ts'
 const NOTABLE_MS = 100
 /** A series forgets all its meters when it has this many. They are cheap to create again. */
 const METERS_MAX = 12_000
-/** It also forgets them when this many rows have been retired, because a meter holds its last row. */
+/** It also forgets them once this many rows are retired, because a meter holds its last row. */
 const RETIRED_ROWS_MAX = 1_000
 
 /** Records the work of one row. It stays valid when the table drops or folds that row. */

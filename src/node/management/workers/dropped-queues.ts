@@ -56,7 +56,7 @@ export async function findDroppedQueues(
   })
 }
 
-/** An earlier deployment may have had the latest request, so the scheduler's last call counts too. */
+/** An earlier deployment may have had the latest request, so the scheduler's call counts too. */
 function droppedQueues(workers: readonly Worker[], now: number): Map<string, DroppedQueue> {
   const served = new Set<string>()
   const latest = new Map<string, DroppedQueue>()

@@ -7,7 +7,10 @@ import { type Finding, findingKey } from '../../../core/telemetry/index.ts'
 export interface OtherJudges {
   /** Whether another replica is the owner. That is the one with the archive of ended replicas. */
   hasOwner(): boolean
-  /** Whether another node reports this finding. One without a channel does not count if this node has one. */
+  /**
+   * Whether another node reports this finding. One without a channel does not count if this node
+   * has one.
+   */
   reports(finding: Finding): boolean
 }
 

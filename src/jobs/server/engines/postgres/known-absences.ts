@@ -5,7 +5,10 @@
  */
 import type { Clock } from '../../../../core/base/index.ts'
 import type { PostgresQueueState } from '../../../storage/index.ts'
-import type { WakeUps } from './postgres-rows.ts'
+
+interface WakeCounter {
+  readonly count: number
+}
 
 interface Absence {
   /** The number of wake-ups before the statement that has found nothing. */
@@ -21,11 +24,11 @@ const GAP_MS = 100
 
 export class KnownAbsences {
   readonly #clock: Clock
-  readonly #wakeUps: WakeUps
+  readonly #wakeUps: WakeCounter
   #polled: (Absence & { readonly hasNoFailure: boolean }) | undefined
   #ofMessages: Absence | undefined
 
-  constructor(clock: Clock, wakeUps: WakeUps) {
+  constructor(clock: Clock, wakeUps: WakeCounter) {
     this.#clock = clock
     this.#wakeUps = wakeUps
   }
