@@ -1,7 +1,7 @@
 /**
  * Every call fails, in thousands of ways, while the watchers of the log and of the traces ask on
  * and read no answer. Memory and storage must stay within the bounds of
- * `docs/reference/evidence.md`.
+ * `docs/reference/deployment.md` and `docs/reference/evidence.md`.
  */
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
@@ -82,7 +82,7 @@ it('keeps its memory and storage bounded while every call fails', {
   console.log(`${count} calls; MB at the start, when full, at the end, on disk: ${figures}`)
 
   expect(count).toBeGreaterThan(50_000)
-  expect(atEnd - atStart).toBeLessThan(60 * MB)
+  expect(atEnd - atStart).toBeLessThan(30 * MB)
   expect(atEnd - full).toBeLessThan(3 * MB)
   // The write-ahead log and the history of measurements are in that folder too.
   expect(storedBytes).toBeLessThan(20 * MB)
