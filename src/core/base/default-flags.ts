@@ -259,7 +259,7 @@ export const DEFAULT_FLAGS = {
     since: '0.8',
     subject:
       "The timelines of requests and the dashboard's events in a node's [memory](deployment.md#memory)",
-    on: "Their size is limited. A consumer's successful polls are counted, but have no timeline.",
+    on: "Their size is limited. A consumer's successful polls are counted, but have no timeline unless they were forwarded.",
     off: 'Only their number is limited, and polls take their share of it.',
   },
   printsTraceIds: {

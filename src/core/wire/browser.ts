@@ -135,7 +135,7 @@ export {
   storedError,
   storedErrorText,
 } from './systems/stored-error.ts'
-export { isUpkeepCall } from './systems/upkeep-calls.ts'
+export { isConsumerPoll, isUpkeepCall } from './systems/upkeep-calls.ts'
 export { ownerOfJob, userJobId } from './systems/user-jobs.ts'
 export { workflowOfQueue, workflowQueue } from './systems/workflow-names.ts'
 export type { TraceHop } from './trace-context.ts'

@@ -26,7 +26,12 @@ import {
 } from '../../core/client/errors.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
-import { encodeJson, parseJson, type RpcErrorObject } from '../../core/wire/browser.ts'
+import {
+  encodeJson,
+  isConsumerPoll,
+  parseJson,
+  type RpcErrorObject,
+} from '../../core/wire/browser.ts'
 import { QueueClient } from '../../jobs/api/queue-client.ts'
 import type { ProgramOptions } from '../../jobs/api/sending-client.ts'
 import type { Consumer } from '../../jobs/client/consumer-api.ts'
@@ -74,8 +79,6 @@ interface OpenCall {
 }
 
 const RECEIVE = 'queue_receive'
-/** The calls with which consumers ask for work. They wait until the node has started. */
-const isPoll = (fun: string) => fun === RECEIVE || fun === 'queue_job_take_failure'
 const CANCEL_RECEIVE = 'queue_cancel_receive'
 const OPEN_CALLS_MAX = 10_000
 /**
@@ -135,7 +138,7 @@ export class InProcessClient extends QueueClient {
   /** Lets the consumers begin receiving. Called when the node has started. */
   start(): void {
     this.#hasStarted = true
-    for (const call of [...this.#open]) if (isPoll(call.fun)) this.#submit(call)
+    for (const call of [...this.#open]) if (isConsumerPoll(call.fun)) this.#submit(call)
     for (const listener of this.#startListeners.splice(0)) listener()
   }
 
@@ -195,7 +198,7 @@ export class InProcessClient extends QueueClient {
     ...args: unknown[]
   ): Promise<unknown> {
     // A new consumer asks for work before it can be stopped.
-    if (this.#state !== 'open' && isPoll(fun)) return Promise.reject(stopped())
+    if (this.#state !== 'open' && isConsumerPoll(fun)) return Promise.reject(stopped())
     return this.#call(options, fun, args, 'copyBuilt')
   }
 
@@ -270,7 +273,8 @@ export class InProcessClient extends QueueClient {
   }
 
   #submit(call: OpenCall): void {
-    if (!this.#open.has(call) || (!this.#hasStarted && isPoll(call.fun))) return
+    // Consumers wait until the node has started.
+    if (!this.#open.has(call) || (!this.#hasStarted && isConsumerPoll(call.fun))) return
     const { clock, timers } = this.#env
     const nowMs = clock.monotonic()
     if (this.#turn === undefined) {

@@ -256,7 +256,7 @@ export class PostgresWorker extends PostgresClient {
       if (budget.beginsForMs <= 0 || !budget.covers(result.nextDueAt)) break
     }
     await this.#workflowsDeclared()
-    // An invocation repeats them at its start, but a declaration may have been held since.
+    // An invocation repeats the held declarations at its start, but more may have come since.
     const isAdmitted = !this.#isClosing && this.#invocations[0]?.hasDeclined === false
     return isAdmitted && (await this.gate.held.repeat()) ? { nextDueAt: new Date() } : result
   }

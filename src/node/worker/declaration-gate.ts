@@ -15,7 +15,7 @@ export interface ScheduleCall {
   readonly options: CallOptions
 }
 
-/** The worker repeats the held declarations after a rollback. */
+/** The gate uses these members to repeat the held declarations after a rollback. */
 interface GatedWorker {
   readonly isCalledByWork: boolean
   callWith(options: CallOptions, fun: string): Promise<unknown>

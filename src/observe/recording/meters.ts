@@ -44,6 +44,7 @@ import {
   type Command,
   errorLine,
   innermostCause,
+  isConsumerPoll,
   MpregError,
   NODE_QUESTIONS,
   RPC_CODES,
@@ -88,8 +89,6 @@ export interface MetersDeps {
 const WAIT_MS = 50
 /** A look follows only the oldest forwarded calls, to leave room for the other sources. */
 const FORWARDED_MAX = 2_000
-/** Consumers send these requests all the time. Each message that they get has its own timeline. */
-const CONSUMER_POLLS: ReadonlySet<string> = new Set(['queue_receive', 'queue_job_take_failure'])
 const NO_LABELS = {}
 /** The operation is the only label that a row keeps when the table folds it. */
 const FORBIDDEN = { operation: 'forbidden' } as const
@@ -240,7 +239,7 @@ export class Meters implements RequestObserver {
     const failure = isFailed ? errorLine(error) : undefined
     // A poll that was forwarded has a timeline already, which needs its end.
     const isOnlyCounted =
-      !this.#keepsPolls && !isFailed && CONSUMER_POLLS.has(fun) && !this.events.isKept(u)
+      !this.#keepsPolls && !isFailed && isConsumerPoll(fun) && !this.events.isKept(u)
     if (isOnlyCounted) this.events.counts.correlationSeen()
     else this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }

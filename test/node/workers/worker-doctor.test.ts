@@ -335,6 +335,26 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     finds: [],
   },
+  'work that waits for the hourly call of another route with the same name': {
+    async play(world) {
+      world.workers.dueIn = 'reports'
+      for (let hour = 0; hour < 3; hour++) {
+        await world.call({ queues: [QUEUE, 'reports'] })
+        await world.calls(hour < 2 ? 59 : 20)
+      }
+      world.workers.dueAt = world.now - 600
+    },
+    finds: [],
+  },
+  'work in a queue that a rollback has dropped': {
+    async play(world) {
+      world.workers.dueIn = 'reports'
+      await world.calls(5, { queues: [QUEUE, 'reports'] })
+      await world.calls(20)
+      world.workers.dueAt = world.now - 600
+    },
+    finds: ['critical queue_unattended reports'],
+  },
   'a step that has become slow': {
     async play(world) {
       await world.calls(25, { rows: rowsOf({ good: 10 }) })

@@ -53,7 +53,7 @@ export function rule<Facts extends object, Case>(
   return partialRule(columns)
 }
 
-/** Such a rule reads only a part of an examination, so a worker without a node can apply it too. */
+/** Creates a rule that needs only some of a node's facts, so that a worker can apply it too. */
 export function partialRule<Exam, Case>({
   code,
   find,

@@ -22,7 +22,7 @@ export const EVENTS_MAX = 45_000
  * Maximum number of maintenance events (gossip, dials, health checks), which are kept separately.
  */
 export const UPKEEP_EVENTS_MAX = 5_000
-/** Maximum memory of all events together. Only events with long, distinct texts reach it. */
+/** Maximum memory of all events together. Many distinct texts reach it before the count. */
 export const EVENT_BYTES_MAX = 12_000_000
 /**
  * Maximum number of events that are returned for one correlation id, so that the timeline of a
@@ -37,7 +37,7 @@ export const ACTIVE_MAX = 100_000
 /**
  * Maximum number of new chains per second that are kept in detail. Further events are only counted,
  * so that the history still spans minutes under load and takes little of a busy node's time. In a
- * profile, a kept request costs about 12 us and a counted one 0.1 us.
+ * profile, a kept request costs a few microseconds, and a counted one 0.1 us.
  */
 export const CHAINS_PER_SECOND_MAX = 100
 export const UPKEEP_CHAINS_PER_SECOND_MAX = 25

@@ -28,7 +28,7 @@ import {
 } from './constants.ts'
 import { type CorrelationCounts, createCorrelationCounts } from './correlation-counts.ts'
 import { type CrossSystemEvent, type EventInput, eventInput } from './cross-system-event.ts'
-import { EventRing, entryBytes } from './event-ring.ts'
+import { EventColumns, entryBytes } from './event-columns.ts'
 import { keptId, shortId, shortMetadata, shortText } from './kept-text.ts'
 
 /** Overrides for the default limits of a node. */
@@ -70,8 +70,8 @@ export class EventLog {
   readonly #chains = new Map<string, Chain>()
   /** The running requests, with their start times in monotonic ms. */
   readonly #active = new Map<string, number>()
-  readonly #events: EventRing<Chain>
-  readonly #upkeepEvents: EventRing<Chain>
+  readonly #events: EventColumns<Chain>
+  readonly #upkeepEvents: EventColumns<Chain>
   readonly #admission: ReturnType<typeof createAdmission>
   readonly #upkeepAdmission = createAdmission(UPKEEP_CHAINS_PER_SECOND_MAX)
   /**
@@ -87,8 +87,8 @@ export class EventLog {
     this.#bytesMax = options.bytesMax ?? Number.POSITIVE_INFINITY
     this.#activeMax = options.activeMax ?? ACTIVE_MAX
     this.counts = createCorrelationCounts()
-    this.#events = new EventRing(options.eventsMax ?? EVENTS_MAX)
-    this.#upkeepEvents = new EventRing(options.upkeepEventsMax ?? UPKEEP_EVENTS_MAX)
+    this.#events = new EventColumns(options.eventsMax ?? EVENTS_MAX)
+    this.#upkeepEvents = new EventColumns(options.upkeepEventsMax ?? UPKEEP_EVENTS_MAX)
     this.#admission = createAdmission(options.chainsPerSecondMax ?? CHAINS_PER_SECOND_MAX)
   }
 
@@ -281,7 +281,7 @@ export class EventLog {
       this.#dropOldest(events.length > upkeep.length ? events : upkeep)
   }
 
-  #dropOldest(ring: EventRing<Chain>): void {
+  #dropOldest(ring: EventColumns<Chain>): void {
     const chain = ring.shift()
     if (--chain.size > 0) return
     this.#chains.delete(chain.id)

@@ -7,7 +7,7 @@ export function shortText(text: string): string {
   return text.length > TEXT_CHARACTERS_MAX ? `${text.slice(0, TEXT_CHARACTERS_MAX - 1)}…` : text
 }
 
-/** Returns a truncated copy, which does not keep the frame of the id alive. */
+/** Returns a truncated copy, so that the id does not keep its whole frame in memory. */
 export function keptId(id: string): string {
   return copiedText(shortId(id))
 }

@@ -8,3 +8,8 @@ const UPKEEP =
 export function isUpkeepCall(fun: string): boolean {
   return UPKEEP.test(fun)
 }
+
+/** Whether consumers use this function to ask for work, which they do all the time. */
+export function isConsumerPoll(fun: string): boolean {
+  return fun === 'queue_receive' || fun === 'queue_job_take_failure'
+}

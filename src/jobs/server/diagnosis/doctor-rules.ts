@@ -521,7 +521,7 @@ function messagesText(count: number): string {
   return count === 1 ? '1 message' : `${count} messages`
 }
 
-/** Such facts were read by a process that has no consumers and takes no messages. */
+/** Whether the facts come from the database alone, and not from a running node. */
 function isStored(nodes: readonly string[]): boolean {
   return nodes.length === 1 && nodes[0] === PASSIVE_NODE_ID
 }

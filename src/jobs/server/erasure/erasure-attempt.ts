@@ -59,7 +59,7 @@ export class ErasureAttempt {
     }
   }
 
-  /** It follows each search for jobs, and precedes each step that searches and deletes at once. */
+  /** Call it after each search for jobs, and before each step that searches and deletes at once. */
   async #checkNotOvertaken(): Promise<void> {
     if (await this.#order.yieldToRepetition()) throw new OvertakenError()
   }

@@ -13,7 +13,7 @@ import {
 import type { ErasureHost } from './erasure-host.ts'
 
 export const ORDERS = 'queue.erasures'
-/** When a repetition has completed, by the id of each order that was running when it began. */
+/** Maps the id of a running order to the time at which its repetition completed. */
 const OVERTAKEN = 'queue.overtaken_erasures'
 /** An order that a crash has left is continued only when a node or a worker runs again. */
 const OVERTAKEN_KEPT_MS = 365 * 86_400_000
@@ -175,8 +175,8 @@ export class ErasureOrder {
 
   /**
    * Call it when all is erased, and before the caller learns that. The caller may then send new
-   * work, which the slower orders must spare. Their processes overwrite their records, so the time
-   * is stored beside those. Work from the present millisecond may already be new.
+   * work, which the slower orders must spare. The time has its own key, because each order's
+   * process overwrites its record. Work from the present millisecond may already be new.
    */
   async overtakeRepeated(): Promise<void> {
     const untilMs = Math.floor(this.#clock.wall() * 1000) - 1

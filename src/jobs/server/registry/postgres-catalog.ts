@@ -85,6 +85,7 @@ export class PostgresCatalog implements QueueCatalog {
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
   #isCounting = false
+  #countTookMs = 0
   #found: readonly PostgresQueueState[] = []
   readonly #jobCounts: DutyCycle
   readonly #surveys: DutyCycle
@@ -271,12 +272,13 @@ export class PostgresCatalog implements QueueCatalog {
     this.#afterPause(() => this.#follow())
   }
 
-  /** A short list is cheap for the server, however long a distant one takes to answer. */
+  /** A quick list of few messages is mostly network latency, so the duty cycle does not apply. */
   get #mayCount(): boolean {
-    return !this.#isCounting && (this.#hasFewMessages || this.#messageCounts.isDue)
+    return !this.#isCounting && (this.#isCountCheap || this.#messageCounts.isDue)
   }
 
-  get #hasFewMessages(): boolean {
+  get #isCountCheap(): boolean {
+    if (this.#countTookMs >= COUNT_WAIT_MS) return false
     const countOf = (one: PostgresQueueState) => one.waiting + one.inFlight + one.dead + one.held
     return this.#found.reduce((sum, one) => sum + countOf(one), 0) < FEW_MESSAGES
   }
@@ -288,7 +290,7 @@ export class PostgresCatalog implements QueueCatalog {
   async #countSoon(): Promise<readonly PostgresQueueState[] | undefined> {
     if (!this.#mayCount) return undefined
     const late = Promise.withResolvers<undefined>()
-    const cancel = this.#deps.env.timers.after(this.#hasFewMessages ? COUNT_WAIT_MS : 0, () =>
+    const cancel = this.#deps.env.timers.after(this.#isCountCheap ? COUNT_WAIT_MS : 0, () =>
       late.resolve(undefined),
     )
     return Promise.race([this.#count(), late.promise]).finally(cancel)
@@ -296,6 +298,8 @@ export class PostgresCatalog implements QueueCatalog {
 
   /** Resolves with undefined if it has failed. */
   async #count(): Promise<readonly PostgresQueueState[] | undefined> {
+    const { clock } = this.#deps.env
+    const beganMs = clock.monotonic()
     this.#isCounting = true
     try {
       await this.#messageCounts.run(() => this.reload())
@@ -304,6 +308,7 @@ export class PostgresCatalog implements QueueCatalog {
       this.#pollFailed(error)
       return undefined
     } finally {
+      this.#countTookMs = clock.monotonic() - beganMs
       this.#isCounting = false
     }
   }

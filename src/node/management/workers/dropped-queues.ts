@@ -46,9 +46,11 @@ export async function findDroppedQueues(
         ...{ code: 'queue_unattended', subject: queue, place: place.clusterId, causes: [] },
         severity: 'critical',
         since: Math.max(dueAt, call.seen_at),
-        summary: `${dueText(work)}, and worker '${worker.name}' no longer takes such work.`,
-        evidence: [`${worker.name}: it last did ${duration(now - call.seen_at)} ago${release}`],
-        remedy: `A rollback or a deploy has removed its definition. Deploy that again until this work has ended, or delete the work with ${shellCommand('mpreg queue delete', queue)}`,
+        summary: `${dueText(work)}, and worker '${worker.name}' no longer serves that queue.`,
+        evidence: [
+          `${worker.name}: it last served this queue ${duration(now - call.seen_at)} ago${release}`,
+        ],
+        remedy: `If a rollback or a deploy has removed the definition, restore it until this work has finished. If the work is no longer needed, delete it with ${shellCommand('mpreg queue delete', queue)}`,
         command: commands.jobList(`${place.clusterId}/${queue}`, 'waiting'),
         explainsCases: UNSERVED_CASES,
       },
@@ -56,22 +58,27 @@ export async function findDroppedQueues(
   })
 }
 
-/** An earlier deployment may have had the latest request, so the scheduler's call counts too. */
+/**
+ * A queue is still served if the latest call or the scheduler's latest call has it. The latest call
+ * alone may come from an earlier deployment.
+ */
 function droppedQueues(workers: readonly Worker[], now: number): Map<string, DroppedQueue> {
-  const served = new Set<string>()
+  const served = new Set(
+    workers.flatMap(({ calls, queues }) => [...queues, ...rhythmOf(calls).lastCall.queues]),
+  )
   const latest = new Map<string, DroppedQueue>()
-  for (const worker of workers) {
-    const { lastCall, patienceSeconds } = rhythmOf(worker.calls)
-    for (const queue of [...worker.queues, ...lastCall.queues]) served.add(queue)
-    for (const call of worker.calls)
-      for (const queue of call.queues)
-        if (call.seen_at > (latest.get(queue)?.call.seen_at ?? 0))
-          latest.set(queue, { worker, call, patienceSeconds })
-  }
+  for (const worker of workers)
+    for (const queue of new Set(worker.calls.flatMap(({ queues }) => queues)).difference(served)) {
+      const own = worker.calls.filter(({ queues }) => queues.includes(queue))
+      const call = own.reduce((a, b) => (b.seen_at > a.seen_at ? b : a))
+      // Another route with the same worker's name may serve this queue less often.
+      const patienceSeconds = Math.max(
+        ...[worker.calls, own].map((calls) => rhythmOf(calls).patienceSeconds),
+      )
+      if (call.seen_at > (latest.get(queue)?.call.seen_at ?? 0))
+        latest.set(queue, { worker, call, patienceSeconds })
+    }
   return new Map(
-    [...latest].filter(
-      ([queue, { call, patienceSeconds }]) =>
-        !served.has(queue) && now - call.seen_at >= patienceSeconds,
-    ),
+    [...latest].filter(([, { call, patienceSeconds }]) => now - call.seen_at >= patienceSeconds),
   )
 }

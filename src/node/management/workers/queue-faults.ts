@@ -4,7 +4,6 @@
  */
 import type { LogScope } from '../../../core/base/index.ts'
 import { type Finding, RECENT_SECONDS } from '../../../core/telemetry/index.ts'
-import { queueFindings, storedFacts } from '../../../jobs/server/for-workers.ts'
 import { EVENTS_QUEUE } from '../../../jobs/wire/index.ts'
 import type { Place } from './about-worker.ts'
 import { findDroppedQueues } from './dropped-queues.ts'
@@ -24,7 +23,10 @@ export interface QueueJudgement {
   readonly detectors: Pick<WorkerDegradations, 'judgedUntil' | 'reportedUntil'>
 }
 
-/** A warning is sent by the second call that finds it, and each call looks before it works. */
+/**
+ * A dead letter from one call is found by the next and alerted by the third, because a call runs
+ * the detectors before it takes work.
+ */
 const CALLS_UNTIL_ALERT = 3
 const DEATHS_SECONDS_MAX = 3 * 86_400
 
@@ -45,6 +47,8 @@ export async function findQueueFaults(
     source.queues([...windows.keys()], { minSeconds: now - detectors.judgedUntil, maxSeconds }),
     findDroppedQueues(workers, source, now, place),
   ])
+  // A node without PostgreSQL must not load that engine.
+  const { queueFindings, storedFacts } = await import('../../../jobs/server/for-workers.ts')
   const found = rows.flatMap((row) => {
     const { seconds, worker } = windows.get(row.name) as { seconds: number; worker: Worker }
     const since = Math.max(now - seconds, detectors.reportedUntil(row.name))

@@ -64,7 +64,7 @@ export class WatchedWorkers {
       ...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)),
       ...this.#findings,
     ]
-    // Of two findings about one queue, the more severe wins. On a tie, the node's has more detail.
+    // Of two findings with one key, the more severe wins. On a tie, the node's has more detail.
     return [...Map.groupBy(all, findingKey).values()].map((same) =>
       same.reduce((best, one) => (mildnessOf(one) < mildnessOf(best) ? one : best)),
     )

@@ -134,7 +134,7 @@ export class WorkerDegradations {
   }
 }
 
-/** Only a running node can keep an acknowledgement. A new judge learns the usual level anew. */
+/** Advises a silence instead of an acknowledgement, which only a running node can keep. */
 function withSilence(finding: Finding): Finding {
   const command = `mpreg act kind silence ${finding.code} --reason intended --input minutes=${REPLAYED_SECONDS / 60}`
   const advice = `If this is intended, it becomes the usual level within two days. Until then, you can silence all problems of this kind: ${command}`

@@ -401,7 +401,7 @@ export class ProblemBook {
     const { idPrefix, since } = asked
     const cause = this.#explained.get(idPrefix)?.cause
     if (cause !== undefined) return this.#present.get(cause)
-    // A problem that was there when this book began may be much older than it seems.
+    // A problem from the first examination may have begun long before this process started.
     const earliestOf = (problem: Problem): number =>
       problem.since <= this.#startedAt + FIRST_LOOK_SECONDS && problem.last_at >= this.#startedAt
         ? 0

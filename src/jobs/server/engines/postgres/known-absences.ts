@@ -37,10 +37,10 @@ export class KnownAbsences {
     return this.#polled?.hasNoFailure === true && this.#holds(this.#polled)
   }
 
-  /** @param awaitedMs The monotonic time at which the last wait of a consumer ran out. */
-  hasNoMessage(awaitedMs: number): boolean {
+  /** @param expiredMs The monotonic time at which the last wait of a consumer ran out. */
+  hasNoMessage(expiredMs: number): boolean {
     const isPolled = this.#clock.monotonic() < (this.#polled?.untilMs ?? Number.NEGATIVE_INFINITY)
-    return isPolled && this.#holds(this.#ofMessages, awaitedMs + GAP_MS)
+    return isPolled && this.#holds(this.#ofMessages, expiredMs + GAP_MS)
   }
 
   polled(wakes: number, { hasFailures }: PostgresQueueState): void {
@@ -51,7 +51,10 @@ export class KnownAbsences {
     this.#ofMessages = isEmpty ? this.#absence(wakes, GAP_MS) : undefined
   }
 
-  /** A poll that has found a ready message has also woken the queue, which ends this absence. */
+  /**
+   * Treats the latest poll as an empty fetch. If that poll found a ready message, its wake-up has
+   * already ended this absence.
+   */
   assumeFetched(): void {
     this.#ofMessages = this.#polled
   }

@@ -32,7 +32,7 @@ interface Taken {
 /** The number of messages that the subscribers of one node may have at a time. */
 const PUSHED_MAX = 100
 const LOG_INTERVAL_MS = 10_000
-/** A wait of this length includes a poll. A shorter one always begins with a fetch. */
+/** A shorter wait may well end before the next poll, so it always begins with a fetch. */
 const POLLED_WAIT_SECONDS = 1
 
 export class PostgresDeliveries {
@@ -247,7 +247,8 @@ export class PostgresDeliveries {
     // The result is dropped, because it would hold this answer and all earlier ones.
     this.#taking = Promise.allSettled([this.#taking, answer]).then(() => {})
     const { token, messages, waitSeconds } = await answer
-    // Any other fetch that has delivered something is followed by one that takes settlements along.
+    // A short fair fetch has emptied the queue. Of other fetches, only an empty one counts, because
+    // the next one also carries the acknowledgements.
     const isShort = messages.length < (isFair(config) ? wanted : 1)
     absences.fetched(wakes, { isEmpty: isShort && consumer !== undefined && !onlyCancelling })
     if (waitSeconds > 0 && !state.isClosed) {

@@ -1,5 +1,5 @@
 /**
- * The one question of an idle process: what is in the queues, and is any upkeep due? Each flag
+ * The statement of each poll returns the state of the queues, and which upkeep is due. Each flag
  * guards a statement that would otherwise run at every poll. It must be true whenever that
  * statement would find something, and it may be true more often.
  */
@@ -13,7 +13,7 @@ import { type Bounds, TIMED, WAKE_FLOOR } from './spans.ts'
 /** A process sets a timer for the runs that wake this soon. */
 const SOON = `now() + interval '${DUE_SOON_MS} ms'`
 
-/** The planner could turn `EXISTS` into one scan for all queues, which no floor would bound. */
+/** The planner could turn `EXISTS` into one scan for all queues, which would read dead rows. */
 const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
 
 const isOverdue = (condition: string): string =>

@@ -6,7 +6,7 @@
 import type { MonitoringEvent } from '../../wire/index.ts'
 import { keptId } from './kept-text.ts'
 
-/** Whatever the events of one correlation id have in common. */
+/** The chain to which an event belongs. */
 interface Owner {
   readonly id: string
 }
@@ -37,7 +37,7 @@ export function entryBytes(key: string): number {
   return ENTRY_BYTES + 2 * key.length
 }
 
-export class EventRing<O extends Owner> {
+export class EventColumns<O extends Owner> {
   readonly capacity: number
   length = 0
   /** The position of the next event, which is the number of events that were ever added. */
