@@ -20,6 +20,7 @@ import { startMonitored } from '../../support/monitored-node.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 
 const CALL = { forMs: 60_000, scheduled: true }
+const TOKEN = 'the-token-of-an-operator-0123456789'
 const PATIENTLY = { timeout: 90_000, interval: 250 }
 
 describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 }, () => {
@@ -73,11 +74,12 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
       ...settings,
       alerting,
       defaults,
-      development: true,
+      monitoringToken: TOKEN,
       ...more,
     })
     onTestFinished(() => node.stop())
-    const get = async (path: string) => (await node.json(`/mgmt/v1${path}`)).body
+    const get = async (path: string) =>
+      (await node.json(`/mgmt/v1${path}`, { headers: { authorization: `Bearer ${TOKEN}` } })).body
     const takeOne = (queue: string) =>
       node.node.callWith({ kwargs: { queue_name: queue, subscriber_id: 'once' } }, 'queue_receive')
     return {

@@ -274,6 +274,9 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     const { look, mpreg } = project()
     const env = { DATABASE_URL: old.url }
     const [before, rollbacks] = [old.dump(), await old.rollbacks()]
+    // Measurements appear when their interval of ten seconds has ended.
+    const measured = async () => (await mpreg('work list --kind run', env)).stdout
+    await expect.poll(measured, { timeout: 60_000 }).toContain('import')
     await look(env)
     expect((await mpreg('doctor', env)).stdout).toContain("'import'")
     expect(await old.rollbacks()).toBe(rollbacks)
