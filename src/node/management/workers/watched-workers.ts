@@ -64,7 +64,8 @@ export class WatchedWorkers {
       ...unexcused.map((one) => withWorkerAsCause(one, this.#clusterId)),
       ...this.#findings,
     ]
-    // Of two findings with one key, the more severe wins. On a tie, the node's has more detail.
+    // If the node and the judge report the same fault, the more severe finding is kept. On a tie,
+    // the node's is kept, because it has more detail.
     return [...Map.groupBy(all, findingKey).values()].map((same) =>
       same.reduce((best, one) => (mildnessOf(one) < mildnessOf(best) ? one : best)),
     )
