@@ -59,7 +59,9 @@ const changes = () => [
   ...surface(),
   ...CHANNELS.filter((name) => channel(name).hasSubscribers).map((name) => `channel ${name}`),
 ]
-const { createNode } = await import('../../../src/index.ts')
+// With a literal path, Deno 2.9 loads the sources together with the frameworks above. While its
+// cache is empty, that deadlocks in about one start of ten, before any module has run.
+const { createNode } = await import(new URL('../../../src/index.ts', import.meta.url).href)
 const seen = { imported: changes() }
 
 async function use() {
