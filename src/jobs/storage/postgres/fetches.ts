@@ -15,6 +15,7 @@ import type { Query } from '../../../core/storage/postgres/query.ts'
 import type { Statement } from '../../../core/storage/postgres/statement.ts'
 import type { AcknowledgementBatches } from './acknowledgements.ts'
 import type { Cursors } from './cursors.ts'
+import { type InsertingFetch, insertFairly, insertPlainly } from './inserting-fetches.ts'
 import { type MessageOffer, Offers } from './offers.ts'
 import { KNOWS_ENCRYPTION } from './older-rows.ts'
 import type {
@@ -24,7 +25,6 @@ import type {
   PostgresTakes,
 } from './queue-store-types.ts'
 import type { ClaimColumns, Settling } from './statements/acknowledge.ts'
-import { column } from './statements/batches.ts'
 import {
   type Fetch,
   type Fetched,
@@ -34,8 +34,6 @@ import {
   fetchMessages,
   settleAndFetch,
 } from './statements/fetch.ts'
-import { fetchAndInsert, fetchAndInsertWithIds } from './statements/fetch-and-insert.ts'
-import { columnsOf, contentsOf } from './statements/insert.ts'
 import type { Wakes } from './wakes.ts'
 
 /** The most messages that one statement fetches. */
@@ -157,10 +155,7 @@ export class Fetches {
       try {
         const fetch = statementFor(request)
         const batch = await this.lost.withToken(async (token) => {
-          const given = { ...parameters, token }
-          const found = await (fetch === fetchMessages && !this.#keyed.has(queue)
-            ? this.#fetchPlainly(given, offers)
-            : fetch(this.#deps.query, given))
+          const found = await this.#fetchOnce(fetch, { ...parameters, token }, offers)
           if (found.some(({ hasKey }) => hasKey)) this.#keyed.add(queue)
           if (typeof found[0]?.place === 'number') wakes.shares.delivered(queue, found.length)
           return { found, token, waitSeconds: found[0]?.wait ?? 0 }
@@ -173,16 +168,23 @@ export class Fetches {
     return { found: [], token: '', waitSeconds: RETRY_SECONDS }
   }
 
-  /**
-   * Only the plain fetch takes acknowledgements and new messages along. It cannot see their effect,
-   * which the others need in order to pass a key on.
-   */
-  async #fetchPlainly(parameters: Fetch, offers: Offers | undefined): Promise<Fetched[]> {
+  /** Inserts the offered messages too, if there are any and the statement can take them along. */
+  async #fetchOnce(
+    fetch: Statement<Fetch, Fetched>,
+    parameters: Fetch,
+    offers: Offers | undefined,
+  ): Promise<Fetched[]> {
     const { query } = this.#deps
-    const taken = offers?.take(parameters.max) ?? []
+    const isFair = fetch === fetchFairly
+    if (this.#keyed.has(parameters.queue) || !(isFair || fetch === fetchMessages))
+      return fetch(query, parameters)
+    const taken = offers?.take(parameters.max, { isFair }) ?? []
     if (offers !== undefined && taken.length > 0) {
       try {
-        return await this.#fetchAndInsert(parameters, offers, taken)
+        const outcome = await (isFair
+          ? insertFairly(query, parameters, taken)
+          : this.#insertPlainly(parameters, taken))
+        return await answerOffers(offers, taken, parameters.max, outcome)
       } catch (error) {
         if (!wasRolledBack(error)) {
           offers.fail(taken, error)
@@ -192,47 +194,31 @@ export class Fetches {
         offers.giveBack(taken)
       }
     }
-    const found = await this.#withAcknowledgements(
-      (settling, claims) => settleAndFetch[settling](query, { ...parameters, ...claims }),
-      () => fetchMessages(query, parameters),
-    )
-    offers?.fetched(found.length, parameters.max)
+    const found = await (isFair ? fetch(query, parameters) : this.#fetchPlainly(parameters))
+    offers?.fetched(found[0]?.place === null ? 0 : found.length, parameters.max)
     return found
   }
 
-  async #fetchAndInsert(
-    parameters: Fetch,
-    offers: Offers,
-    taken: readonly MessageOffer[],
-  ): Promise<Fetched[]> {
+  /**
+   * Only the plain fetch takes acknowledgements along. It cannot see their effect, which the others
+   * need in order to pass a key on.
+   */
+  #fetchPlainly(parameters: Fetch): Promise<Fetched[]> {
     const { query } = this.#deps
-    const inTurn = taken.toSorted((a, b) => b.message.rank - a.message.rank)
-    const messages = taken.map(({ message }) => message)
-    const ids = messages.some(({ repeatKey }) => repeatKey !== undefined) && {
-      repeatKey: column(messages, ({ repeatKey }) => repeatKey?.text),
-      repeatSeconds: column(messages, ({ repeatKey }) => repeatKey?.seconds),
-    }
-    const all = { ...parameters, ...columnsOf(messages), ...ids, turns: turnsOf(taken, inTurn) }
-    const statements = (ids ? fetchAndInsertWithIds : fetchAndInsert)[contentsOf(messages)]
-    const [room, ...found] = (await this.#withAcknowledgements(
-      (settling, claims) => statements[settling](query, { ...all, ...claims }),
-      () => statements.alone(query, all),
-    )) as [Fetched, ...Fetched[]]
-    offers.fetched(found.length, parameters.max)
-    if (room.attempt < 0) {
-      offers.giveBack(taken)
-      return orGivenUp(found, room)
-    }
-    const delivered = inTurn.slice(0, room.attempt)
-    offers.stored(taken, delivered)
-    for (const { message } of delivered) {
-      const place = found.length + 1
-      const { body } = message
-      found.push({ place, attempt: 1, body, hasKey: false, wait: 0, insertedAt: room.wait })
-    }
-    // As with an ordinary insert, the senders go on before the handlers begin.
-    await new Promise<void>(afterMicrotasks)
-    return orGivenUp(found, room)
+    return this.#withAcknowledgements(
+      (settling, claims) => settleAndFetch[settling](query, { ...parameters, ...claims }),
+      () => fetchMessages(query, parameters),
+    )
+  }
+
+  #insertPlainly(parameters: Fetch, taken: readonly MessageOffer[]): Promise<InsertingFetch> {
+    const { query } = this.#deps
+    return insertPlainly(parameters, taken, (statements, all) =>
+      this.#withAcknowledgements(
+        (settling, claims) => statements[settling](query, { ...all, ...claims }),
+        () => statements.alone(query, all),
+      ),
+    )
   }
 
   /** Runs `together` if acknowledgements are waiting, and `alone` if not. */
@@ -263,19 +249,22 @@ function consumersFor({ keyLimits }: PostgresRequest, all: readonly string[]): r
   return isSingle ? all.slice(0, 1) : all
 }
 
-/** @param inTurn The same offers, in the order of delivery. */
-function turnsOf(
-  offers: readonly MessageOffer[],
-  inTurn: readonly MessageOffer[],
-): number[] | undefined {
-  if (offers.every((offer, at) => offer === inTurn[at])) return undefined
-  const turns = new Map(inTurn.map((offer, at) => [offer, at + 1]))
-  return offers.map((offer) => turns.get(offer) as number)
-}
-
-/** Reports a fetch that has inserted messages and given up in the form that the others use. */
-function orGivenUp(found: Fetched[], room: Fetched): Fetched[] {
-  return found.length === 0 && room.hasKey ? [{ ...room, place: null, wait: 0 }] : found
+async function answerOffers(
+  offers: Offers,
+  taken: readonly MessageOffer[],
+  max: number,
+  { delivered, found }: InsertingFetch,
+): Promise<Fetched[]> {
+  const count = found[0]?.place === null ? 0 : found.length
+  offers.fetched(count - (delivered?.length ?? 0), max)
+  if (delivered === undefined) {
+    offers.giveBack(taken)
+    return found
+  }
+  offers.stored(taken, delivered)
+  // As with an ordinary insert, the senders go on before the handlers begin.
+  await new Promise<void>(afterMicrotasks)
+  return found
 }
 
 function hasGivenUp({ found: [first] }: Batch): boolean {

@@ -4,9 +4,10 @@
  * it has room are inserted as delivered. That saves each of them a statement and a write.
  *
  * The statement first takes the messages that were waiting, so it has the effect of a fetch, an
- * insert and a second fetch. Messages keep their order, because those of one queue are never in a
- * fetch and in an ordinary insert at the same time. Messages that are sent together take the same
- * way, so that the one with the highest priority comes first.
+ * insert and a second fetch. In a fair queue it is an insert and then a fetch. Messages keep their
+ * order, because those of one queue are never in a fetch and in an ordinary insert at the same
+ * time. Messages that are sent together take the same way, so that the one with the highest
+ * priority comes first.
  */
 import { afterMicrotasks } from '../../../core/storage/after-microtasks.ts'
 import type { PostgresAdded, PostgresMessage } from './queue-store-types.ts'
@@ -87,9 +88,11 @@ export class Offers {
    * Returns the messages that a fetch is to insert. Unless there are none, one of {@link stored},
    * {@link giveBack} and {@link fail} must follow.
    */
-  take(max: number): readonly MessageOffer[] {
+  take(max: number, { isFair }: { readonly isFair: boolean }): readonly MessageOffer[] {
     const count = this.#waiting.length
     if (this.#inserting > 0 || count === 0 || !this.#areFit) return []
+    // A queue may have just become fair, and the queue of events has both kinds of fetch.
+    if (this.#waiting.some(({ message }) => (message.fairKey !== undefined) !== isFair)) return []
     // A fetch that adds as many messages as it takes would never work off those that were left.
     if (this.#left > 0 && this.#left + count > max && !this.#wasPassed) {
       this.#wasPassed = true

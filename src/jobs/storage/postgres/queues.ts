@@ -369,13 +369,12 @@ export class PostgresQueueTables {
 
   /**
    * Whether a message may be inserted as delivered. It must be ready at once, and its fate must not
-   * depend on other messages, as that of one with a key or a fingerprint does.
+   * depend on other messages, as that of one with an order key or a fingerprint does.
    */
   mayOffer(queue: number, message: PostgresMessage): boolean {
-    const { delaySeconds, fairKey, fingerprint, jobFacts, key, replaceKey } = message
+    const { delaySeconds, fingerprint, jobFacts, key, replaceKey } = message
     if (message.tick !== undefined) return false
-    const ties =
-      key ?? fairKey ?? replaceKey ?? fingerprint ?? jobFacts?.rivals ?? jobFacts?.isRelease
+    const ties = key ?? replaceKey ?? fingerprint ?? jobFacts?.rivals ?? jobFacts?.isRelease
     return ties === undefined && delaySeconds === 0 && this.#fetches.takesOffers(queue)
   }
 

@@ -146,10 +146,12 @@ class Comparison {
     const { config } = before
     const isRoomy = before.in('waiting').length + given.length <= config.max_size
     // There the receive would also change the answers to the sends.
-    if (!isRoomy || before.isFair || config.enable_deduplication) return this.#receive(max)
+    const mayRefuse = config.enable_deduplication || (config.max_size_per_key ?? null) !== null
+    if (!isRoomy || mayRefuse) return this.#receive(max)
     // A send that may be refused waits for the earlier ones, which the consumer may take meanwhile.
     const plain = given.map((send) => {
-      const { fair_key: _, replace_key: __, ...options } = send.options
+      const { replace_key: _, ...options } = send.options
+      if (!before.isFair || options.order_key !== undefined) delete options.fair_key
       // An order key belongs to one fair key, which matters if the queue becomes fair later.
       if (options.order_key !== undefined) options.order_key = 'order_key of nobody'
       return { ...send, options, isFireAndForget: false }
@@ -158,6 +160,7 @@ class Comparison {
     const { answers, sends } = this.#beginSends(plain)
     const [actual, results] = await Promise.all([receiving, answers])
     const received = actual.map(({ attempt, message_id }) => [message_id, attempt])
+    const taken = actual.map(({ message_id }) => message_id)
     // PostgreSQL takes several statements for a burst that repeats an id or has that of an old
     // message, so the consumer may come in between.
     const ids = sends.flatMap(({ id }) => id ?? [])
@@ -170,9 +173,10 @@ class Comparison {
       ({ at, first }) => {
         this.#model = before.copy()
         this.#compareAnswers(sends.slice(0, at), results.slice(0, at))
-        const early = this.#model.receive(first, [])
+        const early = this.#model.receive(first, taken)
         this.#compareAnswers(sends.slice(at), results.slice(at))
-        const late = this.#model.receive(first === 0 ? max : actual.length - early.length, [])
+        const room = first === 0 ? max : actual.length - early.length
+        const late = this.#model.receive(room, taken.slice(early.length))
         const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
         return isDeepStrictEqual(received, expected)
       },

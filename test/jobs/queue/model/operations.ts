@@ -129,7 +129,7 @@ export const idleSequences = sequences.map(({ operations, options }) => ({
 }))
 
 function withoutLookUps(given: Partial<QueueConfig>): Partial<QueueConfig> {
-  const ruledOut = /^(enable_deduplication|fair_share|max_size|.*_per_key)$/
+  const ruledOut = /^(enable_deduplication|max_size|max_size_per_key)$/
   return Object.fromEntries(Object.entries(given).filter(([name]) => !ruledOut.test(name)))
 }
 

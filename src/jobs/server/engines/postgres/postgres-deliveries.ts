@@ -266,15 +266,17 @@ export class PostgresDeliveries {
       token,
     }))
     this.#settlements.taken?.delivered(taken, consumer)
-    const at = messages.at(-1)?.insertedAt
+    const at = messages.findLast(({ insertedAt }) => insertedAt !== undefined)?.insertedAt
     if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
       // Only the database can tell the worker when a run's deadline is.
       const fresh = taken.filter(
         ({ options }, place) =>
           messages[place]?.insertedAt !== undefined && timeoutMsOf(options) === undefined,
       )
-      const ids = new Set(fresh.map(({ message_id }) => message_id))
-      this.#settlements.jobs.steps.inserted = { ids, token, at, askedMs }
+      const fairKeys = new Map(
+        fresh.map(({ message_id, options }) => [message_id, options.fair_key]),
+      )
+      this.#settlements.jobs.steps.inserted = { fairKeys, token, at, askedMs }
     }
     return { token, messages: taken }
   }

@@ -148,9 +148,10 @@ export class PostgresIntake implements Intake {
     if (isJob(message)) recentJobs.adding(id)
     this.#rows.slots.adding(message)
     const row = this.#rowOf(admitted)
-    const offer = this.#asOffer(row)
+    const offer = this.#asOffer(row, message)
     // A repeat key other than the id belongs to a job that has been in the queue before.
     const isOffered =
+      offer !== undefined &&
       this.#deliveries.mayDeliverOnInsert &&
       (admitted.repeatKey ?? id) === id &&
       store.mayOffer(number, offer)
@@ -187,10 +188,13 @@ export class PostgresIntake implements Intake {
     return result
   }
 
-  /** An event needs no flow if it is delivered on insert. Behind a backlog, it has a priority. */
-  #asOffer(row: PostgresMessage): PostgresMessage {
-    const hasFlow = row.fairKey !== undefined && !isFair(this.#rows.state.config)
-    return hasFlow && row.rank === 0 ? { ...row, fairKey: undefined } : row
+  /** Returns undefined if the message has to wait for a slot, or for the turn of its flow. */
+  #asOffer(row: PostgresMessage, { options }: QueueMessage): PostgresMessage | undefined {
+    const { config } = this.#rows.state
+    if (row.fairKey === undefined) return row
+    if (isFair(config)) return slotNeedOf(config, options) === 'none' ? row : undefined
+    // An event needs no flow if it is delivered on insert. Behind a backlog, it has a priority.
+    return row.rank === 0 ? { ...row, fairKey: undefined } : undefined
   }
 
   /** See {@link SharedView.waitingOfKey}. */

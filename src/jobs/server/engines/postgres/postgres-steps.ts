@@ -36,7 +36,8 @@ const INSERTED_MS_MAX = 100
 
 /** The jobs that one statement has inserted as delivered. */
 export interface InsertedJobs {
-  readonly ids: Set<string>
+  /** The fair key of each job, by its id. */
+  readonly fairKeys: Map<string, string | undefined>
   readonly token: string
   /** The time of the statement in Unix seconds, and when it was sent in monotonic milliseconds. */
   readonly at: number
@@ -77,8 +78,11 @@ export class PostgresSteps implements StepStore {
     claim?: StepClaim,
   ): Promise<JobHistoryPage> {
     const { inserted } = this
-    if (inserted !== undefined && claim?.token === inserted.token && inserted.ids.delete(id)) {
-      const page = { steps: [], signals: [], is_complete: true, now: inserted.at, is_held: true }
+    if (inserted !== undefined && claim?.token === inserted.token && inserted.fairKeys.has(id)) {
+      const fair_key = inserted.fairKeys.get(id)
+      inserted.fairKeys.delete(id)
+      const empty = { steps: [], signals: [], is_complete: true, now: inserted.at, is_held: true }
+      const page = { ...empty, ...(fair_key && { fair_key }) }
       if (this.#state.env.clock.monotonic() - inserted.askedMs < INSERTED_MS_MAX)
         return Promise.resolve(page)
     }

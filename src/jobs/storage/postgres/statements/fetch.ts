@@ -151,8 +151,10 @@ export const fetchCancelling = statement<Fetch, Fetched>(`
   ORDER BY place`)
 
 /** The function serves the keys of a fair queue in turn. */
-export const fetchFairly = statement<Fetch, Fetched>(`
-  SELECT * FROM mpreg.take_in_turn(
+export const TAKE_IN_TURN = `mpreg.take_in_turn(
     @queue, @max, @consumers, @topics, @lifetimeSeconds, @owner::text || ' ' || @token::text,
-    @perSecond, @keyPerSecond, @keyInFlight)
+    @perSecond, @keyPerSecond, @keyInFlight)`
+
+export const fetchFairly = statement<Fetch, Fetched>(`
+  SELECT * FROM ${TAKE_IN_TURN}
   ORDER BY place`)
