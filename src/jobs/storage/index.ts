@@ -39,6 +39,7 @@ export {
   type WaitPart,
   waitOf,
 } from './job-table.ts'
+export { lastPages } from './last-pages.ts'
 export { type LimitTable, LocalLimitTable } from './limit-table.ts'
 export { MemoryJobs } from './memory/jobs.ts'
 export { createMemoryData, openMemoryStorage } from './memory/storage.ts'

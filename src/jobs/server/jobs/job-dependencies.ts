@@ -71,6 +71,8 @@ interface Followed {
   /** The holds that are not released yet, by their index in `after`. Undefined until known. */
   holds: { readonly repeatKey: string; readonly jobs: Map<number, JobReference> } | undefined
   policy: DependencyFailurePolicy
+  /** A relay stores its outcome only if the first try to signal it has failed. */
+  mayRelayUnsaved: boolean
   /** Set once a dependency has failed in a way that fails this job. */
   failure: Failure | undefined
   /** Wakes {@link JobDependencies.#advance}. */
@@ -184,6 +186,7 @@ export class JobDependencies {
       unsaved: [],
       holds: undefined,
       policy: 'fail',
+      mayRelayUnsaved: false,
       failure: undefined,
       wake() {},
     }
@@ -237,6 +240,10 @@ export class JobDependencies {
     const { open, queue, stopped, unsaved } = job
     if (open.size === 0 && job.failure === undefined) await this.#open(job)
     while (!stopped.signal.aborted) {
+      if (unsaved.length > 0 && job.mayRelayUnsaved) {
+        job.mayRelayUnsaved = false
+        return this.#release(job)
+      }
       if (unsaved.length > 0) {
         // Store the outcomes now, so that their queues need not keep them until the last dependency
         // has ended.
@@ -265,15 +272,12 @@ export class JobDependencies {
     await queue.jobs.failBlocked(id, reason, dependency)
   }
 
-  async #release({ id, queue, stopped }: Followed): Promise<void> {
+  async #release({ id, queue, stopped, unsaved }: Followed): Promise<void> {
     if (queue.moves?.isLeaving === true) throw new Error('its queue is moving to another node')
     const job = await queue.jobs.blockedJob(id)
     if (job === undefined) return
-    const target = job.options.headers?.[JOB_RELAY_HEADER]
-    // The id becomes the name of the signal. Without the prefix, any sender of jobs could
-    // send a signal that a workflow waits for, such as an approval.
-    if (target !== undefined && id.startsWith(JOB_RELAY_PREFIX))
-      return this.#relay(queue, id, target)
+    const target = relayTargetOf(id, job)
+    if (target !== undefined) return this.#relay(queue, id, target, unsaved[0])
     return this.#enqueue({ id, queue, stopped }, job)
   }
 
@@ -307,9 +311,9 @@ export class JobDependencies {
   }
 
   /** Signals the outcome of a blocked job's dependency to the job `target` of the same queue. */
-  async #relay(queue: Queue, id: string, target: string): Promise<void> {
+  async #relay(queue: Queue, id: string, target: string, unsaved?: JobPart): Promise<void> {
     const { jobs } = queue
-    const [part] = await jobs.parts(id, JOB_PARTS.dependency, '')
+    const part = unsaved ?? (await jobs.parts(id, JOB_PARTS.dependency, ''))[0]
     if (part !== undefined) {
       const signal = { key: id, name: id, value: encodeJson(outcomeIn(part.value)) }
       const { outcome, state } = await signalOutcome(queue, target, signal)
@@ -335,6 +339,8 @@ export class JobDependencies {
       parts.map(({ name }) => placeOf(name)),
     )
     job.policy = stored.onDependencyFailure ?? 'fail'
+    job.mayRelayUnsaved =
+      unsaved.length === 0 && stored.after.length === 1 && relayTargetOf(id, stored) !== undefined
     for (const [place, reference] of stored.after.entries()) {
       if (known.has(place)) continue
       const dependency = { ...reference, job, place }
@@ -419,6 +425,8 @@ export class JobDependencies {
     if (report === undefined || isOpenJob(report.state) || !job.open.has(dependency)) return
     if (job.policy === 'wait' && isRetryableJob(report.state)) return this.#park(dependency)
     this.#close(dependency)
+    // The job may have been pruned because another node has stored its outcome.
+    if (report.state === 'unknown') job.mayRelayUnsaved = false
     if (report.result !== null || job.policy === 'run')
       job.unsaved.push({ id: job.id, name: dependencyPart(place), value: outcomeText(report) })
     else
@@ -429,6 +437,15 @@ export class JobDependencies {
       }
     job.wake()
   }
+}
+
+/**
+ * Returns the run to which a job relays an outcome. The job's id becomes the name of the signal.
+ * Without the prefix, any sender of jobs could send a signal that a workflow waits for, such as an
+ * approval.
+ */
+function relayTargetOf(id: string, { options }: BlockedJob): string | undefined {
+  return id.startsWith(JOB_RELAY_PREFIX) ? options.headers?.[JOB_RELAY_HEADER] : undefined
 }
 
 /** The run of a relay may have been kept under another id. Any other run refuses its signal. */

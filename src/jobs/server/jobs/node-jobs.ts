@@ -12,6 +12,7 @@ import {
   type ForkAnswer,
   isOpenJob,
   isRetryableJob,
+  JOB_RELAY_PREFIX,
   JOB_RETRY_HEADER,
   type JobReference,
   type JobReport,
@@ -244,6 +245,12 @@ export class NodeJobs {
 
   async #submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
+    if (after.length > 0 && id?.startsWith(JOB_RELAY_PREFIX)) {
+      // Relays have no order, and the store refuses a second one. So only a refusal needs a lookup.
+      const answer = await this.#block(queue, call, job)
+      const isRepeated = answer.error_message !== null && (await isKnown(queue, id))
+      return isRepeated ? { ...answer, error_message: null } : answer
+    }
     const turn = this.#turnOf(queue, id)
     if (turn !== undefined && (await turn) && id !== null)
       return { job_id: id, error_message: null, is_new: false }

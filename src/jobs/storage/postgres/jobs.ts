@@ -15,6 +15,7 @@ import {
   type JobScan,
   PART_CHARACTERS_MAX,
 } from '../job-table.ts'
+import { lastPages } from '../last-pages.ts'
 import type { Cursors } from './cursors.ts'
 import { PostgresJobFollowers } from './job-followers.ts'
 import { PostgresJobSignals } from './job-signals.ts'
@@ -41,6 +42,8 @@ interface Reading {
 const READ_AT_ONCE = 2_000
 /** A part counts as at least this large, which bounds the rows of one statement. */
 const PART_BYTES = 100
+/** No encoding of PostgreSQL needs more bytes for a character. */
+const CHARACTER_BYTES_MAX = 4
 
 export class PostgresJobTables {
   readonly #query: Query
@@ -131,7 +134,7 @@ export class PostgresJobTables {
 
   // --- parts ---
 
-  parts(
+  async parts(
     queue: number,
     id: string,
     prefix: string,
@@ -140,7 +143,10 @@ export class PostgresJobTables {
   ): Promise<JobPart[]> {
     if (bytesMax === 1) return this.#readFirstPart({ queue, id, prefix, afterName })
     const max = Math.ceil(bytesMax / PART_BYTES)
-    return sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax, max })
+    const page = await sql.readParts(this.#query, { queue, id, prefix, afterName, bytesMax, max })
+    const characters = page.reduce((sum, { value }) => sum + value.length, 0)
+    if (page.length < max && CHARACTER_BYTES_MAX * characters < bytesMax) lastPages.add(page)
+    return page
   }
 
   partSizes(queue: number, id: string, prefix: string): Promise<JobPartSize[]> {

@@ -247,9 +247,10 @@ export class PostgresDeliveries {
     // The result is dropped, because it would hold this answer and all earlier ones.
     this.#taking = Promise.allSettled([this.#taking, answer]).then(() => {})
     const { token, messages, waitSeconds } = await answer
-    // A short fair fetch has emptied the queue. Of other fetches, only an empty one counts, because
-    // the next one also carries the acknowledgements.
-    const isShort = messages.length < (isFair(config) ? wanted : 1)
+    // A short fetch has emptied the queue. The next plain fetch is still worth its statement if it
+    // can carry the acknowledgements, but those of runs come too late for it.
+    const hasRuns = workflowOfQueue(state.name) !== undefined
+    const isShort = messages.length < (isFair(config) || hasRuns ? wanted : 1)
     absences.fetched(wakes, { isEmpty: isShort && consumer !== undefined && !onlyCancelling })
     if (waitSeconds > 0 && !state.isClosed) {
       this.#cancelRateWait?.()
@@ -267,7 +268,7 @@ export class PostgresDeliveries {
     }))
     this.#settlements.taken?.delivered(taken, consumer)
     const at = messages.findLast(({ insertedAt }) => insertedAt !== undefined)?.insertedAt
-    if (at !== undefined && workflowOfQueue(state.name) !== undefined) {
+    if (at !== undefined && hasRuns) {
       // Only the database can tell the worker when a run's deadline is.
       const fresh = taken.filter(
         ({ options }, place) =>

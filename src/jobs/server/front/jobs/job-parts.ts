@@ -2,7 +2,7 @@
 
 import { traceIdIn } from '../../../../core/base/index.ts'
 import { RawJson, type StoredError } from '../../../../core/wire/index.ts'
-import { JOB_PARTS, type JobPart, numberedPart } from '../../../storage/index.ts'
+import { JOB_PARTS, type JobPart, lastPages, numberedPart } from '../../../storage/index.ts'
 import {
   type ConcreteQueueOptions,
   type DependencyOutcome,
@@ -146,6 +146,7 @@ export async function* pagesOfParts(
     if (last === undefined) return
     afterName = last.name
     yield parts
+    if (lastPages.has(parts)) return
   }
 }
 
@@ -161,5 +162,6 @@ export async function* numberedParts(
     if (parts.length === 0) return
     place += parts.length
     for (const { value } of parts) yield value
+    if (lastPages.has(parts)) return
   }
 }
