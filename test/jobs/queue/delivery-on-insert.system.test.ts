@@ -2,6 +2,7 @@
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { createNode, type Node, type QueueOptions } from '../../../src/index.ts'
+import { JOB_RELAY_PREFIX, jobWaiterHeaders } from '../../../src/jobs/wire/index.ts'
 import {
   createPostgresServer,
   isPostgresNeeded,
@@ -197,6 +198,45 @@ describe.runIf(isPostgresNeeded)('delivery on insert', () => {
     const outcomes = (await Promise.allSettled(sends)).map(({ status }) => status)
     expect(outcomes).toEqual(['fulfilled', 'rejected', 'fulfilled'])
     await expect.poll(() => handled, SOON).toEqual(['a', 'b'])
+  })
+
+  describe.each([false, true])('with fairShare %s', (fairShare) => {
+    it('keeps a late job of an erased run from its handler, and delivers the others', async () => {
+      const [node] = await replicas(1, { fairShare })
+      const handled: unknown[] = []
+      node.consume('q', ({ payload }) => handled.push(payload), { concurrency: 9 })
+      await idle(node)
+      const relay = `${JOB_RELAY_PREFIX}${'0'.repeat(26)}`
+      await admin.query(
+        `INSERT INTO mpreg.fingerprint (queue, text, message, ends)
+         SELECT number, 'erased ' || $2, '', now() + interval '1 hour' FROM mpreg.queue WHERE cluster = $1`,
+        [`cluster-${names}`, relay],
+      )
+      const headers = jobWaiterHeaders({ queue_name: 'workflow.parent', job_id: relay })
+      const [, other] = await Promise.all([
+        node.submit('q', 'erased', { headers }),
+        node.submit('q', 'other'),
+      ])
+      await other.result()
+      expect(handled).toEqual(['other'])
+    })
+  })
+
+  it('accepts the messages of a fair queue while another session has locked it', async () => {
+    const [node] = await replicas(1, { fairShare: true })
+    const other = await session()
+    onTestFinished(() => other.end())
+    const handled: unknown[] = []
+    node.consume('q', ({ payload }) => handled.push(payload), { concurrency: 9 })
+    await idle(node)
+    await other.query('BEGIN')
+    await other.query('SELECT FROM mpreg.queue WHERE cluster = $1 FOR NO KEY UPDATE', [
+      `cluster-${names}`,
+    ])
+    for (const payload of ['first', 'second']) await node.send('q', payload, { fairKey: 'ada' })
+    expect(handled).toEqual([])
+    await other.query('ROLLBACK')
+    await expect.poll(() => handled, SOON).toEqual(['first', 'second'])
   })
 
   it('lets one sender keep at most twice as much as each other replica gets', async () => {

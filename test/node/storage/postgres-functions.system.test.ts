@@ -15,7 +15,7 @@ type Explained = { 'QUERY PLAN': [{ Plan: Record<string, number> }] }
 it('defines the functions under a new number whenever they change after a release', () => {
   const { number, sql } = MIGRATIONS.at(-1) ?? {}
   const hash = createHash('sha256').update(FUNCTIONS).digest('hex').slice(0, 12)
-  expect([number, sql === FUNCTIONS, hash]).toEqual([141, true, '9a68dbd82b50'])
+  expect([number, sql === FUNCTIONS, hash]).toEqual([141, true, 'd7979c0cd03a'])
 })
 
 describe.runIf(isPostgresNeeded)('the schema', () => {

@@ -22,12 +22,11 @@ import {
   isOpenJob,
   isRetryableJob,
   JOB_HEADER,
-  JOB_RELAY_HEADER,
-  JOB_RELAY_PREFIX,
   JOB_RESULT_CHARACTERS_MAX,
   type JobReference,
   type JobReport,
 } from '../../wire/index.ts'
+import { relayTargetOf } from '../front/jobs/descendant-parts.ts'
 import {
   dependencyPart,
   type InheritedError,
@@ -71,7 +70,7 @@ interface Followed {
   /** The holds that are not released yet, by their index in `after`. Undefined until known. */
   holds: { readonly repeatKey: string; readonly jobs: Map<number, JobReference> } | undefined
   policy: DependencyFailurePolicy
-  /** A relay stores its outcome only if the first try to signal it has failed. */
+  /** Whether it is a relay that may signal its outcome without storing it. It tries that once. */
   mayRelayUnsaved: boolean
   /** Set once a dependency has failed in a way that fails this job. */
   failure: Failure | undefined
@@ -425,7 +424,7 @@ export class JobDependencies {
     if (report === undefined || isOpenJob(report.state) || !job.open.has(dependency)) return
     if (job.policy === 'wait' && isRetryableJob(report.state)) return this.#park(dependency)
     this.#close(dependency)
-    // The job may have been pruned because another node has stored its outcome.
+    // The dependency may have been pruned after another node stored its outcome in the relay.
     if (report.state === 'unknown') job.mayRelayUnsaved = false
     if (report.result !== null || job.policy === 'run')
       job.unsaved.push({ id: job.id, name: dependencyPart(place), value: outcomeText(report) })
@@ -437,15 +436,6 @@ export class JobDependencies {
       }
     job.wake()
   }
-}
-
-/**
- * Returns the run to which a job relays an outcome. The job's id becomes the name of the signal.
- * Without the prefix, any sender of jobs could send a signal that a workflow waits for, such as an
- * approval.
- */
-function relayTargetOf(id: string, { options }: BlockedJob): string | undefined {
-  return id.startsWith(JOB_RELAY_PREFIX) ? options.headers?.[JOB_RELAY_HEADER] : undefined
 }
 
 /** The run of a relay may have been kept under another id. Any other run refuses its signal. */

@@ -245,12 +245,8 @@ export class NodeJobs {
 
   async #submit(queue: Queue, call: Call, job: Submission): Promise<SubmitAnswer> {
     const { after, id, options, payload, topic } = job
-    if (after.length > 0 && id?.startsWith(JOB_RELAY_PREFIX)) {
-      // Relays have no order, and the store refuses a second one. So only a refusal needs a lookup.
-      const answer = await this.#block(queue, call, job)
-      const isRepeated = answer.error_message !== null && (await isKnown(queue, id))
-      return isRepeated ? { ...answer, error_message: null } : answer
-    }
+    if (after.length > 0 && id?.startsWith(JOB_RELAY_PREFIX))
+      return this.#blockRelay(queue, call, { ...job, id })
     const turn = this.#turnOf(queue, id)
     if (turn !== undefined && (await turn) && id !== null)
       return { job_id: id, error_message: null, is_new: false }
@@ -538,6 +534,21 @@ export class NodeJobs {
   /** Runs `work` on a queue that the caller has not named, and that a client must open first. */
   #onceOpen<T>(name: string, work: () => Promise<T>): Promise<T> {
     return this.#onDemand?.lookUp(name, true).then(work) ?? work()
+  }
+
+  /**
+   * The order of relays does not matter, and the store ignores a repeated id. The id is therefore
+   * looked up only if the relay cannot be stored.
+   */
+  async #blockRelay(
+    queue: Queue,
+    call: Call,
+    job: Submission & { readonly id: string },
+  ): Promise<SubmitAnswer> {
+    const blocking = this.#block(queue, call, job)
+    const answer = await blocking.catch(() => undefined)
+    if (answer?.error_message === null || !(await isKnown(queue, job.id))) return blocking
+    return { job_id: job.id, error_message: null, is_new: false }
   }
 
   /** Submits a job with dependencies. They must already exist, which also rules out cycles. */

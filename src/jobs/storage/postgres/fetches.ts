@@ -180,23 +180,41 @@ export class Fetches {
       return fetch(query, parameters)
     const taken = offers?.take(parameters.max, { isFair }) ?? []
     if (offers !== undefined && taken.length > 0) {
-      try {
-        const outcome = await (isFair
-          ? insertFairly(query, parameters, taken)
-          : this.#insertPlainly(parameters, taken))
-        return await answerOffers(offers, taken, parameters.max, outcome)
-      } catch (error) {
-        if (!wasRolledBack(error)) {
-          offers.fail(taken, error)
-          throw error
-        }
-        // The server may have rejected a message, which must not fail the fetch.
-        offers.giveBack(taken)
-      }
+      const found = await this.#fetchAndInsert(parameters, offers, taken, { isFair })
+      if (found !== undefined) return found
     }
     const found = await (isFair ? fetch(query, parameters) : this.#fetchPlainly(parameters))
-    offers?.fetched(found[0]?.place === null ? 0 : found.length, parameters.max)
+    // The fair fetch of events sees only those with a flow, so a short one proves nothing.
+    const isOfFlows = isFair && offers?.areFair !== true
+    if (!isOfFlows) offers?.fetched(countOf(found), parameters.max)
     return found
+  }
+
+  /** Resolves with undefined if the server has rejected the statement. */
+  async #fetchAndInsert(
+    parameters: Fetch,
+    offers: Offers,
+    taken: readonly MessageOffer[],
+    { isFair }: { readonly isFair: boolean },
+  ): Promise<Fetched[] | undefined> {
+    try {
+      const outcome = await (isFair
+        ? insertFairly(this.#deps.query, parameters, taken)
+        : this.#insertPlainly(parameters, taken))
+      // Limits may hold many keys back, and senders should not wait for a search of them all.
+      if (isFair && outcome.delivered?.length === 0) offers.pause()
+      return await answerOffers(offers, taken, parameters.max, outcome)
+    } catch (error) {
+      if (!wasRolledBack(error)) {
+        offers.fail(taken, error)
+        throw error
+      }
+      // The server may have rejected a message, which must not fail the fetch. Other nodes may
+      // also keep a fair queue locked for longer than senders should wait.
+      if (isFair) offers.pause()
+      offers.giveBack(taken)
+      return undefined
+    }
   }
 
   /**
@@ -255,8 +273,7 @@ async function answerOffers(
   max: number,
   { delivered, found }: InsertingFetch,
 ): Promise<Fetched[]> {
-  const count = found[0]?.place === null ? 0 : found.length
-  offers.fetched(count - (delivered?.length ?? 0), max)
+  offers.fetched(countOf(found) - (delivered?.length ?? 0), max)
   if (delivered === undefined) {
     offers.giveBack(taken)
     return found
@@ -265,6 +282,10 @@ async function answerOffers(
   // As with an ordinary insert, the senders go on before the handlers begin.
   await new Promise<void>(afterMicrotasks)
   return found
+}
+
+function countOf(found: readonly Fetched[]): number {
+  return found[0]?.place === null ? 0 : found.length
 }
 
 function hasGivenUp({ found: [first] }: Batch): boolean {

@@ -24,7 +24,7 @@ export interface MessageOffer {
 const FULL_FETCHES_MAX = 8
 /** Messages wait no longer than this for a statement that is stuck, for example on a lock. */
 const WAIT_MS_MAX = 100
-/** After that has happened, no message is offered for this long. */
+/** After that, and after a call of {@link Offers.pause}, no message is offered for this long. */
 const PAUSE_MS = 1_000
 const TAKEN_MAX = 1_000
 const TAKEN_CHARACTERS_MAX = 1_000_000
@@ -51,6 +51,8 @@ export class Offers {
   #isReviewDue = false
   #holdTimer: NodeJS.Timeout | undefined
   #pausedUntilMs = 0
+  /** Whether the latest offer had a fair key. */
+  areFair = false
 
   /** @param insert Adds a message as a waiting one. It must keep the order of its calls. */
   constructor(insert: (message: PostgresMessage) => Promise<PostgresAdded>) {
@@ -62,7 +64,12 @@ export class Offers {
     return this.#fullFetches < FULL_FETCHES_MAX && performance.now() >= this.#pausedUntilMs
   }
 
+  pause(): void {
+    this.#pausedUntilMs = performance.now() + PAUSE_MS
+  }
+
   add(message: PostgresMessage, isOffered: boolean): Promise<PostgresAdded> {
+    if (isOffered) this.areFair = message.fairKey !== undefined
     const isAlone = !this.#isTaken && this.#waiting.length === 0
     if (isAlone && (!isOffered || this.#isBurstInserted)) return this.#insertNow(message)
     this.#isMixed ||= !isOffered
@@ -170,7 +177,7 @@ export class Offers {
     }
     this.#holdTimer ??= setTimeout(() => {
       this.#holdTimer = undefined
-      this.#pausedUntilMs = performance.now() + PAUSE_MS
+      this.pause()
       this.#review()
     }, WAIT_MS_MAX)
   }

@@ -247,10 +247,12 @@ export class PostgresDeliveries {
     // The result is dropped, because it would hold this answer and all earlier ones.
     this.#taking = Promise.allSettled([this.#taking, answer]).then(() => {})
     const { token, messages, waitSeconds } = await answer
-    // A short fetch has emptied the queue. The next plain fetch is still worth its statement if it
-    // can carry the acknowledgements, but those of runs come too late for it.
+    // A short fetch has emptied the queue, unless a rate has stopped it. The next plain fetch is
+    // still worth its statement, because it carries the acknowledgements. A run is acknowledged
+    // long after the next fetch, which would therefore carry nothing.
     const hasRuns = workflowOfQueue(state.name) !== undefined
-    const isShort = messages.length < (isFair(config) || hasRuns ? wanted : 1)
+    const isTrusted = isFair(config) || (hasRuns && config.max_deliveries_per_second === null)
+    const isShort = messages.length < (isTrusted ? wanted : 1)
     absences.fetched(wakes, { isEmpty: isShort && consumer !== undefined && !onlyCancelling })
     if (waitSeconds > 0 && !state.isClosed) {
       this.#cancelRateWait?.()

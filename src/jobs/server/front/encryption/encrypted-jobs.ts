@@ -2,19 +2,25 @@
  * Wraps the jobs of an engine, so that the engine gets only ciphertexts, and the rest of the node
  * gets only values. Each method needs a case here, unless readable.ts lists it.
  */
+
 import { isThenable } from '../../../../core/base/index.ts'
 import { ciphertextIn, RawJson } from '../../../../core/wire/index.ts'
-import { JOB_PARTS, type NewJobSignal, needsNoInput, numberedPart } from '../../../storage/index.ts'
+import {
+  JOB_PARTS,
+  lastPages,
+  type NewJobSignal,
+  needsNoInput,
+  numberedPart,
+} from '../../../storage/index.ts'
 import {
   ENCRYPTED_JSON,
-  JOB_RELAY_HEADER,
-  JOB_RELAY_PREFIX,
   type JobReport,
   type JobState,
   storedToken,
   tokenWithKey,
 } from '../../../wire/index.ts'
 import { andThen } from '../and-then.ts'
+import { relayTargetOf } from '../jobs/descendant-parts.ts'
 import type { SignalOrigin } from '../jobs/job-life-cycle.ts'
 import type {
   BlockedJob,
@@ -89,10 +95,13 @@ function reads(jobs: JobStore, cipher: QueueCipher, keys: JobKeys): Reads {
       return job && cipher.withKeys(() => decryptJob(cipher, job))
     },
     async parts(id, ...range) {
-      const parts = await plain.checkParts(id, await jobs.parts(id, ...range))
-      return cipher.withKeys(() =>
+      const stored = await jobs.parts(id, ...range)
+      const parts = await plain.checkParts(id, stored)
+      const page = await cipher.withKeys(() =>
         parts.map(({ name, value }) => ({ name, value: decryptPart(cipher, id, name, value) })),
       )
+      if (lastPages.has(stored)) lastPages.add(page)
+      return page
     },
   }
 }
@@ -308,7 +317,7 @@ async function encryptNew<T>(
   others: (encrypter: JobEncrypter | undefined) => T,
 ): Promise<[BlockedJob, T]> {
   // A relay holds an outcome for its run, and so shares that run's key.
-  const run = id.startsWith(JOB_RELAY_PREFIX) ? job.options.headers?.[JOB_RELAY_HEADER] : undefined
+  const run = relayTargetOf(id, job)
   const keyId = run === undefined ? cipher.choose(job.options, job.payload) : await keys.lookUp(run)
   cipher.remember(id, keyId)
   return cipher.withKeys(() => [

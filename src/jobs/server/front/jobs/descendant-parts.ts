@@ -16,20 +16,29 @@ import {
 import type { BlockedJob, CopiedHistory } from './stored-job.ts'
 
 /**
+ * Returns the run to which a job relays an outcome. The job's id becomes the name of the signal.
+ * Without the prefix, any sender of jobs could send a signal that a workflow waits for, such as an
+ * approval.
+ */
+export function relayTargetOf(id: string, { options }: BlockedJob): string | undefined {
+  return id.startsWith(JOB_RELAY_PREFIX) ? options.headers?.[JOB_RELAY_HEADER] : undefined
+}
+
+/**
  * Returns the part that a new blocked job gives to its ancestor. Another customer's run may have
  * taken that id by now. A relay therefore only corrects a part from {@link plannedParts}, and a
  * fork is refused.
  */
 export function descendantPart(
   id: string,
-  { after, options }: BlockedJob,
+  job: BlockedJob,
   history?: CopiedHistory,
 ): (JobPart & { readonly id: string }) | undefined {
   const ancestor = id.startsWith(JOB_RELAY_PREFIX)
-    ? options.headers?.[JOB_RELAY_HEADER]
+    ? relayTargetOf(id, job)
     : originalIn(history?.parts[0]?.value)
   if (ancestor === undefined) return undefined
-  return { id: ancestor, name: JOB_PARTS.descendant + id, value: JSON.stringify(after) }
+  return { id: ancestor, name: JOB_PARTS.descendant + id, value: JSON.stringify(job.after) }
 }
 
 /**

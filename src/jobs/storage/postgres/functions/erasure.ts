@@ -97,7 +97,10 @@ BEGIN
     SELECT FROM unnest(ARRAY[NEW.name, substring(parent FROM '${RELAY_ID.source}')]) id
     WHERE ${endOf('NEW.queue', 'id')} > now())
   THEN
-    IF NEW.state = 'blocked' THEN
+    -- A fetch that has inserted the job as delivered must fail, or a handler would get it.
+    IF NEW.state = 'blocked' OR EXISTS (
+      SELECT FROM mpreg.message WHERE queue = NEW.queue AND name = NEW.name AND consumers IS NOT NULL)
+    THEN
       PERFORM mpreg.refuse_erased();
     END IF;
     -- An error would also fail the other messages of this statement.
