@@ -30,6 +30,8 @@ export class Replicas implements Registry {
   /** Empty until the node listens. */
   #urls: readonly string[] = []
   #isRegistered = false
+  /** All replicas, or undefined if the last read has failed. */
+  #all: readonly RegisteredReplica[] | undefined
   /** The other replicas, as of the last read. They stay known while the database is down. */
   #others: readonly RegisteredReplica[] = []
   #sought = ''
@@ -84,9 +86,13 @@ export class Replicas implements Registry {
   }
 
   async start(): Promise<void> {
-    const { env, nodeId, settings } = this.#host
+    const { nodeId, settings } = this.#host
+    const { replicas, watches } = this.#storage()
     this.#urls = [nodeId(), ...settings.advertisedUrls]
-    this.#cancelPoll = env.timers.every(POLL_MS, () => this.#refresh())
+    const changes = replicas.differsFrom(() => this.#all)
+    this.#cancelPoll = watches.add(POLL_MS, changes, (isDue) =>
+      isDue || this.#all === undefined ? this.#refresh() : this.#review(this.#all),
+    )
     await this.#refresh()
   }
 
@@ -137,15 +143,21 @@ export class Replicas implements Registry {
         all = await table.list()
       }
       if (this.#isStopped) return
+      this.#all = all
       this.#others = all.filter((replica) => replica.id !== id)
-      if (this.#urls.length === 0) return
-      this.#follow(this.#others.filter(({ isLive, urls }) => isLive && urls.length > 0))
-      void this.ended.settle(this.#storage(), all)
+      if (this.#urls.length > 0) this.#review(all)
     } catch (error) {
+      this.#all = undefined
       // The doctor reports the outage, and nothing is known about the other replicas meanwhile.
       this.#apartSince.clear()
       if (this.#log.debugOn) this.#log.debug(`the replicas were not read: ${errorLine(error)}`)
     }
+  }
+
+  /** Links come and go, and clearing up can fail, so this is repeated for an unchanged list too. */
+  #review(all: readonly RegisteredReplica[]): void {
+    this.#follow(this.#others.filter(({ isLive, urls }) => isLive && urls.length > 0))
+    void this.ended.settle(this.#storage(), all)
   }
 
   #follow(live: readonly RegisteredReplica[]): void {

@@ -37,7 +37,7 @@ import { tagReader } from './job-tags.ts'
 import { CLOCK_SKEW_SECONDS } from './jwt-logins.ts'
 import type { AdmittedLogin, Limits, Logins } from './logins.ts'
 import { RunVerdicts } from './run-verdicts.ts'
-import { StoredRevocations } from './stored-revocations.ts'
+import { REVOCATIONS, StoredRevocations } from './stored-revocations.ts'
 import { UserErrors } from './user-errors.ts'
 import { type KeptOrder, ORDERS_MAX, UserOrders } from './user-orders.ts'
 import type { Login, RevokeOptions, UserOrderOptions, Users } from './users-api.ts'
@@ -345,8 +345,13 @@ export class NodeUsers implements Users {
       frameFor: (_nodeId, orders) => userOrdersFrame(orders),
     })
     this.#exchange = exchange
-    if (this.#isReplica)
-      this.#stopRereading = this.#env.timers.every(REREAD_MS, () => this.#reread())
+    const storage = this.#storage()
+    if (this.#isReplica && storage !== undefined && 'watches' in storage)
+      this.#stopRereading = storage.watches.add(
+        REREAD_MS,
+        storage.changesOfKeys(REVOCATIONS),
+        (isDue) => isDue && this.#reread(),
+      )
     return {
       frames: {
         'fabric-users': (from, { payload }) => {
@@ -375,11 +380,9 @@ export class NodeUsers implements Users {
     }
   }
 
-  /** Carries out the revocations that other replicas have stored. Never rejects. */
+  /** Carries out the revocations that other replicas have stored. Rejects with `StorageError`. */
   async #reread(): Promise<void> {
-    // The doctor reports a database that cannot be read.
-    const orders = (await this.#stored?.read().catch(() => undefined)) ?? []
-    for (const order of orders) this.#receive(order)
+    for (const order of (await this.#stored?.read()) ?? []) this.#receive(order)
   }
 
   #loginRefusal(login: AdmittedLogin): LoginRefusal | undefined {

@@ -4,7 +4,7 @@ import { intactEntries, type KeyValueStore, type Promised } from '../../core/sto
 import type { UserOrder } from '../../core/wire/index.ts'
 import { RetriedWrites } from '../records/index.ts'
 
-const NAMESPACE = 'users.revoked'
+export const REVOCATIONS = 'users.revoked'
 
 export class StoredRevocations {
   readonly #env: Env
@@ -15,7 +15,7 @@ export class StoredRevocations {
     this.#env = env
     this.#keys = keys
     this.#writes = new RetriedWrites(env, keys, {
-      namespace: NAMESPACE,
+      namespace: REVOCATIONS,
       subject: 'the revocation of a user',
       log: env.log.scope('server'),
     })
@@ -27,7 +27,7 @@ export class StoredRevocations {
     const nowMs = clock.wall() * 1000
     const entries = await intactEntries<UserOrder>(
       this.#keys,
-      NAMESPACE,
+      REVOCATIONS,
       nowMs,
       log.scope('server'),
     )

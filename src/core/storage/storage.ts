@@ -4,6 +4,7 @@ import type { DiskSpace } from './disk-space.ts'
 import type { KeyValueStore } from './key-value-store.ts'
 import type { LogStore } from './log-store.ts'
 import type { LeaseTable } from './postgres/leases.ts'
+import type { PollWatches, Question } from './postgres/poll-watches.ts'
 import type { ReplicaTable } from './postgres/replicas.ts'
 import type { SharedPairs } from './postgres/shared-pairs.ts'
 import type { SettingTable } from './postgres/shared-settings.ts'
@@ -92,6 +93,10 @@ export interface Storage extends StateStorage {
 export interface PostgresStorage extends StateStorage {
   /** The tables of the queues, which no other system uses. */
   readonly shared: object
+  /** The periodic questions that the node's poll asks along with its own. */
+  readonly watches: PollWatches
+  /** Asks whether a namespace of the cluster's keys has changed. */
+  changesOfKeys(namespace: string): Question
   /** Only nodes with `database_url` use the registry, the leases and the settings. */
   readonly replicas: ReplicaTable
   readonly leases: LeaseTable

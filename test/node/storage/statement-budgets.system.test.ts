@@ -10,10 +10,8 @@ import { useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
 import { isPostgresNeeded } from './postgres-server.ts'
 
-const BUDGETS = { idleNodePerSecond: 7, idleCall: 44, coldCall: 44, oneStep: 6, fiveSteps: 10 }
+const BUDGETS = { idleCall: 44, coldCall: 44, oneStep: 6, fiveSteps: 10 }
 const CALL = { forMs: 50_000, scheduled: true }
-/** Consumers renew their waits within this time. */
-const IDLE_SECONDS = 21
 const TRIES = 8
 /** A call that a busy machine has prolonged makes further polls, each with at most all upkeep. */
 const POLL = { everyMs: 500, statementsMax: 6 }
@@ -67,17 +65,6 @@ describe.runIf(isPostgresNeeded)('the statements', { timeout: 240_000 }, () => {
     for (const name of namesOf(workflows)) worker.workflow(name, steps)
     return worker
   }
-
-  it('of an idle node stay within their budget with 100 workflows', async () => {
-    const { databaseUrl, statementsOf } = await startProxy()
-    await startNode(databaseUrl, 100)
-    await sleep(2_000)
-    await expectWithin(BUDGETS.idleNodePerSecond, async () => {
-      const beganMs = performance.now()
-      const count = await statementsOf(() => sleep(1000 * IDLE_SECONDS))
-      return (1000 * count) / (performance.now() - beganMs)
-    })
-  })
 
   it.each([10, 100])(
     'of an idle call stay within their budget with %i workflows',

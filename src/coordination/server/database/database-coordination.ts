@@ -31,7 +31,7 @@ export function createDatabaseCoordination(host: SystemHost): System<Coordinatio
   const rights = rules.length === 0 ? undefined : new Rights(rules)
   const context = new FunctionContext(requests.ask, env.random, settings.clusterId, rights)
   const page = new PageRows()
-  let cancelRefresh: Cancel | undefined
+  const cancels: Cancel[] = []
 
   return {
     api: createCoordination(env, coordinationService(env, requests.ask, host.nodeId)),
@@ -66,16 +66,20 @@ export function createDatabaseCoordination(host: SystemHost): System<Coordinatio
     }),
     start() {
       if (meters === undefined) return
-      void page.refresh(tables(), host.nodeId())
-      cancelRefresh = env.timers.every(REFRESH_MS, () => {
-        meters.prune()
-        void meters.findHolders(tables().leases)
-        void page.refresh(tables(), host.nodeId())
-      })
+      const { leases, watches } = tables()
+      const refresh = (hasChanged: boolean) => page.refresh(tables(), host.nodeId(), hasChanged)
+      void refresh(true)
+      cancels.push(
+        watches.add(REFRESH_MS, leases.changes, refresh),
+        env.timers.every(REFRESH_MS, () => {
+          meters.prune()
+          void meters.findHolders(leases)
+        }),
+      )
     },
     drain: () => requests.drain(),
     stop() {
-      cancelRefresh?.()
+      for (const cancel of cancels) cancel()
       requests.stop()
     },
     rows: (type) => page.rows[type] ?? [],
@@ -91,17 +95,25 @@ class PageRows {
   rows: Record<string, readonly SystemTableRow[]> = {}
   #settingsRevision = 0
   #isRefreshing = false
+  #isOutdated = true
 
-  async refresh({ leases, replicas, settings }: PostgresStorage, nodeId: string): Promise<void> {
+  /** @param hasChanged Whether a lock or a setting may have changed since the last call. */
+  async refresh(storage: PostgresStorage, nodeId: string, hasChanged: boolean): Promise<void> {
+    const { leases, replicas, settings } = storage
+    this.#isOutdated ||= hasChanged
     if (this.#isRefreshing) return
     this.#isRefreshing = true
     try {
-      const oldest = (await replicas.list()).find(({ isLive, isMeasured }) => isLive && isMeasured)
+      const all = replicas.latest ?? (await replicas.list())
+      const oldest = all.find(({ isLive, isMeasured }) => isLive && isMeasured)
       if (oldest?.urls[0] !== nodeId) {
         this.rows = {}
         this.#settingsRevision = 0
+        this.#isOutdated = true
         return
       }
+      if (!this.#isOutdated) return
+      this.#isOutdated = false
       this.rows.locks = lockRows(locksOf(await leases.oldest(LEASES_SHOWN_MAX)))
       const { settingsRevision } = await leases.state()
       if (settingsRevision === this.#settingsRevision) return
@@ -109,6 +121,7 @@ class PageRows {
       this.#settingsRevision = settingsRevision
     } catch {
       // The page keeps its last rows, and the doctor reports the outage.
+      this.#isOutdated = true
     } finally {
       this.#isRefreshing = false
     }

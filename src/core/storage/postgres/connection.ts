@@ -102,6 +102,12 @@ export class PostgresConnection {
   /** The setup SQL. It runs once on a direct connection, and otherwise in each transaction. */
   readonly #setUp: string
   readonly #names: StatementNames = new Map()
+  /**
+   * Whether a time limit may stay in the session until a statement needs another. Set this only if
+   * all further statements go through {@link query}.
+   */
+  keepsLimit = false
+  #sessionLimitMs: number | undefined = STATEMENT_SECONDS * 1000
 
   /** @param applicationName The name that `pg_stat_activity` shows, unless the URL sets one. */
   static async open(
@@ -150,8 +156,12 @@ export class PostgresConnection {
     const { client } = this
     const answerMs = limitMs === undefined ? ANSWER_MS : limitMs + ANSWER_GRACE_MS
     const statement = { text, values: values as unknown[], query_timeout: answerMs }
-    if (this.isDirect && limitMs === undefined)
-      return (await client.query<Row>({ ...statement, name: this.#nameOf(text) })).rows
+    if (this.isDirect && (limitMs === undefined || this.keepsLimit)) {
+      const limited = this.#limitSession(limitMs ?? STATEMENT_SECONDS * 1000, answerMs)
+      const result = client.query<Row>({ ...statement, name: this.#nameOf(text) })
+      if (limited !== undefined) await Promise.allSettled([limited, result])
+      return (await result).rows
+    }
     const begin = this.isDirect ? BEGIN : this.#setUp
     const setUp = limitMs === undefined ? begin : `${begin}; ${limitTo(limitMs, 'LOCAL')}`
     // The three parts are pipelined, so they cost one round trip, and no lock is held while the
@@ -171,6 +181,16 @@ export class PostgresConnection {
     const timer = setTimeout(() => this.client.connection.stream.destroy(), GOODBYE_MS)
     await this.client.end().catch(() => {})
     clearTimeout(timer)
+  }
+
+  /** Returns undefined if the session has that limit already. */
+  #limitSession(limitMs: number, answerMs: number): Promise<void> | undefined {
+    if (this.#sessionLimitMs === limitMs) return undefined
+    this.#sessionLimitMs = undefined
+    const text = `RESET statement_timeout; ${limitTo(limitMs, 'SESSION')}`
+    return this.client.query({ text, query_timeout: answerMs }).then(() => {
+      this.#sessionLimitMs = limitMs
+    })
   }
 
   #nameOf(text: string): string {

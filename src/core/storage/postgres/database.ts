@@ -167,6 +167,7 @@ export class Database {
       open: () => this.#connect(server),
       limit: () => this.connectionsMax,
       onReserved: (connection) => {
+        connection.keepsLimit = true
         if (connection.isDirect) this.#options.onListening(connection)
       },
     })

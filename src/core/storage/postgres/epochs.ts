@@ -3,6 +3,8 @@
  * as 070-epochs.ts explains. The node adds the latest epoch that it has seen, and migrates a backup
  * that an earlier release has made.
  */
+import type { Cancel } from '../../base/index.ts'
+import type { PollWatches } from './poll-watches.ts'
 import { isSchemaIncomplete } from './postgres-error.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
@@ -10,6 +12,9 @@ import { statement } from './statement.ts'
 const CHECK_MS = 2_000
 /** A migration locks tables, so one that has failed is not repeated at each check. */
 const MIGRATE_AGAIN_MS = 30_000
+
+const IS_UNCHECKED = "checked < now() - interval '10 s'"
+const APPLIED = '(SELECT count(*) FROM mpreg.migration WHERE number = ANY (@numbers::integer[]))'
 
 /** The statement does not see an epoch that it begins itself, so it is repeated after a change. */
 const enterEpoch = statement<
@@ -19,11 +24,24 @@ const enterEpoch = statement<
   WITH entered AS MATERIALIZED (SELECT mpreg.enter_epoch(@cluster, @seen) AS epoch),
   checked AS (
     UPDATE mpreg.epoch SET checked = now()
-    WHERE cluster = @cluster AND id = (SELECT epoch FROM entered) AND checked < now() - interval '10 s')
+    WHERE cluster = @cluster AND id = (SELECT epoch FROM entered) AND ${IS_UNCHECKED})
   SELECT epoch,
     (SELECT max(id) FROM mpreg.epoch WHERE cluster = @cluster AND lost_before IS NOT NULL) AS restored,
-    (SELECT count(*) FROM mpreg.migration WHERE number = ANY (@numbers::integer[])) AS applied
+    ${APPLIED} AS applied
   FROM entered`)
+
+/** This is false only if `enterEpoch` would return the given epoch at once, and write nothing. */
+const needsCheck = statement<{
+  cluster: string
+  epoch: number | undefined
+  numbers: readonly number[]
+}>(`
+  SELECT ${APPLIED} < cardinality(@numbers)
+    OR EXISTS (SELECT FROM mpreg.epoch WHERE cluster = @cluster AND id = @epoch AND ${IS_UNCHECKED})
+    OR NOT EXISTS (
+      SELECT FROM mpreg.current_epoch
+      WHERE cluster = @cluster AND id = @epoch AND started = pg_postmaster_start_time()
+        AND origin = 'mpreg.coordination'::regclass::oid || ' ' || xmin::text)`)
 
 /**
  * A dump adds its foreign keys last. A node that created tables any earlier, even in an empty
@@ -34,6 +52,7 @@ const findRestoredSchema = statement(`
 
 export interface EpochsDeps {
   readonly query: Query
+  readonly watches: PollWatches
   readonly cluster: string
   /** The numbers of all migrations of this release. */
   readonly migrations: readonly number[]
@@ -48,7 +67,9 @@ export class Epochs {
   /** The listeners need not hear of the restores up to this epoch. */
   #reported = Number.POSITIVE_INFINITY
   #migrateFromMs = 0
-  #timer: NodeJS.Timeout | undefined
+  /** The epoch of the latest complete check. Other statements may have seen a later one. */
+  #checked: number | undefined
+  #stopChecking: Cancel | undefined
   #isStopped = false
 
   constructor(deps: EpochsDeps) {
@@ -59,12 +80,16 @@ export class Epochs {
   async start(): Promise<void> {
     await this.#enter()
     this.#reported = this.#seen as number
-    this.#checkLater()
+    if (this.#isStopped) return
+    const { cluster, migrations: numbers, watches } = this.#deps
+    const ask = (query: Query) => needsCheck(query, { cluster, epoch: this.#checked, numbers })
+    const look = (isDue: boolean) => isDue && this.#check()
+    this.#stopChecking = watches.add(CHECK_MS, { kind: 'flag', ask }, look)
   }
 
   stop(): void {
     this.#isStopped = true
-    clearTimeout(this.#timer)
+    this.#stopChecking?.()
   }
 
   /** The listener is called once for each restore that follows the start, at the next check. */
@@ -88,16 +113,6 @@ export class Epochs {
     this.#seen = Math.max(this.#seen ?? 0, epoch)
   }
 
-  #checkLater(): void {
-    if (this.#isStopped) return
-    this.#timer = setTimeout(() => {
-      // The other statements of the node fail too, and report the reason.
-      void this.#check()
-        .catch(() => {})
-        .then(() => this.#checkLater())
-    }, CHECK_MS)
-  }
-
   async #check(): Promise<void> {
     const isMigrated = await this.#enter().catch((error: unknown) => {
       if (isSchemaIncomplete(error)) return false
@@ -115,11 +130,13 @@ export class Epochs {
   async #enter(): Promise<boolean> {
     const { cluster, query } = this.#deps
     const seen = this.#seen
+    this.#checked = undefined
     const [row] = await enterEpoch(query, { cluster, seen, numbers: this.#deps.migrations })
     const { applied, epoch, restored } = row as NonNullable<typeof row>
     this.#see(epoch)
     if (seen !== undefined && epoch > seen) return this.#enter()
     if (applied < this.#deps.migrations.length) return false
+    this.#checked = epoch
     if (restored !== null && restored > this.#reported && !this.#isStopped) {
       this.#reported = restored
       for (const listener of this.#listeners) listener()

@@ -4,6 +4,7 @@
  */
 import { hash } from 'node:crypto'
 import type { Epochs } from './epochs.ts'
+import type { Question } from './poll-watches.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 
@@ -44,6 +45,11 @@ const readState = statement<InCluster, CoordinationState>(`
          EXISTS (SELECT FROM mpreg.lease WHERE cluster = @cluster AND expires <= now()) AS "hasExpiredLeases"
   FROM mpreg.coordination WHERE cluster = @cluster`)
 
+/** Every change of a lock or a setting takes a revision, except for the expiry of a lease. */
+const readFingerprint = statement<InCluster>(`
+  SELECT revision || ' ' || (SELECT count(*) FROM mpreg.lease WHERE cluster = @cluster AND expires > now())
+  FROM mpreg.coordination WHERE cluster = @cluster`)
+
 const LEASES = `
   SELECT name, holder, holders, info, lease_ms AS "leaseMs", token
   FROM mpreg.lease WHERE cluster = @cluster AND expires > now()`
@@ -64,6 +70,11 @@ export class LeaseTable {
   readonly #query: Query
   readonly #cluster: string
   readonly #epochs: Epochs
+  /** Asks whether a lock or a shared setting has changed. */
+  readonly changes: Question = {
+    kind: 'fingerprint',
+    ask: (query) => readFingerprint(query, { cluster: this.#cluster }),
+  }
 
   constructor(query: Query, cluster: string, epochs: Epochs) {
     this.#query = query

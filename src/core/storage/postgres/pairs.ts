@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto'
 import type { KeyValue, KeyValueStore } from '../key-value-store.ts'
 import type { Promised } from '../promised.ts'
+import type { Question } from './poll-watches.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 
@@ -92,6 +93,19 @@ const listPage = statement<
     LIMIT @max)
   ORDER BY key
   LIMIT @max`)
+
+/** Each write gives its row a new `xmin`, so no value has to be read. */
+const readFingerprint = statement<{ namespace: string; nowMs: number }>(`
+  SELECT sum(hashtextextended(key || xmin::text, 0)) FROM (
+    SELECT key, xmin FROM mpreg.pair WHERE namespace = @namespace AND ${ALIVE}
+    UNION ALL
+    SELECT hash, xmin FROM mpreg.long_pair WHERE namespace = @namespace AND ${ALIVE}) pairs`)
+
+/** Asks whether a pair was written, was removed or has expired. The name includes the home. */
+export function changesOfPairs(namespace: string): Question {
+  const ask = (query: Query) => readFingerprint(query, { namespace, nowMs: Date.now() })
+  return { kind: 'fingerprint', ask }
+}
 
 /**
  * @param home The prefix of each namespace, which keeps the pairs of different nodes apart.

@@ -5,6 +5,7 @@
 import type { KeyValueStore } from '../key-value-store.ts'
 import type { Promised } from '../promised.ts'
 import { createPairTables } from './pairs.ts'
+import type { Question } from './poll-watches.ts'
 import type { Query } from './query.ts'
 import { statement } from './statement.ts'
 
@@ -69,6 +70,15 @@ const listReplicas = statement<
          is_measured AS "isMeasured", ${IS_LIVE} AS "isLive", ended IS NOT NULL AS "hasEnded"
   FROM mpreg.replica r WHERE cluster = @cluster ORDER BY started, id`)
 
+/** These are the columns of a replica that can change. */
+const summaryOf = ({ hasEnded, id, isLive, urls }: RegisteredReplica): string =>
+  [id, isLive, hasEnded, ...urls].join(' ')
+
+const replicasDiffer = statement<{ cluster: string; summaries: string[] | undefined }>(`
+  SELECT @summaries::text[] IS DISTINCT FROM ARRAY(
+    SELECT array_to_string(ARRAY[id, ${IS_LIVE}::text, (ended IS NOT NULL)::text] || urls, ' ')
+    FROM mpreg.replica r WHERE cluster = @cluster ORDER BY started, id)`)
+
 const listAllLive = statement<object, { cluster: string; url: string }>(`
   SELECT cluster, urls[1] AS url
   FROM mpreg.replica r
@@ -110,6 +120,8 @@ export function clusterHome(cluster: string): string {
 
 export class ReplicaTable {
   readonly #deps: ReplicaTableDeps
+  /** What {@link list} has last returned. */
+  latest: readonly RegisteredReplica[] | undefined
 
   constructor(deps: ReplicaTableDeps) {
     this.#deps = deps
@@ -126,7 +138,17 @@ export class ReplicaTable {
   async list(): Promise<RegisteredReplica[]> {
     const { cluster, query } = this.#deps
     const rows = await listReplicas(query, { cluster })
-    return rows.map((row) => ({ ...row, urls: JSON.parse(row.urls) }))
+    const replicas = rows.map((row) => ({ ...row, urls: JSON.parse(row.urls) }))
+    this.latest = replicas
+    return replicas
+  }
+
+  /** Asks whether {@link list} would return something else than the caller knows. */
+  differsFrom(known: () => readonly RegisteredReplica[] | undefined): Question {
+    const { cluster } = this.#deps
+    const ask = (query: Query) =>
+      replicasDiffer(query, { cluster, summaries: known()?.map(summaryOf) })
+    return { kind: 'flag', ask }
   }
 
   /** Returns the pairs that a replica has stored for itself. */

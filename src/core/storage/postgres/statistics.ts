@@ -105,9 +105,12 @@ export class DatabaseStatistics {
     return readLockQueues(this.#database)
   }
 
-  /** Uses the reserved connection, because all others may be taken or blocked. */
+  /**
+   * Uses the reserved connection, because all others may be taken or blocked. It has the time limit
+   * of a heartbeat, so that the session's limit need not change.
+   */
   async levels(): Promise<DatabaseLevel[]> {
-    const [row] = await this.#database.query<{ views: string }>(READ_VIEWS, [], 'lease')
+    const [row] = await this.#database.query<{ views: string }>(READ_VIEWS, [], 'heartbeat')
     const views: Views = JSON.parse((row as { views: string }).views)
     const here = views.sessions.filter(({ isOfDatabase }) => isOfDatabase)
     return [

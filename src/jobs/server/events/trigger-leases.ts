@@ -29,7 +29,7 @@ export interface TriggerLease {
   readonly isOwn: boolean
 }
 
-const LEASE_MS = 6 * TRIGGER_RENEWAL_MS
+export const LEASE_MS = 6 * TRIGGER_RENEWAL_MS
 
 export class TriggerLeases {
   readonly #deps: TriggerLeasesDeps
@@ -116,6 +116,6 @@ export function mergedTriggers(lists: readonly string[]): string {
   return JSON.stringify(latest.sort((a, b) => (a.event < b.event ? -1 : 1)))
 }
 
-function prefixOf(queue: string): string {
+export function prefixOf(queue: string): string {
   return `${shortDigest(queue)} `
 }

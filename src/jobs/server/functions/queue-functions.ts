@@ -6,9 +6,12 @@
 
 import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { ownCaller } from '../../../core/rpc/calls.ts'
+import type { PostgresQueueStorage } from '../../storage/index.ts'
 import { EVENTS_QUEUE, LIMITS_QUEUE } from '../../wire/index.ts'
+import { isShared } from '../engine-choice.ts'
 import type { Erasures } from '../erasure/erasures.ts'
 import { EVENTS_CONFIG, EventDispatcher } from '../events/event-dispatcher.ts'
+import { LeaseExtensions } from '../events/lease-extensions.ts'
 import { TriggerLeases } from '../events/trigger-leases.ts'
 import { queueStorageOf } from '../front/queue-storage.ts'
 import { NodeLimits } from '../limits/node-limits.ts'
@@ -61,9 +64,13 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
     host.call('queue_declare', { queue_name: EVENTS_QUEUE, config: EVENTS_CONFIG })
   const { keys } = erasures.host
   const leases = new TriggerLeases({ env, queues, keys })
+  const table = () => (host.storage() as PostgresQueueStorage).shared.triggerLeases
+  const renewals = isShared(settings)
+    ? new LeaseExtensions({ clock: env.clock, queues, leases, table })
+    : leases
   service.add([
     eventOperation(env, access, service.triggers, declareEvents),
-    triggerOperation(access, leases, declareEvents),
+    triggerOperation(access, renewals, declareEvents),
   ])
   const asked = (consumer: string) =>
     deps.asked?.(EVENTS_QUEUE, consumer, ownCaller(access.clusterId), true)

@@ -75,6 +75,8 @@ export class PostgresCatalog implements QueueCatalog {
    * consumer.
    */
   #delivered = new Map<number, Map<string, number>>()
+  /** Whether the list of consumers is outdated, or has messages in flight, which may have left. */
+  #mustListConsumers = false
   /** The numbers of the queues to which clients have added blocked jobs since the last poll. */
   readonly #withNewBlocked = new Set<number>()
   readonly #cancels = new Set<Cancel>()
@@ -230,17 +232,21 @@ export class PostgresCatalog implements QueueCatalog {
     shared.onReplaced((replaced) => {
       for (const one of replaced) this.#numbered(one.queue)?.engine.replaced(one)
     })
-    this.#cancels.add(env.timers.every(SERVED_MS, () => this.#reportDeliveries()))
+    const { countChanges, cursors, needsPruning, watches } = shared
+    this.#cancels.add(
+      watches.add(SERVED_MS, countChanges, (isDue) => this.#reportDeliveries(isDue)),
+    )
     this.#cancels.add(env.timers.every(PRUNE_MS, () => this.#reviewJobs()))
     void this.#reviewJobs()
     if (shared.isPassive) return this.#afterPause(() => this.#follow())
-    this.#cancels.add(env.timers.every(PRUNE_MS, () => shared.prune().catch(() => {})))
+    this.#cancels.add(watches.add(PRUNE_MS, needsPruning, (isDue) => isDue && shared.prune()))
+    this.#cancels.add(cursors.restWhileIdle(watches))
     void this.#poll()
     void this.#advanceCursors()
   }
 
   close(): void {
-    void this.#reportDeliveries()
+    void this.#reportDeliveries(true)
     for (const cancel of this.#cancels) cancel()
     this.#schedules.close()
     this.open.close()
@@ -456,6 +462,7 @@ export class PostgresCatalog implements QueueCatalog {
       onDelivered: (consumer, messages) => this.#countDelivered(number, consumer, messages),
     })
     this.#queues.set(name, queue)
+    this.#mustListConsumers = true
     this.open.add(queue)
     return queue
   }
@@ -498,22 +505,27 @@ export class PostgresCatalog implements QueueCatalog {
     this.#delivered.set(number, counts.set(name, (counts.get(name) ?? 0) + messages))
   }
 
-  /** Writes this node's delivery counts to the store, and reads those of the other nodes. */
-  async #reportDeliveries(): Promise<void> {
+  /**
+   * Writes this node's delivery counts to the store, and reads those of the other nodes.
+   * @param mayHaveChanged False if the stored counts are known to be the same as before.
+   */
+  async #reportDeliveries(mayHaveChanged: boolean): Promise<void> {
     const counted = this.#delivered
     this.#delivered = new Map()
     const reported = this.#store.isPassive ? [] : [...this.#queues.values()]
     const deliveries = reported.flatMap(({ engine, number }) =>
       engine.deliveryCounts(counted.get(number)),
     )
+    const isBusy = deliveries.length > 0 || this.#found.some(({ inFlight }) => inFlight > 0)
+    if (!mayHaveChanged && !isBusy && !this.#mustListConsumers) return
     try {
-      const services = Map.groupBy(
-        await this.#store.recordDeliveries(deliveries),
-        ({ queue }) => queue,
-      )
+      const listed = await this.#store.recordDeliveries(deliveries)
+      const services = Map.groupBy(listed, ({ queue }) => queue)
+      this.#mustListConsumers = listed.some(({ inFlight }) => inFlight > 0)
       for (const queue of this.#queues.values())
         queue.engine.noteServices(services.get(queue.number) ?? [])
     } catch {
+      this.#mustListConsumers = true
       for (const { consumer, queue, taken } of deliveries)
         this.#countDelivered(queue, consumer, taken)
     }

@@ -17,10 +17,13 @@
  * cursors belong to one node, so they ask nothing of other nodes or of earlier releases.
  */
 
+import type { Cancel } from '../../../core/base/index.ts'
+import type { PollWatches } from '../../../core/storage/postgres/poll-watches.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { gapsOf, type IdRange, NO_END, type Span, type Survey, spansAround } from './gaps.ts'
 import {
   type Bounds,
+  isProbeOutdated,
   type Probe,
   probeWriters,
   type Surveyed,
@@ -42,7 +45,9 @@ const AHEAD_SECONDS = 30
 const AGE_MS_MAX = 20_000
 /** A deadline counts from the start of its transaction, which may idle for 5 s before it writes. */
 const SLACK_SECONDS = 6
-/** The audit covers all ids in at most this many surveys. */
+/** While the poll shows that little has changed, a probe of this age needs no successor yet. */
+const RESTING_SECONDS = 8
+/** The audit covers all ids in at most this many quiet intervals. */
 const AUDIT_SLICES = 200
 const EVERYWHERE = '[{}]'
 
@@ -76,6 +81,7 @@ export class Cursors {
   /** The newest probe of which all writers have ended. */
   #settled: Probe | undefined
   #auditId = 0
+  #auditedMs: number | undefined
   #quietUntilMs = Number.NEGATIVE_INFINITY
   /** Counts the calls of {@link forget}, so that a survey which began before one is discarded. */
   #generation = 0
@@ -102,6 +108,17 @@ export class Cursors {
     this.#known = NOTHING
     this.#latest = this.#pending = this.#settled = undefined
     this.#quietUntilMs = Number.NEGATIVE_INFINITY
+  }
+
+  /** Prolongs each quiet interval for as long as the poll shows that a survey would gain little. */
+  restWhileIdle(watches: PollWatches): Cancel {
+    const { gapIds: ids, quietMs } = this.#limits
+    const ask = (query: Query) =>
+      isProbeOutdated(query, { ...this.#latest, ids, seconds: RESTING_SECONDS })
+    return watches.add(quietMs, { kind: 'flag', ask }, (isDue) => {
+      const nowMs = performance.now()
+      if (!isDue && nowMs < this.#quietUntilMs) this.#quietUntilMs = nowMs + quietMs
+    })
   }
 
   /** Moves the cursors past the messages that have left. Calls must not overlap. */
@@ -145,7 +162,11 @@ export class Cursors {
     const [generation, sinceMs, sinceWallMs] = [this.#generation, performance.now(), Date.now()]
     const before = this.#current
     const auditFromId = this.#auditId > settled.lastId ? 0 : this.#auditId
-    this.#auditId = auditFromId + Math.max(auditIdsMin, Math.ceil(settled.lastId / AUDIT_SLICES))
+    const restedMs = Math.min(AGE_MS_MAX, sinceMs - (this.#auditedMs ?? sinceMs))
+    const slices = Math.max(1, Math.round(restedMs / LIMITS.quietMs))
+    this.#auditedMs = sinceMs
+    this.#auditId =
+      auditFromId + slices * Math.max(auditIdsMin, Math.ceil(settled.lastId / AUDIT_SLICES))
     const found = await surveyQueues(this.#query, {
       cluster: this.#cluster,
       spans: before.spans,

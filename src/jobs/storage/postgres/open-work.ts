@@ -108,11 +108,15 @@ export class PostgresOpenWork {
   readonly #cursors: Cursors
   readonly claims: IntervalClaims
 
-  /** Groups the unfinished rows of a queue. Callers that ask together share one statement. */
-  readonly groups = gathered<number, OpenRows[]>({
+  /**
+   * Groups the unfinished rows of a queue. Callers that ask together share one statement, which
+   * takes any number of queues that were empty when they were last counted.
+   */
+  readonly groups = gathered<{ readonly queue: number; readonly wasEmpty: boolean }, OpenRows[]>({
     weightMax: QUEUES_AT_ONCE,
-    weightOf: () => 1,
-    run: async (queues) => {
+    weightOf: ({ wasEmpty }) => (wasEmpty ? 0 : 1),
+    run: async (asked) => {
+      const queues = asked.map(({ queue }) => queue)
       const found = await groupOpenRows(this.#query, { ...this.#cursors.bounds, queues })
       return queues.map((number) => found.filter(({ queue }) => queue === number))
     },

@@ -6,6 +6,7 @@
  */
 
 import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
+import { PollWatches, type Question } from '../../../core/storage/postgres/poll-watches.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
 import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
@@ -72,6 +73,7 @@ import {
   type LeftQueues,
   type UnclaimedWork,
 } from './statements/unclaimed-work.ts'
+import { TriggerLeaseTable } from './trigger-leases.ts'
 import type { Wakes } from './wakes.ts'
 
 /** Returns the name under which an operator's move reserves messages. */
@@ -85,6 +87,7 @@ export interface QueueTablesDeps {
   /** Returns the id by which other nodes know this node. */
   node(): string
   readonly wakes: Wakes
+  readonly watches?: PollWatches
   /** Wakes the nodes for messages in transactions. By default, the tables are polled for them. */
   readonly commits?: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursorLimits?: CursorLimits
@@ -106,6 +109,7 @@ export class PostgresQueueTables {
   readonly limits: PostgresLimitTable
   readonly audit: SharedAuditLog<AuditRecord>
   readonly deployments: DeploymentTable
+  readonly triggerLeases: TriggerLeaseTable
   readonly erasure: PostgresErasureTables
   /** The keys that all processes of the cluster share. */
   readonly clusterKeys: ReturnType<typeof createPairTables>
@@ -114,6 +118,15 @@ export class PostgresQueueTables {
   readonly commits: Pick<AwaitedCommits, 'add' | 'onReady'>
   readonly cursors: Cursors
   readonly leases = new DeliveryLeases()
+  /** {@link list} asks their questions. */
+  readonly watches: PollWatches
+  /** Asks whether a node has recorded deliveries, or has pruned their counts. */
+  readonly countChanges: Question = {
+    kind: 'fingerprint',
+    ask: (query) => queues.fingerprintOfCounts(query, this.#deps),
+  }
+  /** Asks whether {@link prune} has something to do. */
+  readonly needsPruning: Question = { kind: 'flag', ask: (query) => queues.needsPruning(query, {}) }
   /** If true, the engine does none of the upkeep that follows a poll. */
   readonly isPassive: boolean
   readonly #deps: QueueTablesDeps
@@ -127,6 +140,7 @@ export class PostgresQueueTables {
     this.#deps = deps
     this.#query = query
     this.wakes = wakes
+    this.watches = deps.watches ?? new PollWatches()
     this.isPassive = deps.isPassive === true
     this.commits = deps.commits ?? new AwaitedCommits(query)
     this.cursors = new Cursors(query, cluster, deps.cursorLimits)
@@ -142,6 +156,7 @@ export class PostgresQueueTables {
     this.jobs = new PostgresJobTables(query, cluster, this.cursors)
     this.limits = new PostgresLimitTable(query, cluster, deps)
     this.deployments = new DeploymentTable(query, cluster)
+    this.triggerLeases = new TriggerLeaseTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
     this.clusterKeys = createPairTables(query, clusterHome(cluster), deps)
     this.audit = new SharedAuditLog(this.clusterKeys)
@@ -158,8 +173,9 @@ export class PostgresQueueTables {
   /** Lists the queues of the cluster in the order of their creation, or only the given one. */
   async list(queue?: number): Promise<readonly PostgresQueueState[]> {
     // A passive node does no upkeep, and may read the schema of the last release.
-    const read = queue === undefined && !this.isPassive ? pollQueues : queues.listQueues
-    const found = await read(this.#query, { ...this.#scope, queue })
+    const found = await (queue === undefined && !this.isPassive
+      ? pollQueues(this.watches.carriedBy(this.#query), this.#scope)
+      : queues.listQueues(this.#query, { ...this.#scope, queue }))
     if (queue === undefined) this.#fetches.retain(new Set(found.map(({ number }) => number)))
     return found
   }

@@ -54,7 +54,8 @@ export async function openPassiveStorage(
   const wakes = new Wakes(owner, query)
   const tables = { query, cluster, owner, wakes, node: () => COMMAND_LINE, isPassive: true }
   const shared = new PostgresQueueTables(tables)
-  const epochs = new Epochs({ query, cluster, migrations: [], migrate: async () => {} })
+  const { watches } = shared
+  const epochs = new Epochs({ query, watches, cluster, migrations: [], migrate: async () => {} })
   const { keys, logs } = openMemoryStorage()
   let isClosed = false
   async function close(): Promise<void> {
@@ -76,6 +77,7 @@ export async function openPassiveStorage(
     isDurable: false,
     cluster: { keys: withoutWrites(shared.clusterKeys), logs, isDurable: true },
     shared,
+    watches,
     clusterKeys: shared.clusterKeys,
     replicas: new ReplicaTable(tables),
     leases: new LeaseTable(query, cluster, epochs),

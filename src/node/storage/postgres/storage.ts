@@ -12,7 +12,8 @@ import { Epochs } from '../../../core/storage/postgres/epochs.ts'
 import { IntervalClaims } from '../../../core/storage/postgres/interval-claims.ts'
 import { LeaseTable } from '../../../core/storage/postgres/leases.ts'
 import { createLogTables } from '../../../core/storage/postgres/logs.ts'
-import { createPairTables } from '../../../core/storage/postgres/pairs.ts'
+import { changesOfPairs, createPairTables } from '../../../core/storage/postgres/pairs.ts'
+import { PollWatches } from '../../../core/storage/postgres/poll-watches.ts'
 import { asStorageError, isOutage } from '../../../core/storage/postgres/postgres-error.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { RecentRecords } from '../../../core/storage/postgres/recent-records.ts'
@@ -29,6 +30,8 @@ import type { PostgresQueueStorage } from '../../../jobs/storage/queue-storage.t
 import { Heartbeats } from './heartbeats.ts'
 import { MIGRATIONS } from './migrations/all.ts'
 import { migrate } from './schema.ts'
+
+const NUMBERS = MIGRATIONS.map(({ number }) => number)
 
 export interface PostgresOptions {
   /** `postgres://user:password@host:port/database` */
@@ -92,9 +95,8 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   const wakes = new Wakes(owner, ask)
   const heartbeats = heartbeatsOf(database, wakes, askIn, () => nodeId)
   const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
-  const migrations = MIGRATIONS.map(({ number }) => number)
-  const epochs = new Epochs({ query: ask, cluster, migrations, migrate: migrateAgain })
-  const tables = { query, cluster, owner, wakes, node: () => nodeId }
+  const tables = { query, cluster, owner, wakes, watches: new PollWatches(), node: () => nodeId }
+  const epochs = new Epochs({ ...tables, query: ask, migrations: NUMBERS, migrate: migrateAgain })
   const shared = new PostgresQueueTables({ ...tables, revokesLeases: worker !== undefined })
   heartbeats.onBeat = (nowMs) => {
     shared.leases.heartbeatMs = nowMs
@@ -107,6 +109,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     ...stateIn(isEphemeral ? replicaHome(cluster, owner) : namedHome(options), query),
     isDurable: !isEphemeral,
     shared,
+    watches: tables.watches,
     clusterKeys: shared.clusterKeys,
     replicas: new ReplicaTable(tables),
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
@@ -196,7 +199,8 @@ export function sharedPairsIn(home: string, query: Query) {
     sharedPairs('worker_alerts'),
     sharedPairs('worker_history'),
   ]
-  return { sharedPairs, workerAlerts, workerCalls, workerHistory }
+  const changesOfKeys = (namespace: string) => changesOfPairs(home + namespace)
+  return { changesOfKeys, sharedPairs, workerAlerts, workerCalls, workerHistory }
 }
 
 export function poolReading(database: Database): ReturnType<PostgresQueueStorage['pool']> {

@@ -22,7 +22,8 @@ export class PostgresOpenRows {
   /** The counts of the latest poll are used only for what the statement has left unread. */
   async groups({ blocked, suspended = 0 }: JobsSummary): Promise<OpenGroup[]> {
     const { counts, number, state, store } = this.#rows
-    const found = await store.openWork.groups(number)
+    const wasEmpty = counts.waiting + counts.inFlight + blocked + suspended === 0
+    const found = await store.openWork.groups({ queue: number, wasEmpty })
     const isCut = (source: OpenRows['source']) =>
       found.some((rows) => rows.source === source && rows.isCut)
     const total = (source: OpenRows['source'], count: number) => (isCut(source) ? count : 0)

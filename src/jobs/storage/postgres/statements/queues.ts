@@ -242,6 +242,13 @@ export const listConsumers = statement<Bounds & { cluster: string }, PostgresSer
   GROUP BY queue, node, consumer
   ORDER BY queue, taken DESC, node, consumer`)
 
+/** It changes with each call of {@link countDeliveries}, and when counts are pruned. */
+export const fingerprintOfCounts = statement<{ cluster: string }>(`
+  SELECT sum(hashtextextended(s.xmin::text, 0))
+  FROM mpreg.served s
+  JOIN mpreg.queue ON number = s.queue
+  WHERE cluster = @cluster`)
+
 /**
  * Says for how long each queue has at least had no consumer, if it has had one in the last hour.
  */
@@ -252,24 +259,33 @@ export const listUnserved = statement<{ cluster: string }, { name: string; secon
   WHERE cluster = @cluster
   GROUP BY name`)
 
+const IS_OLD_COUNT = "since < now() - interval '1 hour'"
+const OLD_KEY_RATES = `mpreg.queue q
+    JOIN mpreg.key_pace p ON p.queue + 0 = q.number
+    WHERE p.paced < now() - interval '1 s'`
+const OLD_FINGERPRINTS = 'mpreg.fingerprint WHERE ends <= now()'
+
+/** Asks whether one of the next three statements would delete something. */
+export const needsPruning = statement(`
+  SELECT EXISTS (SELECT FROM mpreg.served WHERE ${IS_OLD_COUNT})
+    OR EXISTS (SELECT FROM ${OLD_KEY_RATES})
+    OR EXISTS (SELECT FROM ${OLD_FINGERPRINTS})`)
+
 export const pruneDeliveryCounts = statement(`
   DELETE FROM mpreg.served
-  WHERE since < now() - interval '1 hour'`)
+  WHERE ${IS_OLD_COUNT}`)
 
 export const pruneKeyRates = statement(`
   DELETE FROM mpreg.key_pace
   WHERE (queue, key) IN (
     SELECT p.queue, key
-    FROM mpreg.queue q
-    JOIN mpreg.key_pace p ON p.queue + 0 = q.number
-    WHERE p.paced < now() - interval '1 s'
+    FROM ${OLD_KEY_RATES}
     LIMIT ${PRUNED_AT_ONCE}
     FOR UPDATE OF p SKIP LOCKED)`)
 
 export const pruneFingerprints = statement(`
   DELETE FROM mpreg.fingerprint
   WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM mpreg.fingerprint
-    WHERE ends <= now()
+    SELECT ctid FROM ${OLD_FINGERPRINTS}
     LIMIT ${PRUNED_AT_ONCE}
     FOR UPDATE SKIP LOCKED))`)

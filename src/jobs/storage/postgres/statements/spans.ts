@@ -90,16 +90,19 @@ export interface Probe {
   readonly writers: string
 }
 
+const LAST_ID = "coalesce(pg_sequence_last_value('mpreg.message_id_seq'), 0)"
+const EPOCH =
+  "concat(date_part('epoch', pg_postmaster_start_time()), ' ', to_regclass('mpreg.message')::oid)"
+
 /**
  * A transaction locks the table before it draws an id, so the locks are read after the sequence.
  * A transaction that was prepared for a two-phase commit has no process, and may have a new name.
  */
 export const probeWriters = statement<{ idsMin: number }, Probe>(`
   WITH sequence AS MATERIALIZED (
-    SELECT coalesce(pg_sequence_last_value('mpreg.message_id_seq'), 0) AS last_id)
+    SELECT ${LAST_ID} AS last_id)
   SELECT last_id AS "lastId", date_part('epoch', now()) AS now,
-    concat(date_part('epoch', pg_postmaster_start_time()), ' ', to_regclass('mpreg.message')::oid)
-      AS epoch,
+    ${EPOCH} AS epoch,
     (
       SELECT coalesce(
         string_agg(CASE WHEN pid IS NULL THEN 'prepared' ELSE virtualtransaction END, ' '), '')
@@ -109,6 +112,12 @@ export const probeWriters = statement<{ idsMin: number }, Probe>(`
         AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
     ) AS writers
   FROM sequence`)
+
+/** Asks whether a probe is too old, or whether the ids, the clock or the server have moved on. */
+export const isProbeOutdated = statement<Partial<Probe> & { ids: number; seconds: number }>(`
+  SELECT ${LAST_ID} - @lastId::bigint NOT BETWEEN 0 AND @ids::bigint - 1
+    OR date_part('epoch', now()) - @now::float8 NOT BETWEEN 0 AND @seconds::float8
+    OR ${EPOCH} <> @epoch::text`)
 
 export interface SurveyParameters extends Bounds {
   readonly cluster: string

@@ -1,0 +1,91 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { PollWatches, type Question } from './poll-watches.ts'
+import type { Query } from './query.ts'
+
+beforeEach(() => void vi.useFakeTimers())
+afterEach(() => void vi.useRealTimers())
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** A feature looks every two seconds. */
+function setUp(kind: Question['kind']) {
+  const state = { answer: 'false', pollMs: 0, questionMs: 0, isLookFailing: false }
+  const looks: [atMs: number, isDue: boolean][] = []
+  const polls: ('alone' | 'together')[] = []
+  const watches = new PollWatches()
+  const beganMs = performance.now()
+  const cancel = watches.add(2_000, { kind, ask: (query) => query('SELECT 1') }, (isDue) => {
+    looks.push([performance.now() - beganMs, isDue])
+    if (state.isLookFailing) throw new Error('down')
+  })
+  const query = watches.carriedBy((async (text) => {
+    const isAlone = text === 'SELECT'
+    const tookMs = state.pollMs + (isAlone ? 0 : state.questionMs)
+    polls.push(isAlone ? 'alone' : 'together')
+    if (tookMs > 0) await sleep(tookMs)
+    return isAlone ? [] : [{ pollAnswers: JSON.stringify([state.answer]), pollRow: null }]
+  }) as Query)
+  async function poll(times: number): Promise<void> {
+    for (let done = 0; done < times; done++) {
+      await vi.advanceTimersByTimeAsync(500)
+      const polled = query('SELECT')
+      await vi.advanceTimersByTimeAsync(state.pollMs + Math.min(500, state.questionMs))
+      expect(await polled).toEqual([])
+    }
+  }
+  return { cancel, looks, poll, polls, state, dues: () => looks.map(([, isDue]) => isDue) }
+}
+
+it('spares the statements of a feature until its flag is set', async () => {
+  const { looks, poll, state } = setUp('flag')
+  await poll(6)
+  state.answer = 'true'
+  await poll(3)
+  expect(looks).toEqual([
+    [1_500, false],
+    [3_000, false],
+    [4_500, true],
+  ])
+})
+
+it('reports each change of a fingerprint once, and again if the look has failed', async () => {
+  const { dues, poll, state } = setUp('fingerprint')
+  await poll(6)
+  Object.assign(state, { answer: 'other', isLookFailing: true })
+  await poll(3)
+  state.isLookFailing = false
+  await poll(6)
+  expect(dues()).toEqual([true, false, true, true, false])
+})
+
+it('lets a feature look at its own interval without a poll, until it cancels', async () => {
+  const { cancel, looks } = setUp('flag')
+  await vi.advanceTimersByTimeAsync(5_000)
+  cancel()
+  await vi.advanceTimersByTimeAsync(5_000)
+  expect(looks).toEqual([
+    [2_000, true],
+    [4_000, true],
+  ])
+})
+
+it('adds nothing to polls that a backlog makes slow', async () => {
+  const { dues, poll, polls, state } = setUp('flag')
+  state.pollMs = 1_000
+  await poll(3)
+  expect(polls).toEqual(['alone', 'alone', 'alone'])
+  expect(dues()).toEqual([true, true])
+})
+
+it('repeats a poll that a question holds up, and ignores the late answer', async () => {
+  const { dues, poll, polls, state } = setUp('flag')
+  await poll(2)
+  state.questionMs = 1_000
+  await poll(1)
+  state.questionMs = 0
+  await poll(3)
+  expect(polls.slice(2)).toEqual(['together', 'alone', 'alone', 'alone', 'alone'])
+  expect(dues()).toEqual([true])
+  await poll(60)
+  expect(dues().at(-1)).toBe(false)
+})
