@@ -12,7 +12,6 @@ import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
 import { SharedAuditLog } from '../../../core/storage/postgres/shared-audit-log.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'
 import type { AuditRecord } from '../../../core/wire/index.ts'
-import type { Tags } from '../../wire/index.ts'
 import { AcknowledgementBatches } from './acknowledgements.ts'
 import { createAdds } from './adds.ts'
 import { AwaitedCommits } from './awaited-commits.ts'
@@ -31,15 +30,12 @@ import type {
   DueUpkeep,
   PostgresAdded,
   PostgresChanges,
-  PostgresChoice,
   PostgresClaim,
   PostgresDeliveryCount,
   PostgresFailure,
   PostgresHeldKey,
   PostgresInFlight,
   PostgresKeyLimits,
-  PostgresLetter,
-  PostgresLetterNote,
   PostgresMessage,
   PostgresNote,
   PostgresOutcome,
@@ -51,10 +47,7 @@ import type {
   PostgresSchedule,
   PostgresService,
   PostgresTakes,
-  PostgresWaiting,
 } from './queue-store-types.ts'
-import * as backlog from './statements/backlog.ts'
-import * as deadLetters from './statements/dead-letters.ts'
 import * as deliveries from './statements/deliveries.ts'
 import { findFingerprints } from './statements/insert.ts'
 import { findLastNode, findNextDue, type ServedQueueNames } from './statements/next-due.ts'
@@ -62,22 +55,13 @@ import { findQueuesWithBlocked, pollQueues } from './statements/poll.ts'
 import * as queues from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 import {
-  findTaggedLetters,
-  findTaggedMessages,
-  findUnsettled,
-  readOrder,
-  type UnsettledRow,
-} from './statements/tagged.ts'
-import {
   findUnclaimedWork,
   type LeftQueues,
   type UnclaimedWork,
 } from './statements/unclaimed-work.ts'
+import { StoredMessages } from './stored-messages.ts'
 import { TriggerLeaseTable } from './trigger-leases.ts'
 import type { Wakes } from './wakes.ts'
-
-/** Returns the name under which an operator's move reserves messages. */
-const moverOf = (move: string): string => `(operator) ${move}`
 
 export interface QueueTablesDeps {
   readonly query: Query
@@ -99,7 +83,7 @@ export interface QueueTablesDeps {
 
 export type PostgresQueueStore = Pick<PostgresQueueTables, keyof PostgresQueueTables>
 
-export class PostgresQueueTables {
+export class PostgresQueueTables extends StoredMessages {
   /**
    * Makes a decision once for all nodes. The first node that is asked about a key decides, and for
    * a minute the others get the same answer. The decisions of one group depend on one another.
@@ -137,6 +121,7 @@ export class PostgresQueueTables {
 
   constructor(deps: QueueTablesDeps) {
     const { cluster, owner, query, wakes } = deps
+    super(query)
     this.#deps = deps
     this.#query = query
     this.wakes = wakes
@@ -533,175 +518,6 @@ export class PostgresQueueTables {
 
   #claimed(queue: number, claim: PostgresClaim): deliveries.Claimed {
     return { ...claim, queue, owner: this.#deps.owner }
-  }
-
-  // --- waiting messages ---
-
-  /** Removes messages that have waited longer than their lifetime, and returns their number. */
-  async expire(queue: number, lifetimeSeconds: number): Promise<number> {
-    return (await backlog.expireMessages(this.#query, { ...this.#scope, queue, lifetimeSeconds }))
-      .length
-  }
-
-  taggedMessages(queue: number, tags: Tags, max: number): Promise<readonly PostgresWaiting[]> {
-    return findTaggedMessages(this.#query, { queue, tags: JSON.stringify(tags), max })
-  }
-
-  unsettled(queue: number, tags: Tags, max = 2 ** 31 - 1): Promise<readonly UnsettledRow[]> {
-    return findUnsettled(this.#query, { queue, tags: JSON.stringify(tags), max })
-  }
-
-  async orderOf(queue: number, id: string): Promise<number | undefined> {
-    return (await readOrder(this.#query, { queue, id }))[0]?.order
-  }
-
-  /** Lists the waiting messages in the order of delivery, with the delayed ones last. */
-  peek(queue: number, max: number): Promise<readonly PostgresWaiting[]> {
-    return backlog.peekMessages(this.#query, { ...this.#scope, queue, max })
-  }
-
-  /**
-   * Removes the waiting messages, delayed or not, and returns their number.
-   * @param sentUntil A time in Unix seconds. Messages that were sent later are kept.
-   */
-  async purge(queue: number, sentUntil?: number): Promise<number> {
-    let purged = 0
-    for (const purge of [backlog.purgeReady, backlog.purgeDelayed]) {
-      let count: number
-      do {
-        count = (await purge(this.#query, { queue, sentUntil }))[0]?.count ?? 0
-        purged += count
-      } while (count === backlog.PURGED_AT_ONCE)
-    }
-    return purged
-  }
-
-  /**
-   * Removes the messages with these ids that are waiting, delayed or not, and returns their number.
-   */
-  async removeWaiting(queue: number, ids: readonly string[]): Promise<number> {
-    return (await backlog.deleteWaiting(this.#query, { queue, ids })).length
-  }
-
-  /**
-   * Reserves ready messages for a move, even in a paused queue.
-   * @returns Their bodies, in the order of delivery.
-   */
-  async reserve(
-    queue: number,
-    max: number,
-    choice: PostgresChoice,
-    seconds: number,
-  ): Promise<readonly string[]> {
-    const parameters = { ...choice, queue, max, seconds, mover: moverOf(choice.move) }
-    return (await backlog.reserveMessages(this.#query, parameters)).map(({ body }) => body)
-  }
-
-  /**
-   * Renews the reservations that {@link reserve} made for an unfinished move, and returns the
-   * reserved messages again.
-   */
-  async reservedFor(queue: number, move: string, seconds: number): Promise<readonly string[]> {
-    const parameters = { queue, seconds, mover: moverOf(move) }
-    return (await backlog.renewReservation(this.#query, parameters)).map(({ body }) => body)
-  }
-
-  /**
-   * Ends the reservations made by {@link reserve}. Messages that are not removed become ready
-   * again.
-   */
-  async settleReserved(
-    queue: number,
-    move: string,
-    ids: readonly string[],
-    isRemoved: boolean,
-  ): Promise<void> {
-    const settle = isRemoved ? backlog.deleteReserved : backlog.releaseReserved
-    await settle(this.#query, { queue, ids, mover: moverOf(move) })
-  }
-
-  // --- dead letters ---
-
-  /** Lists dead letters, oldest first. A `max` of null means all of them. */
-  letters(
-    queue: number,
-    max: number | null,
-    ids?: readonly string[],
-  ): Promise<readonly PostgresLetter[]> {
-    return deadLetters.listLetters(this.#query, { queue, max, ids })
-  }
-
-  async taggedLetters(queue: number, tags: Tags, max: number): Promise<string[]> {
-    const rows = await findTaggedLetters(this.#query, { queue, tags: JSON.stringify(tags), max })
-    return rows.map(({ name }) => name)
-  }
-
-  /** Lists all dead letters without their bodies. */
-  letterErrors(queue: number): Promise<readonly PostgresLetterNote[]> {
-    return deadLetters.listLetterErrors(this.#query, { queue })
-  }
-
-  /** Removes dead letters that no move has reserved, and returns their number. */
-  async removeLetters(queue: number, ids: readonly string[]): Promise<number> {
-    return (await deadLetters.deleteLetters(this.#query, { queue, ids })).length
-  }
-
-  /**
-   * Reserves dead letters for a move, so that no other move on any node gets them.
-   * @returns The dead letters that were free, or were already reserved for the same move.
-   */
-  reserveLetters(
-    queue: number,
-    move: string,
-    ids: readonly string[],
-    seconds: number,
-  ): Promise<readonly PostgresLetter[]> {
-    return deadLetters.reserveLetters(this.#query, { queue, ids, seconds, mover: moverOf(move) })
-  }
-
-  /**
-   * Ends the reservations made by {@link reserveLetters}. Dead letters that are not removed stay in
-   * the queue.
-   */
-  async settleLetters(
-    queue: number,
-    move: string,
-    ids: readonly string[],
-    isRemoved: boolean,
-  ): Promise<void> {
-    const settle = isRemoved ? deadLetters.deleteReservedLetters : deadLetters.releaseLetters
-    await settle(this.#query, { queue, ids, mover: moverOf(move) })
-  }
-
-  /** Adds a dead letter that comes from another queue. Does nothing if it already exists. */
-  async addLetter(
-    queue: number,
-    message: PostgresMessage,
-    letter: Omit<PostgresLetter, 'body'>,
-  ): Promise<void> {
-    const detail = storableText(letter.detail)
-    const reasonCode = REASON_CODES[letter.reason]
-    await deadLetters.insertLetter(this.#query, {
-      ...letter,
-      ...message,
-      queue,
-      detail,
-      reasonCode,
-    })
-  }
-
-  /** Drops all but the newest dead letters, and returns how many it dropped. */
-  async trimLetters(queue: number, kept: number): Promise<number> {
-    return (await deadLetters.pruneLetters(this.#query, { queue, kept })).length
-  }
-
-  /**
-   * Turns dead letters back into messages, and returns their number. They never replace another
-   * message.
-   * @param ids The dead letters to redrive, or undefined for all of them.
-   */
-  async redrive(queue: number, max: number, ids: readonly string[] | undefined): Promise<number> {
-    return (await deadLetters.redriveLetters(this.#query, { queue, max, ids })).length
   }
 }
 

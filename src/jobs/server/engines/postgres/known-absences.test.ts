@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest'
+import { fakePostgresQueue } from '../../../../../test/jobs/queue/fake-postgres-queue.ts'
 import { createVirtualEnv } from '../../../../core/base/index.ts'
-import type { PostgresQueueState, PostgresQueueStore } from '../../../storage/index.ts'
-import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
-import { PostgresQueue } from './postgres-queue.ts'
+import type { PostgresQueueState } from '../../../storage/index.ts'
 
 const IDLE = {
   ...{ waiting: 0, delayed: 0, inFlight: 0, dead: 0, held: 0 },
@@ -20,20 +19,9 @@ async function idleQueue() {
     },
     jobs: {
       leaseFailure: async () => void statements.push('lease'),
-      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
-      steps: { followDue: () => () => {} },
     },
-  } as unknown as PostgresQueueStore
-  const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
-  const queue = new PostgresQueue({
-    env,
-    name: 'q',
-    config,
-    number: 1,
-    id: 'q',
-    store,
-    onDelivered() {},
-  })
+  }
+  const queue = fakePostgresQueue(env, store)
   void queue.receive({ subscriberId: 'w', waitSeconds: 1 })
   await env.advance(500)
   await queue.engine.polled(IDLE)

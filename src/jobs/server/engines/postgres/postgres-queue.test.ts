@@ -1,34 +1,18 @@
 import { expect, it } from 'vitest'
+import { fakePostgresQueue } from '../../../../../test/jobs/queue/fake-postgres-queue.ts'
 import { reachableBytes } from '../../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../../../core/base/index.ts'
-import type { PostgresQueueStore } from '../../../storage/index.ts'
-import { QUEUES_PRESETS, queueConfig } from '../../front/config.ts'
-import { PostgresQueue } from './postgres-queue.ts'
 
 it('a shared queue with a rate asks its store again when there may be more, and not before', async () => {
   const env = createVirtualEnv({ seed: 1 })
-  const config = queueConfig('q', { max_deliveries_per_second: 0.5 }, QUEUES_PRESETS.standard.queue)
   let takes = 0
   const store = {
     fetch: async () => {
       takes++
       return { messages: [], waitSeconds: 2 }
     },
-    wakes: { wake() {} },
-    jobs: {
-      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
-      steps: { followDue: () => () => {} },
-    },
-  } as unknown as PostgresQueueStore
-  const queue = new PostgresQueue({
-    env,
-    name: 'q',
-    config,
-    number: 1,
-    id: 'q',
-    store,
-    onDelivered: () => {},
-  })
+  }
+  const queue = fakePostgresQueue(env, store, { max_deliveries_per_second: 0.5 })
   void queue.receive({ subscriberId: 'w', waitSeconds: 20 })
   await env.advance(1_900)
   const before = takes
@@ -49,23 +33,8 @@ it('a message that returns because its subscriber has gone is no failure of cons
       failures.push(detail)
       return { isDead: false }
     },
-    wakes: { wake() {} },
-    jobs: {
-      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
-      steps: { followDue: () => () => {} },
-    },
-  } as unknown as PostgresQueueStore
-  const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
-  const onDelivered = () => {}
-  const queue = new PostgresQueue({
-    env,
-    name: 'q',
-    config,
-    number: 1,
-    id: 'q',
-    store,
-    onDelivered,
-  })
+  }
+  const queue = fakePostgresQueue(env, store)
   const subscription = { subscriberId: 's', topicPattern: '#', autoAcknowledge: false }
   const id = queue.subscribe({ ...subscription, deliver: () => {} })
   await env.advance(0)
@@ -82,15 +51,8 @@ it('a shared queue holds on to nothing that its store has returned earlier', asy
   const store = {
     // Each answer takes 0.8 MB, which stands for the payloads of its messages.
     fetch: async () => ({ messages: [], waitSeconds: 0, padding: Array(100_000).fill(fetches++) }),
-    wakes: { wake() {} },
-    jobs: {
-      signals: { followLate: () => () => {}, starts: { follow: () => () => {} } },
-      steps: { followDue: () => () => {} },
-    },
-  } as unknown as PostgresQueueStore
-  const config = queueConfig('q', {}, QUEUES_PRESETS.standard.queue)
-  const deps = { env, name: 'q', config, number: 1, id: 'q', store, onDelivered() {} }
-  const queue = new PostgresQueue(deps)
+  }
+  const queue = fakePostgresQueue(env, store)
   const before = reachableBytes()
   for (let poll = 0; poll < 20; poll++) {
     void queue.receive({ subscriberId: 'w', waitSeconds: 1 })
