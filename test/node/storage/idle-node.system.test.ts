@@ -5,14 +5,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, it } from 'vitest'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
+import { startSite } from '../../cluster/users/users-world.ts'
 import { useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
-import { isPostgresNeeded } from './postgres-server.ts'
+import { freePort, isPostgresNeeded } from './postgres-server.ts'
 
 const STATEMENTS_PER_SECOND = 4
 /** Consumers renew their waits within this time, and workers renew their leases twice. */
 const IDLE_SECONDS = 21
 const TRIES = 8
+const SOON = { timeout: 60_000, interval: 250 }
 /** Cursors begin to survey after 256 messages. */
 const EARLIER_RUNS = 300
 
@@ -67,4 +69,34 @@ describe.runIf(isPostgresNeeded)('an idle node', { timeout: 280_000 }, () => {
       expect(lowest).toBeLessThanOrEqual(STATEMENTS_PER_SECOND)
     },
   )
+
+  it('notices what a replica without a link does after a rest', async ({ expect }) => {
+    const databaseUrl = await database.another()
+    // Each advertises a port on which nothing listens, so only the database connects them.
+    const startApart = async () =>
+      startSite(
+        {},
+        {
+          ...{ host: '127.0.0.1', databaseUrl, monitoringEnabled: true, monitoringPort: 0 },
+          advertisedUrls: [`ws://127.0.0.1:${await freePort()}`],
+        },
+      )
+    const [resting, { node: other }] = [await startApart(), await startApart()]
+    const user = await resting.logIn({ id: 'ada', issuedAt: 1 }, { reconnect: false })
+    await other.declareQueue('mails')
+    await sleep(11_000)
+
+    other.consume('mails', () => {})
+    await other.send('mails', null)
+    const lock = await other.coordination?.lock('nightly')
+    await other.users.revoke('ada')
+    const services = () => resting.node.queues?.get('mails')?.shared?.services()
+    const locks = async () =>
+      (await fetch(`${resting.node.monitoringUrl}/mgmt/v1/catalog?type=locks`)).text()
+    await expect.poll(services, SOON).toMatchObject([{ taken: 1, inFlight: 0 }])
+    await expect.poll(locks, SOON).toContain('nightly')
+    await lock?.release()
+    await expect.poll(locks, SOON).not.toContain('nightly')
+    await expect.poll(() => user.state, SOON).toBe('closed')
+  })
 })

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Database } from '../../../src/core/storage/postgres/database.ts'
 import type { Question } from '../../../src/core/storage/postgres/poll-watches.ts'
 import type { Query } from '../../../src/core/storage/postgres/query.ts'
-import type { PostgresQueueStorage } from '../../../src/jobs/storage/index.ts'
+import { type PostgresQueueStorage, TRIGGER_LEASES } from '../../../src/jobs/storage/index.ts'
 import { openPostgresStorage } from '../../../src/node/storage/postgres/storage.ts'
 import { useDatabase } from '../../jobs/database-client/database.ts'
 import { isPostgresNeeded } from './postgres-server.ts'
@@ -197,6 +197,19 @@ describe.runIf(isPostgresNeeded)('the poll', { timeout: 120_000 }, () => {
     const { answered } = polls
     await vi.waitFor(() => expect(polls.answered).toBeGreaterThan(answered), SOON)
     expect(polls.failed).toBe(0)
+  })
+
+  it('extends only the trigger leases that still exist, and shortens none', async () => {
+    const { sql, storage } = await open()
+    const { clusterKeys, triggerLeases } = storage.shared
+    const stored = { expired: 100, later: 900, own: 300, silent: 300 }
+    for (const [key, ms] of Object.entries(stored))
+      await clusterKeys.put(TRIGGER_LEASES, key, '', ms)
+    const renewed = new Map(['expired', 'later', 'own', 'removed'].map((key) => [key, 500]))
+    const found = await triggerLeases.extend(renewed, 200)
+    expect(found.map(({ key }) => key).sort()).toEqual(['later', 'own', 'silent'])
+    const rows = await sql('SELECT json_object_agg(key, expires) AS stored FROM mpreg.pair')
+    expect(rows).toEqual([{ stored: { ...stored, own: 500 } }])
   })
 
   it('leaves each statement on the reserved connection its own time limit', async () => {
