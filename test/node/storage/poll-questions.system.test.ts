@@ -1,4 +1,4 @@
-/** Each question of the poll is quiet while nothing changes, and notices the change that it guards. */
+/** Each question of the poll is quiet while nothing changes, and notices what it guards. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'

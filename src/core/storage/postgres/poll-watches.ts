@@ -10,9 +10,9 @@ import type { Query } from './query.ts'
 export interface Question {
   /**
    * A `flag` must be true whenever the feature has something to do, and may be true more often. A
-   * `fingerprint` counts if it differs from the previous one. The feature reads later than the poll,
-   * so it may keep what it saw of a change that is undone before the next poll. If that matters,
-   * use a flag that compares the tables with what the feature has read.
+   * `fingerprint` counts if it differs from the previous one. The feature reads later than the
+   * poll, so it may keep what it saw of a change that is undone before the next poll. If that
+   * matters, use a flag that compares the tables with what the feature has read.
    */
   readonly kind: 'flag' | 'fingerprint'
   /** Runs a statement that only reads, and that returns one column of at most one row. */
@@ -127,7 +127,7 @@ class Watch {
     this.#waitFrom(performance.now())
   }
 
-  /** Returns what takes the answer of a poll that begins now, or undefined if none is needed yet. */
+  /** Returns what takes the answer of a poll that begins now, or undefined if it is too early. */
   waitAt(nowMs: number): OnAnswer | undefined {
     const wait = this.#wait
     if (wait === undefined || nowMs < wait.untilMs - LEAD_MS) return undefined

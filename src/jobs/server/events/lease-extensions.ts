@@ -37,7 +37,7 @@ const HELD_MS = LEASE_MS / 2
 
 export class LeaseExtensions {
   readonly #deps: LeaseExtensionsDeps
-  /** The leases by their stored keys. One that is not here is renewed with statements of its own. */
+  /** The leases by their stored keys. Any other lease is renewed with statements of its own. */
   readonly #held = new Map<string, Held>()
   #extendedMs = Number.NEGATIVE_INFINITY
 

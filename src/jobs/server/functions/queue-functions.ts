@@ -8,7 +8,6 @@ import type { SystemFunction } from '../../../cluster/contract/index.ts'
 import { ownCaller } from '../../../core/rpc/calls.ts'
 import type { PostgresQueueStorage } from '../../storage/index.ts'
 import { EVENTS_QUEUE, LIMITS_QUEUE } from '../../wire/index.ts'
-import { isShared } from '../engine-choice.ts'
 import type { Erasures } from '../erasure/erasures.ts'
 import { EVENTS_CONFIG, EventDispatcher } from '../events/event-dispatcher.ts'
 import { LeaseExtensions } from '../events/lease-extensions.ts'
@@ -65,7 +64,8 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const { keys } = erasures.host
   const leases = new TriggerLeases({ env, queues, keys })
   const table = () => (host.storage() as PostgresQueueStorage).shared.triggerLeases
-  const renewals = isShared(settings)
+  const isInPostgres = deps.claims === undefined
+  const renewals = isInPostgres
     ? new LeaseExtensions({ clock: env.clock, queues, leases, table })
     : leases
   service.add([

@@ -1,6 +1,7 @@
 /**
  * Lists, removes and moves waiting messages and dead letters, mostly for operators. It is the base
- * class of the queues' tables, because a node measures the methods of that one object by their names.
+ * class of the queues' tables, because a node measures the methods of that one object by their
+ * names.
  */
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { storableText } from '../../../core/storage/postgres/storable-text.ts'

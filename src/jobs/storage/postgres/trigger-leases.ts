@@ -1,4 +1,4 @@
-/** Extends many leases on triggers with one statement. They are stored among the cluster's pairs. */
+/** Extends many leases on triggers with one statement. They are among the cluster's pairs. */
 import type { KeyValue } from '../../../core/storage/index.ts'
 import type { Query } from '../../../core/storage/postgres/query.ts'
 import { clusterHome } from '../../../core/storage/postgres/replicas.ts'

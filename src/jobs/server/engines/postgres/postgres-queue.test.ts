@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { fakePostgresQueue } from '../../../../../test/jobs/queue/fake-postgres-queue.ts'
+import { fakePostgresQueue } from '../../../../../test/support/fake-postgres-queue.ts'
 import { reachableBytes } from '../../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../../../core/base/index.ts'
 

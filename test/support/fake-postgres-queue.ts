@@ -1,9 +1,9 @@
 /** A queue of the PostgreSQL engine whose store has only the methods that a test gives it. */
-import type { Env } from '../../../src/core/base/index.ts'
-import { PostgresQueue } from '../../../src/jobs/server/engines/postgres/postgres-queue.ts'
-import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/config.ts'
-import type { PostgresQueueStore } from '../../../src/jobs/storage/index.ts'
-import type { QueueConfig } from '../../../src/jobs/wire/index.ts'
+import type { Env } from '../../src/core/base/index.ts'
+import { PostgresQueue } from '../../src/jobs/server/engines/postgres/postgres-queue.ts'
+import { QUEUES_PRESETS, queueConfig } from '../../src/jobs/server/front/config.ts'
+import type { PostgresQueueStore } from '../../src/jobs/storage/index.ts'
+import type { QueueConfig } from '../../src/jobs/wire/index.ts'
 
 export function fakePostgresQueue(
   env: Env,
