@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { PollWatches, type Question } from './poll-watches.ts'
 import type { Query } from './query.ts'
@@ -88,4 +89,14 @@ it('repeats a poll that a question holds up, and ignores the late answer', async
   expect(dues()).toEqual([true])
   await poll(60)
   expect(dues().at(-1)).toBe(false)
+})
+
+it("keeps a look out of the context of the poll's caller", async () => {
+  const [context, watches, seen] = [new AsyncLocalStorage<string>(), new PollWatches(), vi.fn()]
+  const question: Question = { kind: 'flag', ask: (query) => query('SELECT 1') }
+  context.run('node', () => watches.add(2_000, question, () => seen(context.getStore())))
+  await vi.advanceTimersByTimeAsync(1_500)
+  const poll = watches.carriedBy((async () => [{ pollAnswers: '["true"]' }]) as Query)
+  await context.run('application', () => poll('SELECT'))
+  expect(seen.mock.calls).toEqual([['node']])
 })

@@ -3,6 +3,7 @@
  * else. A feature runs its own statements only if the answer says so, or if no answer has come in
  * time. It therefore works just as well while the poll is slow, is broken, or does not run at all.
  */
+import { AsyncResource } from 'node:async_hooks'
 import type { Cancel } from '../../base/index.ts'
 import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
@@ -52,7 +53,8 @@ export class PollWatches {
 
   /** Calls `look` at least once in each interval. Two calls never overlap. */
   add(everyMs: number, question: Question, look: Look): Cancel {
-    const watch = new Watch(everyMs, question, look)
+    // A call of the application can cause a poll, and must not get the look into its trace.
+    const watch = new Watch(everyMs, question, AsyncResource.bind(look))
     this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
