@@ -3,7 +3,7 @@
  * too large for package.json, so they are installed once into the user's cache folder.
  */
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
 import path from 'node:path'
 import { root } from '../../../scripts/bootstrap.mjs'
@@ -44,9 +44,8 @@ export function installCached(name: string, dependencies: Record<string, string>
   const stamp = path.join(folder, 'installed.json')
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === manifest) return folder
   mkdirSync(folder, { recursive: true })
-  writeFileSync(path.join(folder, 'package.json'), manifest)
-  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts'], { cwd: folder })
-  writeFileSync(stamp, manifest)
+  const installer = path.join(root, 'test/tooling/tools/install-once.ts')
+  execFileSync(process.execPath, [installer, stamp, manifest])
   return folder
 }
 
