@@ -6,21 +6,33 @@
 import { type DefaultsRelease, defaultFlagsOf, type Env } from '../../core/base/index.ts'
 import type { WorkTable } from '../../core/telemetry/index.ts'
 import type { Keyring } from '../encryption/index.ts'
-import type { PostgresClaim, PostgresQueueStorage, ServedQueueNames } from '../storage/index.ts'
+import type {
+  PostgresClaim,
+  PostgresQueueState,
+  PostgresQueueStorage,
+  ServedQueueNames,
+} from '../storage/index.ts'
 import { EVENTS_QUEUE, LIMITS_QUEUE, type QueueConfig, type QueueDeclared } from '../wire/index.ts'
 import { DeploymentSession } from './deployments/deployment-session.ts'
 import type { OwnDeployment } from './deployments/own-deployment.ts'
 import { databaseErasureHost } from './erasure/erasure-host.ts'
+import { ORDERS } from './erasure/erasure-order.ts'
 import { Erasures } from './erasure/erasures.ts'
 import { EVENTS_CONFIG, EventDispatcher } from './events/event-dispatcher.ts'
 import { QUEUES_PRESETS } from './front/config.ts'
 import { createQueueMeter } from './front/counts/observer.ts'
 import { TooManyQueuesError } from './front/errors.ts'
 import { FRAME_BYTES_MAX, roomWithin } from './front/frame-room.ts'
-import { OUTCOME_LIMITS } from './front/jobs/job-store.ts'
+import { failureLimitsOf } from './front/jobs/failure-limits.ts'
+import { OUTCOME_LIMITS, outcomeLimitsOf } from './front/jobs/job-store.ts'
 import { MISSING_MS_MAX } from './jobs/job-dependencies.ts'
 import { NodeLimits } from './limits/node-limits.ts'
-import { isUnchanged, withDeclaredDefaults } from './registry/option-changes.ts'
+import {
+  changesBetween,
+  isUnchanged,
+  updatedConfig,
+  withDeclaredDefaults,
+} from './registry/option-changes.ts'
 import { PostgresCatalog } from './registry/postgres-catalog.ts'
 import { QueueAccess } from './registry/queue-access.ts'
 import { QueueRegistry } from './registry/queue-registry.ts'
@@ -80,6 +92,8 @@ export class WorkerQueues {
   readonly #clock: Env['clock']
   /** The monotonic time from which the missing queues of dependencies count as lost. */
   #queuesLostMs = Number.NEGATIVE_INFINITY
+  /** Set between {@link load} and {@link start}, when the queues have only just been listed. */
+  #isJustLoaded = false
 
   constructor(init: WorkerQueuesInit) {
     const { clusterId, env, declared, keyring, name, own, work } = init
@@ -169,11 +183,52 @@ export class WorkerQueues {
     ])
   }
 
+  /** Lets workflows and consumers be declared before {@link start}, without further look-ups. */
+  load(): void {
+    this.#catalog.load()
+    this.#isJustLoaded = true
+  }
+
+  /**
+   * Returns whether the list of queues, which the storage has read when it was opened, already
+   * shows something to do for a worker of these queues.
+   */
+  hasFoundWork(names: readonly string[]): boolean {
+    const { found } = this.#storage
+    const served = new Set([...names, EVENTS_QUEUE])
+    const listed = new Set(found.map(({ name }) => name))
+    return (
+      names.some((name) => !listed.has(name)) ||
+      found.some((state) => needsUpkeep(state) || (served.has(state.name) && hasReady(state)))
+    )
+  }
+
+  /**
+   * Like {@link nextDueInMs}, for a session that has not started and has found no work so far.
+   * Resolves with 0 if the background work would have something to do.
+   */
+  idleForMs(served: ServedQueueNames): Promise<number> {
+    const queues = this.#queues.list().flatMap(({ name }) => this.#catalog.get(name) ?? [])
+    const retention = queues.map(({ config, number }) => {
+      const limits = outcomeLimitsOf(config, this.#catalog.open.config.outcomes)
+      const { countMax, seconds } = limits
+      return { queue: number, countMax, seconds, ofFailures: failureLimitsOf(config, limits) }
+    })
+    return this.#storage.shared.idleCheck.idleForMs({
+      ...served,
+      consumed: [...served.consumed, EVENTS_QUEUE],
+      erasures: ORDERS,
+      keepsLimits: this.#access.isListed(LIMITS_QUEUE),
+      retention,
+    })
+  }
+
   /**
    * Begins the background work. It prunes at once, because a session may not last until the timer
    * for that.
    */
   start(): void {
+    this.#isJustLoaded = false
     this.#queues.restore()
     this.service.jobs.start()
     this.#erasures.start()
@@ -249,7 +304,13 @@ export class WorkerQueues {
   async #declare(name: string, given: Partial<QueueConfig>): Promise<QueueDeclared> {
     const queues = this.#queues
     const here = this.#access.here()
-    if (queues.get(name) === undefined && (await queues.create(name, withDeclaredDefaults(given))))
+    const known = queues.get(name)?.config
+    if (known !== undefined && this.#isJustLoaded) {
+      const wanted = updatedConfig(name, withDeclaredDefaults(given, known), known)
+      if (isUnchanged(changesBetween(known, wanted)))
+        return { status: 'unchanged', changes: {}, ...here }
+    }
+    if (known === undefined && (await queues.create(name, withDeclaredDefaults(given))))
       return { status: 'created', changes: {}, ...here }
     const changes = await queues.update(name, (now) => withDeclaredDefaults(given, now))
     if (changes !== undefined)
@@ -264,4 +325,16 @@ export class WorkerQueues {
       ...here,
     }
   }
+}
+
+/** A flag that the poll has left out counts as set. */
+function needsUpkeep(state: PostgresQueueState): boolean {
+  const { hasCancelling, hasPromotions, hasSlotChanges, hasSuperseded, hasTimeouts, hasWakes } =
+    state
+  const flags = [hasCancelling, hasPromotions, hasSlotChanges, hasSuperseded, hasTimeouts, hasWakes]
+  return flags.some((flag) => flag !== false)
+}
+
+function hasReady({ delayed, isPaused, waiting }: PostgresQueueState): boolean {
+  return !isPaused && waiting > delayed
 }

@@ -3,6 +3,9 @@
  * It takes work until the latest call's time for that is over, or until nothing is due within that
  * time. Then it lets the running steps finish, interrupts those that do not, and hands their runs
  * back.
+ *
+ * Most calls have nothing to do. So it first declares its definitions on a single connection, and
+ * asks whether anything is due. Only then does it start its consumers and the background work.
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { type Cancel, currentContext, type Env, keptInWork } from '../../core/base/index.ts'
@@ -24,6 +27,8 @@ const CHECK_MS = 50
 const WAIT_MS = { min: 200, max: 2_000 }
 /** Work waits for the alerts during at most this part of its time. */
 const HEAD_START = { share: 0.25, msMax: 5_000 }
+/** A call waits for at most this part of its time to learn whether it is idle. */
+const ASKING = { share: 0.25, msMax: 2_000 }
 /** How long `close` waits for running steps, as a node that stops does. */
 const STOP_MS = 30_000
 /**
@@ -63,6 +68,10 @@ export class Invocation implements TimeLimit {
   #openingMs = 0
   /** The number of declarations that are under way. The session may not know all queues yet. */
   #declaring = 0
+  /** The calls and definitions that it has got. An answer does not hold for those that follow it. */
+  #arrivals = 0
+  /** It is set if the invocation has found nothing to do, and ends without having started. */
+  #idleResult: WorkResult | undefined
 
   constructor(
     env: Env,
@@ -75,7 +84,10 @@ export class Invocation implements TimeLimit {
     this.#budget = budget
     this.#definitions = definitions
     this.#held = held
-    this.#session = new WorkerSession({ ...env, timeLimit: this } as Env, options)
+    this.#session = new WorkerSession({ ...env, timeLimit: this } as Env, {
+      ...options,
+      isDormant: true,
+    })
     this.#result = this.#run()
   }
 
@@ -91,6 +103,10 @@ export class Invocation implements TimeLimit {
   /** Whether a further call need not wait for the steps that this invocation lets finish. */
   get takesCalls(): boolean {
     return !this.isOver && !(this.#state === 'finishing' && this.#hasWork)
+  }
+
+  get #queues(): string[] {
+    return [...this.#definitions].map(({ queue }) => queue)
   }
 
   /** Hooks such as `onFailed` are watched, but belong to no delivery. */
@@ -123,6 +139,7 @@ export class Invocation implements TimeLimit {
       await this.#within(budget.leftMs, Promise.allSettled([this.#result]))
       return dueNow()
     }
+    this.#arrivals++
     const { isEndless, isScheduled, startedAt } = budget
     const beganMs = Math.floor(1000 * startedAt)
     const isCurrent = this.#session.queues.deployments.noteCall({ beganMs, isEndless, isScheduled })
@@ -165,6 +182,7 @@ export class Invocation implements TimeLimit {
   }
 
   async #start(definition: Definition): Promise<void> {
+    this.#arrivals++
     this.#started.add(definition)
     this.#declaring++
     await this.#inContext(() => definition.startOn(this.#session))
@@ -218,20 +236,8 @@ export class Invocation implements TimeLimit {
     const { clock } = this.#env
     const session = this.#session
     const beganMs = clock.monotonic() - this.#budget.loadingMs
-    await session.opened()
-    if (this.#state !== 'opening') return true
-    const calls = this.#early.splice(0)
-    session.calls.begin(
-      calls,
-      [...this.#definitions].map(({ queue }) => queue),
-    )
-    if (session.alerts !== undefined) await this.#alertFirst(session.alerts, calls)
-    if (this.#state !== 'opening') return true
-    this.#state = 'working'
-    session.start()
-    await Promise.all([...this.#definitions].map((one) => this.#start(one)))
-    this.#declared.resolve()
-    void this.#repeatHeld()
+    await this.#begin()
+    if (!session.isStarted) return true
     this.#openingMs = clock.monotonic() - beganMs
     for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs); ) {
       await session.pause(pauseMs)
@@ -247,6 +253,57 @@ export class Invocation implements TimeLimit {
     }
     session.calls.keepSigning()
     return this.#stopRequest.promise
+  }
+
+  /** Declares the definitions, and starts the session unless the invocation is idle or over. */
+  async #begin(): Promise<void> {
+    const session = this.#session
+    await session.opened()
+    if (this.#state !== 'opening') return
+    const isBusy = this.#budget.isEndless || session.queues.hasFoundWork(this.#queues)
+    if (isBusy) await session.activate()
+    if (this.#state !== 'opening') return
+    const calls = this.#early.splice(0)
+    session.calls.begin(calls, this.#queues)
+    if (session.alerts !== undefined) await this.#alertFirst(session.alerts, calls)
+    if (this.#state !== 'opening') return
+    this.#state = 'working'
+    session.prepare()
+    if (isBusy) session.start()
+    const declared = this.#declareAll()
+    if (!isBusy) {
+      this.#idleResult = await this.#askIfIdle(declared)
+      if (this.#idleResult !== undefined || this.#state !== 'working') return
+      await session.activate()
+      if (this.#state !== 'working') return
+      session.start()
+    }
+    await declared
+  }
+
+  async #declareAll(): Promise<void> {
+    this.#declaring++
+    await this.#session.queues.deployments.renewingTogether(() =>
+      Promise.all([...this.#definitions].map((one) => this.#start(one))),
+    )
+    this.#declaring--
+    this.#declared.resolve()
+    void this.#repeatHeld()
+  }
+
+  /** Resolves with the result of the call, or with undefined if the session must start. */
+  async #askIfIdle(declared: Promise<void>): Promise<WorkResult | undefined> {
+    const ask = async () => {
+      await declared
+      const arrivals = this.#arrivals
+      // If the failure lasts, the start of the session reports it.
+      const inMs = await this.#session.idleForMs().catch(() => 0)
+      return arrivals === this.#arrivals ? inMs : 0
+    }
+    // One declaration that hangs must not hold up the work of all queues.
+    const limitMs = Math.min(ASKING.msMax, ASKING.share * this.#budget.beginsForMs)
+    const inMs = (await this.#within(limitMs, ask())) ?? 0
+    return inMs > Math.max(0, this.#budget.beginsForMs) && !this.#hasWork ? dueIn(inMs) : undefined
   }
 
   /** The work may crash or block the process, and the alert about just that must still get out. */
@@ -285,6 +342,7 @@ export class Invocation implements TimeLimit {
     ])
     const closed = this.#stopRequest.promise.then(() => session.pause(STOP_MS))
     await this.#within(budget.runsForMs, Promise.race([stopped, closed]))
+    if (!session.isStarted) return this.#idleResult ?? dueNow()
     // A run stores the interruption of its steps, and is then suspended. The second pass is for a
     // run whose function awaits something else.
     for (const ofRuns of [false, true]) {
@@ -303,7 +361,7 @@ export class Invocation implements TimeLimit {
       throw callError(error, 'function')
     })
     if (inMs === undefined || isSettled === undefined || !knowsAllQueues) return dueNow()
-    return { nextDueAt: Number.isFinite(inMs) ? new Date(Date.now() + Math.max(0, inMs)) : null }
+    return dueIn(inMs)
   }
 
   #interrupt(ofRuns: boolean): void {
@@ -336,6 +394,10 @@ export class Invocation implements TimeLimit {
     const cancel = this.#env.timers.after(Math.max(0, Math.ceil(ms)), () => late.resolve(undefined))
     return Promise.race([promise, late.promise]).finally(cancel)
   }
+}
+
+function dueIn(ms: number): WorkResult {
+  return { nextDueAt: Number.isFinite(ms) ? new Date(Date.now() + Math.max(0, ms)) : null }
 }
 
 function dueNow(): WorkResult {

@@ -19,13 +19,13 @@ import { callError } from '../../jobs/database-client/index.ts'
 import type { Keyring } from '../../jobs/encryption/index.ts'
 import type { OwnDeployment } from '../../jobs/server/for-clients.ts'
 import { CALL_MS, WorkerQueues } from '../../jobs/server/for-workers.ts'
-import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
+import type { ServedQueueNames } from '../../jobs/storage/index.ts'
 import { DependencyMeters } from '../../observe/recording/dependency-meters.ts'
 import { watchDrivers } from '../../observe/recording/drivers/watch-drivers.ts'
 import { InProcessClient, type OwnNode } from '../client/in-process-client.ts'
 import { storeInterval } from '../management/work/worker-history.ts'
 import { WorkerEvidence } from '../management/workers/worker-evidence.ts'
-import { openPostgresStorage } from '../storage/postgres/storage.ts'
+import { type OpenedPostgresStorage, openPostgresStorage } from '../storage/postgres/storage.ts'
 import { AlertRounds } from './alert-rounds.ts'
 import type { DatabaseWorkerOptions, WorkHealth, WorkResult } from './api.ts'
 import { CallRecorder } from './call-recorder.ts'
@@ -44,6 +44,8 @@ export interface SessionOptions extends DatabaseWorkerOptions {
   readonly declared?: Map<string, string> | undefined
   /** See `WorkerCall.isSetUp`. */
   readonly isSetUp?: boolean | undefined
+  /** Set for a call of `work`, which needs one connection until {@link WorkerSession.activate}. */
+  readonly isDormant?: boolean | undefined
   /** See `WorkerEvidenceDeps.budgets`. */
   readonly evidenceBudgets?: Map<string, TokenBucket> | undefined
   /** Makes the calls of `run.call`, if the process has functions of its own. */
@@ -67,7 +69,7 @@ export class WorkerSession implements OwnNode {
   readonly #evidence: WorkerEvidence | undefined
   readonly #env: Env
   readonly #timers: SessionTimers
-  readonly #storage: PostgresQueueStorage
+  readonly #storage: OpenedPostgresStorage
   readonly #guard: PreviewGuard
   readonly #work: WorkTable
   readonly #detectsDependencies: boolean
@@ -79,6 +81,8 @@ export class WorkerSession implements OwnNode {
   #lastStatementMs = 0
   #storing: Promise<void> = Promise.resolve()
   #stopDrivers: Cancel | undefined
+  #isStarted = false
+  #sweeping: Promise<void> | undefined
 
   constructor(given: Env, options: SessionOptions) {
     const { clusterId = 'default-cluster', name = 'worker', release = releaseIn() } = options
@@ -96,6 +100,7 @@ export class WorkerSession implements OwnNode {
       node: name,
       connectionsMax: options.databaseConnectionsMax ?? CONNECTIONS,
       worker: this,
+      isDormant: options.isDormant,
       beforeMigration: (query) => this.#guard.beforeMigration(query),
     })
     this.#env = env
@@ -132,16 +137,36 @@ export class WorkerSession implements OwnNode {
     }
   }
 
-  /** Begins the background work and the measurements, and lets consumers receive. */
-  start(): void {
+  /** Opens what deliveries need: further connections, notifications and the heartbeat. */
+  async activate(): Promise<void> {
+    await this.#storage.activate().catch((error: unknown) => {
+      throw callError(error, 'lookup')
+    })
+  }
+
+  /** Does what even an idle call needs. Workflows and consumers can be declared from then on. */
+  prepare(): void {
     for (const { level, text } of this.#storage.remarks)
       this.#env.log.scope('core.persistence')[level](text)
+    this.#sweeping = this.calls.begun.then((calledAt) => this.#evidence?.sweepIfDue(calledAt))
+    this.queues.load()
+  }
+
+  get isStarted(): boolean {
+    return this.#isStarted
+  }
+
+  /**
+   * Begins the background work and the measurements, and lets consumers receive. It follows
+   * {@link activate} and {@link prepare}.
+   */
+  start(): void {
+    this.#isStarted = true
     if (this.#detectsDependencies) {
       this.dependencies.watchProcess()
       this.#stopDrivers = watchDrivers(this.dependencies)
     }
     this.#work.onInterval((interval) => this.#store(interval))
-    void this.calls.begun.then((calledAt) => this.#evidence?.sweepIfDue(calledAt))
     this.queues.start()
     this.client.start()
   }
@@ -189,10 +214,16 @@ export class WorkerSession implements OwnNode {
   }
 
   nextDueInMs(): Promise<number> {
-    return this.queues.nextDueInMs({
-      consumed: [...this.#consumed],
-      withFailureHandler: [...this.#withFailureHandler],
-    })
+    return this.queues.nextDueInMs(this.#served)
+  }
+
+  /** See {@link WorkerQueues.idleForMs}. */
+  async idleForMs(): Promise<number> {
+    await this.#sweeping
+    this.forgetStopped()
+    const inMs = await this.queues.idleForMs(this.#served)
+    // The tick of a schedule may be between two of its statements.
+    return this.#statements.size === 0 ? inMs : 0
   }
 
   /**
@@ -242,6 +273,10 @@ export class WorkerSession implements OwnNode {
     throw new InvalidOptionError(
       `a worker of mpreg/postgres has only the database, and cannot call the function '${fun}': do that work in run.step, or run this workflow on a node`,
     )
+  }
+
+  get #served(): ServedQueueNames {
+    return { consumed: [...this.#consumed], withFailureHandler: [...this.#withFailureHandler] }
   }
 
   get #isQuiet(): boolean {

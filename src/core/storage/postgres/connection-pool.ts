@@ -1,6 +1,7 @@
 /**
  * The connections of a node to one server. They open on demand and close when they are idle. One of
- * them is reserved: it stays open, listens for notifications, and takes no ordinary statement.
+ * them is reserved: it stays open, listens for notifications, and takes no ordinary statement. A
+ * pool can also begin with a single connection for everything, until it is told to expand.
  *
  * The driver's own pool can neither reserve a connection nor change its size, and it fails a
  * statement when the server refuses a further connection.
@@ -21,6 +22,8 @@ export interface PoolDeps {
   limit(): number
   /** Prepares a connection that has become the reserved one. */
   onReserved(connection: PostgresConnection): void
+  /** If true, the pool has one connection and reserves none, until {@link ConnectionPool.expand}. */
+  readonly isSingle?: boolean
 }
 
 interface Waiter {
@@ -77,9 +80,12 @@ export class ConnectionPool {
   #busyMs = this.#reviewedMs
   #load = 0
   #ended: PromiseWithResolvers<void> | undefined
+  #isSingle: boolean
+  #onDialled: (() => void) | undefined
 
   constructor(first: PostgresConnection, deps: PoolDeps) {
     this.#deps = deps
+    this.#isSingle = deps.isSingle === true
     this.#adopt(first)
   }
 
@@ -114,6 +120,21 @@ export class ConnectionPool {
     else if (isReserved) this.#isReservedFree = true
     else this.#idle.push({ connection, sinceMs: performance.now() })
     this.#serve()
+  }
+
+  /**
+   * Gives a single pool its reserved connection, and lets it grow. It resolves once the attempt to
+   * connect has ended or has turned out to be slow. If that fails, the pool goes on trying.
+   */
+  async expand(): Promise<void> {
+    if (!this.#isSingle) return
+    this.#isSingle = false
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#onDialled = resolve
+    const timer = setTimeout(resolve, SLOW_DIAL_MS)
+    this.#serve()
+    await promise
+    clearTimeout(timer)
   }
 
   /** Lets the statements finish that run or wait, and closes all connections. */
@@ -167,9 +188,10 @@ export class ConnectionPool {
   }
 
   #dialIfNeeded(): void {
-    const lacksReserved = this.#reserved === undefined && this.#ended === undefined
+    const lacksReserved =
+      this.#reserved === undefined && this.#ended === undefined && !this.#isSingle
     if (this.#waiting === 0 && !lacksReserved) return
-    if (this.#all.size + this.#dials >= this.#deps.limit()) return
+    if (this.#all.size + this.#dials >= (this.#isSingle ? 1 : this.#deps.limit())) return
     if (!lacksReserved && this.#hasWorker && this.#spent.waitingMs < GROW_AFTER_MS)
       return this.#growLater()
     const nowMs = performance.now()
@@ -184,10 +206,12 @@ export class ConnectionPool {
         this.#busyMs = performance.now()
         this.#adopt(connection)
         this.#serve()
+        this.#onDialled?.()
       },
       (error: unknown) => {
         this.#dials--
         this.#dialFailed(error)
+        this.#onDialled?.()
       },
     )
   }
@@ -228,7 +252,7 @@ export class ConnectionPool {
     }
     connection.client.on('error', lost).on('end', lost)
     this.#all.add(connection)
-    if (this.#reserved === undefined) this.#reserve(connection)
+    if (this.#reserved === undefined && !this.#isSingle) this.#reserve(connection)
     else this.#idle.push({ connection, sinceMs: performance.now() })
   }
 

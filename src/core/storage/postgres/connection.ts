@@ -29,36 +29,41 @@ const limitTo = (ms: number, scope: Scope): string => `
   WHERE current_setting('statement_timeout')::interval
     NOT BETWEEN interval '1 ms' AND interval '${ms} ms'`
 
+type Settings = Readonly<Record<string, string>>
+
 /**
  * A queue is empty one moment and long the next, and statistics follow minutes later. So the
  * planner is told to always use the indexes that are made for the statements. A bitmap scan does
  * not mark the entries of dead rows, so each one would visit those rows again.
  */
-const settingsFor = (scope: Scope): string => `
-  SET ${scope} jit = off;
-  SET ${scope} enable_seqscan = off;
-  SET ${scope} enable_bitmapscan = off;
-  SET ${scope} enable_hashjoin = off;
-  SET ${scope} enable_mergejoin = off;
-  SET ${scope} plan_cache_mode = force_generic_plan;
-  SET ${scope} extra_float_digits = 3;
-  SET ${scope} standard_conforming_strings = on;
-  SET ${scope} array_nulls = on;
-  ${limitTo(STATEMENT_SECONDS * 1000, scope)}`
+const SETTINGS: Settings = {
+  jit: 'off',
+  enable_seqscan: 'off',
+  enable_bitmapscan: 'off',
+  enable_hashjoin: 'off',
+  enable_mergejoin: 'off',
+  plan_cache_mode: 'force_generic_plan',
+  extra_float_digits: '3',
+  standard_conforming_strings: 'on',
+  array_nulls: 'on',
+}
+
+const setLocally = (settings: Settings): string =>
+  Object.entries(settings)
+    .map(([name, value]) => `SET LOCAL ${name} = '${value}';`)
+    .join('\n  ')
 
 /**
  * The statements rely on row locks, and on seeing the latest version of a row once they have its
  * lock. At a stricter isolation level they would fail whenever two nodes access the same row
- * concurrently.
+ * concurrently. The idle timeout releases the locks of a node that freezes before it has sent its
+ * `COMMIT`.
  */
-const SET_UP_SESSION = `
-  SET default_transaction_isolation = 'read committed';
-  ${settingsFor('SESSION')}`
-/** The idle timeout releases the locks of a node that freezes before it has sent its `COMMIT`. */
 export const BEGIN = `
   BEGIN ISOLATION LEVEL READ COMMITTED;
   SET LOCAL idle_in_transaction_session_timeout = '5s';
-  ${settingsFor('LOCAL')}`
+  ${setLocally(SETTINGS)}
+  ${limitTo(STATEMENT_SECONDS * 1000, 'LOCAL')}`
 
 /** How many connections the server, the user and the database admit. The last two may be NULL. */
 export const CONNECTION_LIMITS = `
@@ -68,17 +73,34 @@ export const CONNECTION_LIMITS = `
   (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
   (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())`
 
-/** This only reads, so it leaves nothing in a session that other applications use. */
-const PROBE = `
-  SELECT pg_backend_pid() AS pid,
+/**
+ * Examines the session, and sets it up if the connection is direct. At login, a server reports the
+ * process id of the session, whereas a pooler invents one. Behind a pooler this only reads, so it
+ * leaves nothing in a session that other applications use.
+ */
+function probeOf({ processID }: Client, { applicationName, isReadOnly }: Wanted): string {
+  const settings = Object.entries({
+    ...SETTINGS,
+    default_transaction_isolation: 'read committed',
+    ...(isReadOnly && { default_transaction_read_only: 'on' }),
+    ...(applicationName !== undefined && { application_name: applicationName }),
+  })
+  return `
+  SELECT is_direct AS "isDirect",
     current_setting('transaction_read_only')::boolean AS "isReadOnly",
-    least(${CONNECTION_LIMITS}) AS admitted`
-
-interface Probed {
-  readonly pid: number
-  readonly isReadOnly: boolean
-  readonly admitted: number
+    least(${CONNECTION_LIMITS}) AS admitted,
+    current_setting('server_encoding') AS encoding,
+    current_setting('session_replication_role') AS "replicationRole",
+    CASE WHEN is_direct THEN ARRAY[
+      ${settings.map(([name, value]) => `set_config('${name}', '${value}', false)`).join(',\n      ')},
+      (${limitTo(STATEMENT_SECONDS * 1000, 'SESSION')})] END AS settings
+  FROM (SELECT pg_backend_pid() = ${Number(processID ?? 0)} AS is_direct) login`
 }
+
+type Probed = Pick<
+  PostgresConnection,
+  'admitted' | 'encoding' | 'isDirect' | 'isReadOnly' | 'replicationRole'
+>
 
 interface Wanted {
   readonly applicationName: string | undefined
@@ -99,7 +121,9 @@ export class PostgresConnection {
   readonly isReadOnly: boolean
   /** How many connections the server admits for this user and database. */
   readonly admitted: number
-  /** The setup SQL. It runs once on a direct connection, and otherwise in each transaction. */
+  readonly encoding: string
+  readonly replicationRole: string
+  /** Behind a pooler, this SQL begins each transaction. */
   readonly #setUp: string
   readonly #names: StatementNames = new Map()
   /**
@@ -123,10 +147,10 @@ export class PostgresConnection {
       types: TYPES,
     })
     try {
-      const [probed] = (await client.query<Probed>(PROBE)).rows as [Probed]
-      const connection = new PostgresConnection(client, probed, { applicationName, isReadOnly })
-      if (connection.isDirect) await client.query(connection.#setUp)
-      return connection
+      // PgBouncer would pass a name that is given at login on to the next user of the session.
+      const wanted = { applicationName: applicationName?.replace(/['\\\0]/g, '?'), isReadOnly }
+      const [probed] = (await client.query<Probed>(probeOf(client, wanted))).rows as [Probed]
+      return new PostgresConnection(client, probed, wanted)
     } catch (error) {
       client.connection.stream.destroy()
       throw error
@@ -135,16 +159,16 @@ export class PostgresConnection {
 
   private constructor(client: Client, probed: Probed, { applicationName, isReadOnly }: Wanted) {
     this.client = client
-    // At login, a server reports the process id of the session, whereas a pooler invents one.
-    this.isDirect = probed.pid === client.processID
+    this.isDirect = probed.isDirect
     this.isReadOnly = probed.isReadOnly
     this.admitted = probed.admitted
-    const [usual, scope] = this.isDirect ? [SET_UP_SESSION, 'SESSION'] : [BEGIN, 'LOCAL']
-    const readOnly = this.isDirect ? 'default_transaction_read_only' : 'transaction_read_only'
-    const setUp = isReadOnly ? `${usual}; SET ${scope} ${readOnly} = on` : usual
-    // PgBouncer would pass a name that is given at login on to the next user of the session.
-    const name = applicationName?.replace(/['\\\0]/g, '?')
-    this.#setUp = name === undefined ? setUp : `${setUp}; SET ${scope} application_name = '${name}'`
+    this.encoding = probed.encoding
+    this.replicationRole = probed.replicationRole
+    const settings = setLocally({
+      ...(isReadOnly && { transaction_read_only: 'on' }),
+      ...(applicationName !== undefined && { application_name: applicationName }),
+    })
+    this.#setUp = `${BEGIN}; ${settings}`
   }
 
   /**

@@ -28,6 +28,8 @@ export interface DatabaseOptions {
   readonly connectionsMax: number | undefined
   /** If true, the server refuses every write, whatever the user's rights are. */
   readonly isReadOnly?: boolean
+  /** If true, one connection serves all statements until {@link Database.expand} is called. */
+  readonly isSingle?: boolean | undefined
   /** Called for each direct connection that becomes the reserved one, so that it can listen. */
   onListening(connection: PostgresConnection): void
 }
@@ -60,6 +62,7 @@ export class Database {
   #current: { readonly server: Server; readonly pool: ConnectionPool } | undefined
   #failover: Promise<void> | undefined
   #latest: PostgresConnection | undefined
+  #isSingle: boolean
   /** The number of live nodes, or undefined until it is known. */
   nodes: number | undefined
   observer: StatementObserver | undefined
@@ -70,6 +73,7 @@ export class Database {
     this.warnings = warnings
     this.#servers = servers
     this.#options = options
+    this.#isSingle = options.isSingle === true
     this.#applicationName = hasApplicationName ? undefined : `mpreg ${options.node}`
   }
 
@@ -86,7 +90,8 @@ export class Database {
   }
 
   /**
-   * Connects. It resolves once the node has both its reserved connection and one for its work.
+   * Connects. It resolves once the node has a connection for its work, and its reserved one unless
+   * it begins with a single connection.
    * @param waitMs How long it keeps trying while the server admits no more connections.
    */
   async open(waitMs = START_MS): Promise<void> {
@@ -103,6 +108,12 @@ export class Database {
         if (performance.now() > endMs) throw this.#full(refusal)
       }
     }
+  }
+
+  /** See {@link ConnectionPool.expand}. It never rejects. */
+  async expand(): Promise<void> {
+    this.#isSingle = false
+    await this.#current?.pool.expand()
   }
 
   /** Runs one statement in a transaction of its own, and rejects with the driver's errors. */
@@ -166,6 +177,7 @@ export class Database {
     const pool = new ConnectionPool(first, {
       open: () => this.#connect(server),
       limit: () => this.connectionsMax,
+      isSingle: this.#isSingle,
       onReserved: (connection) => {
         connection.keepsLimit = true
         if (connection.isDirect) this.#options.onListening(connection)

@@ -16,15 +16,18 @@ const MIGRATE_AGAIN_MS = 30_000
 const IS_UNCHECKED = "checked < now() - interval '10 s'"
 const APPLIED = '(SELECT count(*) FROM mpreg.migration WHERE number = ANY (@numbers::integer[]))'
 
+/** Defines the table `entered`. It has the parameters `cluster` and `seen`. */
+export const ENTERED_EPOCH = `entered AS MATERIALIZED (SELECT mpreg.enter_epoch(@cluster, @seen) AS epoch),
+  checked AS (
+    UPDATE mpreg.epoch SET checked = now()
+    WHERE cluster = @cluster AND id = (SELECT epoch FROM entered) AND ${IS_UNCHECKED})`
+
 /** The statement does not see an epoch that it begins itself, so it is repeated after a change. */
 const enterEpoch = statement<
   { cluster: string; seen: number | undefined; numbers: readonly number[] },
   { epoch: number; restored: number | null; applied: number }
 >(`
-  WITH entered AS MATERIALIZED (SELECT mpreg.enter_epoch(@cluster, @seen) AS epoch),
-  checked AS (
-    UPDATE mpreg.epoch SET checked = now()
-    WHERE cluster = @cluster AND id = (SELECT epoch FROM entered) AND ${IS_UNCHECKED})
+  WITH ${ENTERED_EPOCH}
   SELECT epoch,
     (SELECT max(id) FROM mpreg.epoch WHERE cluster = @cluster AND lost_before IS NOT NULL) AS restored,
     ${APPLIED} AS applied

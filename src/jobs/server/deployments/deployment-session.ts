@@ -39,6 +39,7 @@ import {
   triggersIn,
   type WorkerCall,
 } from './deployment-record.ts'
+import { LeaseRenewals } from './lease-renewals.ts'
 import type { OwnDeployment } from './own-deployment.ts'
 
 export interface DeploymentSessionDeps {
@@ -78,6 +79,8 @@ export class DeploymentSession {
   readonly #entering = new Map<Deployment, Promise<unknown>>()
   readonly #entered = new Map<string, Entered>()
   #call: SessionCall
+  /** It is set while the worker declares its workflows. */
+  #renewals: LeaseRenewals | undefined
 
   constructor(deps: DeploymentSessionDeps) {
     const { env, isSetUp, queues, store } = deps
@@ -138,11 +141,23 @@ export class DeploymentSession {
       await this.#leases.apply(queue, { removes })
   }
 
+  /** Lets the leases that `declare` takes share one statement, which follows it. */
+  async renewingTogether(declare: () => Promise<unknown>): Promise<void> {
+    const renewals = new LeaseRenewals(this.#deps.env.clock, this.#deps.store.deployments)
+    this.#renewals = renewals
+    await declare().finally(() => {
+      this.#renewals = undefined
+    })
+    // After a failure, each workflow tries again with its next renewal.
+    await Promise.allSettled((await renewals.write()).map((left) => this.renew(...left)))
+  }
+
   // The next three methods stand in for the `TriggerLeases` of a node.
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
     const stored = () => this.#deps.queues.get(queue)?.config.triggers ?? undefined
     const before = stored()
+    if (this.#holdsLeases && this.#renewals?.add(queue, lease, before)) return
     if (this.#holdsLeases) await this.#leases.renew(queue, lease)
     else await this.applyTriggers(queue)
     if (!this.#deps.own.isTracked) await this.#reportUndone(queue, before, stored())

@@ -86,6 +86,7 @@ export class PostgresCatalog implements QueueCatalog {
   readonly #lookups = new PendingQueueLookups((name) => this.#queues.has(name))
   /** Counting a million messages or jobs takes a while. */
   readonly #messageCounts: DutyCycle
+  #isLoaded = false
   #isCounting = false
   #countTookMs = 0
   #found: readonly PostgresQueueState[] = []
@@ -215,11 +216,17 @@ export class PostgresCatalog implements QueueCatalog {
 
   // --- start and stop ---
 
+  /** Opens the queues that the storage has found, without starting the background work. */
+  load(): void {
+    if (!this.#isLoaded) this.#apply(this.#deps.storage().found)
+    this.#isLoaded = true
+  }
+
   restore(): void {
     const { env, nodeId, storage } = this.#deps
-    const { found, identify, shared } = storage()
+    const { identify, shared } = storage()
     identify(nodeId())
-    this.#apply(found)
+    this.load()
     // The first poll follows at once, and finds what has come since that list was read.
     for (const queue of this.#queues.values()) queue.engine.assumeFetched()
     shared.wakes.listen({
@@ -246,7 +253,7 @@ export class PostgresCatalog implements QueueCatalog {
   }
 
   close(): void {
-    void this.#reportDeliveries(true)
+    if (this.#cancels.size > 0) void this.#reportDeliveries(true)
     for (const cancel of this.#cancels) cancel()
     this.#schedules.close()
     this.open.close()

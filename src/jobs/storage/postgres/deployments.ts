@@ -24,6 +24,21 @@ export interface RecordSwap {
   readonly lease?: { readonly key: string; readonly value: string; readonly expiresMs: number }
 }
 
+interface LeaseRenewal {
+  readonly queue: string
+  /** The key of the lease consists of the digest of its queue and its holder. */
+  readonly digest: string
+  readonly holder: string
+  readonly value: string
+}
+
+interface LeasedQueue {
+  readonly queue: string
+  readonly triggers: string | null
+  /** A JSON list with the values of the queue's other leases. */
+  readonly others: string
+}
+
 /** `others` means that something other than a preview has queues in the database. */
 export type DatabaseUse = 'others' | 'previews' | 'unused'
 
@@ -64,6 +79,31 @@ const swapRecords = statement<Scope & { swaps: string }, { key: string }>(`
       WHERE namespace = @records AND expires <= @nowMs AND key NOT IN (SELECT key FROM given)
       FOR UPDATE SKIP LOCKED))
   SELECT key FROM swapped`)
+
+/** It locks the leases in the order of their keys, and prunes only after it has all of them. */
+const renewLeases = statement<Scope & { renewals: string; expiresMs: number }, LeasedQueue>(`
+  WITH given AS (
+    SELECT *, digest || ' ' || holder AS key
+    FROM json_to_recordset(@renewals::json) AS (queue text, digest text, holder text, value text)),
+  renewed AS (
+    INSERT INTO mpreg.pair (namespace, key, value, expires)
+    SELECT @leases::text, key, value, @expiresMs::bigint FROM given ORDER BY key
+    ON CONFLICT (namespace, key) DO UPDATE SET value = excluded.value, expires = excluded.expires
+    RETURNING key),
+  pruned AS (
+    DELETE FROM mpreg.pair
+    WHERE namespace = @leases AND key = ANY (ARRAY(
+      SELECT key FROM mpreg.pair
+      WHERE namespace = @leases AND expires <= @nowMs::bigint AND key <> ALL (ARRAY(TABLE renewed))
+      FOR UPDATE SKIP LOCKED))),
+  live AS MATERIALIZED (
+    SELECT key, value FROM mpreg.pair WHERE namespace = @leases AND expires > @nowMs)
+  SELECT queue,
+    (SELECT config::json->>'triggers' FROM mpreg.queue WHERE cluster = @cluster AND name = given.queue)
+      AS triggers,
+    to_json(ARRAY(
+      SELECT value FROM live WHERE starts_with(key, digest || ' ') AND key <> given.key))::text AS others
+  FROM given`)
 
 const markPreview = statement<{ cluster: string }>(`
   INSERT INTO mpreg.pair (namespace, key, value) VALUES ('${PREVIEWS}', @cluster, 'true')
@@ -106,6 +146,15 @@ export class DeploymentTable {
   async swap(swaps: readonly RecordSwap[], nowMs: number): Promise<boolean> {
     const given = { ...this.#scope, nowMs, swaps: JSON.stringify(swaps) }
     return (await swapRecords(this.#query, given)).length === swaps.length
+  }
+
+  /** Stores the leases, deletes the expired ones, and returns what else their queues have. */
+  renewLeases(
+    renewals: readonly LeaseRenewal[],
+    times: { readonly nowMs: number; readonly expiresMs: number },
+  ): Promise<readonly LeasedQueue[]> {
+    const given = { ...this.#scope, ...times, renewals: JSON.stringify(renewals) }
+    return renewLeases(this.#query, given)
   }
 
   async giveTo(owner: 'previews' | 'production'): Promise<void> {

@@ -564,3 +564,30 @@ export const pruneFailures = statement<
     WHERE place > @countMax::bigint OR ${IS_OLD}
     LIMIT @max))
   RETURNING name`)
+
+const KEPT_FAILURES = `mpreg.job j WHERE j.queue + 0 = r.queue AND ${IS_FAILURE}`
+const HAS_NO_LETTER =
+  'NOT EXISTS (SELECT FROM mpreg.message WHERE queue = j.queue AND name = j.name OFFSET 0)'
+
+/**
+ * Whether `pruneJobs`, `expireLetters` or `pruneFailures` may find something. The parameter
+ * `retention` is a JSON list with the limits of each queue.
+ */
+export const MAY_PRUNE_JOBS = `EXISTS (
+      SELECT FROM json_to_recordset(@retention::json)
+        AS r (queue integer, seconds float8, "countMax" float8, "ofFailures" json)
+      WHERE (
+          SELECT true FROM mpreg.job j
+          WHERE j.queue = r.queue AND ended < greatest(now() - r.seconds * interval '1 s', (
+              SELECT ended FROM mpreg.job WHERE queue = r.queue AND ended IS NOT NULL
+              ORDER BY ended DESC OFFSET greatest(r."countMax" - 1, 0)::bigint LIMIT 1))
+            AND NOT (r."ofFailures" IS NOT NULL AND ${IS_FAILURE}) AND ${HAS_NO_HOLD}
+          LIMIT 1)
+        OR r."ofFailures" IS NOT NULL AND ((
+            SELECT true FROM ${KEPT_FAILURES}
+              AND ended < now() - (r."ofFailures"->>'seconds')::float8 * interval '1 s'
+              AND ((r."ofFailures"->>'expiresLetters')::boolean OR ${HAS_NO_LETTER})
+            LIMIT 1)
+          OR (
+            SELECT true FROM ${KEPT_FAILURES} AND ${HAS_NO_LETTER}
+            OFFSET (r."ofFailures"->>'countMax')::float8::bigint LIMIT 1)))`

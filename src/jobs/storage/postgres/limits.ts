@@ -60,6 +60,10 @@ const listWithoutPruning = statement<Pick<Place, 'limits'>, Omit<Read, 'state'>>
     WHERE namespace = @limits AND (expires <= ${NOW_MS}) IS NOT TRUE
     ORDER BY key))::text AS texts`)
 
+export function limitsNamespace(cluster: string): string {
+  return `limits of ${encodeURIComponent(cluster)}`
+}
+
 export class PostgresLimitTable implements LimitTable {
   readonly #query: Query
   readonly #limits: string
@@ -68,7 +72,7 @@ export class PostgresLimitTable implements LimitTable {
   constructor(query: Query, cluster: string, { isPassive = false } = {}) {
     this.#list = isPassive ? listWithoutPruning : listLimits
     this.#query = query
-    this.#limits = `limits of ${encodeURIComponent(cluster)}`
+    this.#limits = limitsNamespace(cluster)
   }
 
   async read(name: string, after: string, max: number): Promise<StoredLimit> {

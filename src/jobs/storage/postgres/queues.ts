@@ -21,6 +21,7 @@ import { DeliveryLeases } from './delivery-leases.ts'
 import { DeploymentTable } from './deployments.ts'
 import { PostgresErasureTables } from './erasure.ts'
 import { Fetches } from './fetches.ts'
+import { IdleCheck } from './idle-check.ts'
 import { PostgresJobTables } from './jobs.ts'
 import { adoptKeyless, heldKeys, removeSuperseded, waitingByKey } from './keys.ts'
 import { PostgresLimitTable } from './limits.ts'
@@ -95,6 +96,7 @@ export class PostgresQueueTables extends StoredMessages {
   readonly deployments: DeploymentTable
   readonly triggerLeases: TriggerLeaseTable
   readonly erasure: PostgresErasureTables
+  readonly idleCheck: IdleCheck
   /** The keys that all processes of the cluster share. */
   readonly clusterKeys: ReturnType<typeof createPairTables>
   readonly openWork: PostgresOpenWork
@@ -143,6 +145,7 @@ export class PostgresQueueTables extends StoredMessages {
     this.deployments = new DeploymentTable(query, cluster)
     this.triggerLeases = new TriggerLeaseTable(query, cluster)
     this.erasure = new PostgresErasureTables(query)
+    this.idleCheck = new IdleCheck(query, cluster, this.cursors)
     this.clusterKeys = createPairTables(query, clusterHome(cluster), deps)
     this.audit = new SharedAuditLog(this.clusterKeys)
     this.openWork = new PostgresOpenWork(query, cluster, this.cursors)

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Queries } from 'pg'
 import { StorageError } from '../../../core/storage/errors.ts'
-import { sqlStateOf } from '../../../core/storage/postgres/postgres-error.ts'
+import { isSchemaIncomplete, sqlStateOf } from '../../../core/storage/postgres/postgres-error.ts'
 import { checkFormat, FORMAT } from '../../../core/storage/postgres/schema-version.ts'
 import {
   type LockSettings,
@@ -21,6 +21,8 @@ const MIGRATION_MS = 24 * 60 * 60 * 1_000
 const PATIENCE_MS = 60_000
 const PAUSE_MS_MIN = 100
 const LOCK_CONFLICTS: readonly unknown[] = ['55P03', '40P01']
+/** Outside `BEGIN`, the session's time limits and its isolation level can fail a statement too. */
+const INTERRUPTIONS: readonly unknown[] = [...LOCK_CONFLICTS, '57014', '40001']
 
 /**
  * At a stricter isolation level, a node that waited for the advisory lock would not see the changes
@@ -70,6 +72,7 @@ export async function migrate(
 ): Promise<void> {
   const run: RunSql = async <Row>(text: string) =>
     (await client.query<Row>({ text, query_timeout: MIGRATION_MS })).rows
+  if (await isMigrated(run, place, migrations)) return
   let deadlineMs: number | undefined
 
   for (let attempt = 0; ; attempt++) {
@@ -92,6 +95,23 @@ export async function migrate(
     const tookMs = Math.min(performance.now() - startedMs, 20 * PAUSE_MS_MIN)
     await sleep(tookMs + PAUSE_MS_MIN * (1 + Math.random()))
   }
+}
+
+/** Nearly every start finds nothing missing, and needs only this statement. */
+async function isMigrated(
+  run: RunSql,
+  place: string,
+  migrations: readonly Migration[],
+): Promise<boolean> {
+  const numbers = migrations.map(({ number }) => number)
+  const [found] = await run<{ format: number | null; isComplete: boolean }>(`
+    SELECT ARRAY(SELECT number FROM mpreg.migration) @> '{${numbers}}' AS "isComplete",
+      (SELECT max(format) FROM mpreg.format) AS format`).catch((error: unknown) => {
+    if (isSchemaIncomplete(error) || INTERRUPTIONS.includes(sqlStateOf(error))) return []
+    throw error
+  })
+  checkFormat(found?.format ?? 0, place)
+  return found?.isComplete === true
 }
 
 /** Returns the statements of one attempt. If there are any, the caller has the advisory lock. */

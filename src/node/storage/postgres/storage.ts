@@ -29,6 +29,7 @@ import { Wakes } from '../../../jobs/storage/postgres/wakes.ts'
 import type { PostgresQueueStorage } from '../../../jobs/storage/queue-storage.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { MIGRATIONS } from './migrations/all.ts'
+import { Presence } from './presence.ts'
 import { migrate } from './schema.ts'
 
 const NUMBERS = MIGRATIONS.map(({ number }) => number)
@@ -47,16 +48,23 @@ export interface PostgresOptions {
   readonly connectionsMax?: number | undefined
   /** Set by a worker that is no node. It is told of each statement. */
   readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
+  /** If true, it has one connection, and neither listens nor writes heartbeats, until `activate`. */
+  readonly isDormant?: boolean | undefined
   /** It can refuse the database, by rejecting, before anything is written. */
   readonly beforeMigration?: (query: Query) => Promise<void>
   /** Decides whether to try again if the database is down at the start. */
   readonly wait?: { pause(failure: unknown): Promise<boolean> }
 }
 
-export function openPostgresStorage(options: PostgresOptions): PostgresQueueStorage {
-  const { cluster, connectionsMax, isEphemeral = false, node, url, worker } = options
+export interface OpenedPostgresStorage extends PostgresQueueStorage {
+  /** Makes a dormant storage fit for deliveries. Call it after `opened` has resolved. */
+  activate(): Promise<void>
+}
+
+export function openPostgresStorage(options: PostgresOptions): OpenedPostgresStorage {
+  const { cluster, connectionsMax, isDormant, isEphemeral = false, node, url, worker } = options
   const onListening = ({ client }: PostgresConnection): void => wakes.listenOn(client)
-  const database = new Database({ url, node, connectionsMax, onListening })
+  const database = new Database({ url, node, connectionsMax, isSingle: isDormant, onListening })
   const { place } = database
   const owner = randomUUID()
   let found: readonly PostgresQueueState[] = []
@@ -77,19 +85,16 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   async function open(): Promise<void> {
     try {
       remarks.push(...(await connect(database, options)))
-      for (const text of database.warnings) remarks.push({ level: 'warn', text })
-      await epochs.start()
-      await heartbeats.beat()
+      if (!isDormant) await presence.start()
       found = await new PostgresQueueTables({ ...tables, query: ask }).list()
     } catch (error) {
       isClosed = true
-      epochs.stop()
+      await presence.stop()
       wakes.close()
       await database.close()
       throw error instanceof MpregError ? error : asStorageError(error, place)
     }
     isOpen = true
-    heartbeats.start()
   }
 
   const wakes = new Wakes(owner, ask)
@@ -97,6 +102,7 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
   const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
   const tables = { query, cluster, owner, wakes, watches: new PollWatches(), node: () => nodeId }
   const epochs = new Epochs({ ...tables, query: ask, migrations: NUMBERS, migrate: migrateAgain })
+  const presence = new Presence(database, epochs, heartbeats)
   const shared = new PostgresQueueTables({ ...tables, revokesLeases: worker !== undefined })
   heartbeats.onBeat = (nowMs) => {
     shared.leases.heartbeatMs = nowMs
@@ -132,11 +138,11 @@ export function openPostgresStorage(options: PostgresOptions): PostgresQueueStor
     ...(options.isReplica === true && { cluster: stateIn(clusterHome(cluster), query) }),
     onRestored: (listener) => epochs.onRestored(listener),
     opened,
+    activate: () => presence.start(),
     async close() {
       await opened.catch(() => {})
       if (isClosed) return
-      epochs.stop()
-      heartbeats.stop()
+      await presence.stop()
       wakes.close()
       await (worker ? heartbeats.erase() : heartbeats.leave())
       isClosed = true
@@ -153,7 +159,9 @@ async function connect(
     try {
       await database.open()
       await beforeMigration?.((sql, values = []) => database.query(sql, values))
-      return await database.withConnection((one) => prepareDatabase(one, place))
+      const remarks = await database.withConnection((one) => prepareDatabase(one, place))
+      for (const text of database.warnings) remarks.push({ level: 'warn', text })
+      return remarks
     } catch (error) {
       if (!isOutage(error) || !(await wait?.pause(asStorageError(error, place)))) throw error
     }
@@ -219,31 +227,21 @@ function queryIn(urgency: Urgency, database: Database, blockers: Blockers): Quer
   }
 }
 
-const READ_ODDITIES = `
-  SELECT current_setting('server_encoding') AS encoding,
-    current_setting('session_replication_role') AS role`
-
-interface Oddities {
-  readonly encoding: string
-  readonly role: string
-}
-
 /**
  * Creates the tables, or migrates those of an earlier release.
  * @returns The remarks that the node should log.
  */
 async function prepareDatabase(
-  { client, isDirect }: PostgresConnection,
+  { client, encoding, isDirect, replicationRole }: PostgresConnection,
   place: string,
 ): Promise<StorageRemark[]> {
   await migrate(client, place)
   const remarks: StorageRemark[] = []
-  const [found] = (await client.query<Oddities>(READ_ODDITIES)).rows
-  if (found !== undefined && !['UTF8', 'SQL_ASCII'].includes(found.encoding)) {
-    const text = `${place} has the encoding ${found.encoding}, so messages and results with other characters cannot be stored, and their jobs run again: use a database with the encoding UTF8`
+  if (!['UTF8', 'SQL_ASCII'].includes(encoding)) {
+    const text = `${place} has the encoding ${encoding}, so messages and results with other characters cannot be stored, and their jobs run again: use a database with the encoding UTF8`
     remarks.push({ level: 'warn', text })
   }
-  if (found?.role === 'replica') {
+  if (replicationRole === 'replica') {
     const text = `${place} has session_replication_role=replica for this user, which turns off the triggers that jobs and workflows need: reset that setting`
     remarks.push({ level: 'warn', text })
   }

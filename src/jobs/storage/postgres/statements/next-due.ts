@@ -28,10 +28,7 @@ const NEXT_READY = `
  * Finds the time until a worker next has something to do in its queues, which is negative if that
  * is overdue. A message that another worker has is due when its visibility timeout ends.
  */
-export const findNextDue = statement<
-  Bounds & ServedQueueNames & { cluster: string },
-  { inMs: number | null }
->(`
+export const NEXT_DUE = `
   WITH served AS MATERIALIZED (
     SELECT number, name, paced FROM mpreg.queue
     WHERE cluster = @cluster AND name = ANY (@consumed::text[]) AND NOT paused),
@@ -55,7 +52,12 @@ export const findNextDue = statement<
     WHERE ended IS NULL AND state <> 'blocked' AND queue - 0 = ANY (ARRAY(SELECT number FROM served)))
   SELECT 1000 * (date_part('epoch', min(due)) - date_part('epoch', now())) AS "inMs"
   FROM times
-  WHERE isfinite(due)`)
+  WHERE isfinite(due)`
+
+export const findNextDue = statement<
+  Bounds & ServedQueueNames & { cluster: string },
+  { inMs: number | null }
+>(NEXT_DUE)
 
 /**
  * Finds the time since the last heartbeat of a node that may belong to this cluster. Only replicas

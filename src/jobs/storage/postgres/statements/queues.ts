@@ -259,21 +259,20 @@ export const listUnserved = statement<{ cluster: string }, { name: string; secon
   WHERE cluster = @cluster
   GROUP BY name`)
 
-const IS_OLD_COUNT = "since < now() - interval '1 hour'"
+const OLD_DELIVERY_COUNTS = "mpreg.served WHERE since < now() - interval '1 hour'"
 const OLD_KEY_RATES = `mpreg.queue q
     JOIN mpreg.key_pace p ON p.queue + 0 = q.number
     WHERE p.paced < now() - interval '1 s'`
 const OLD_FINGERPRINTS = 'mpreg.fingerprint WHERE ends <= now()'
 
-/** Asks whether one of the next three statements would delete something. */
-export const needsPruning = statement(`
-  SELECT EXISTS (SELECT FROM mpreg.served WHERE ${IS_OLD_COUNT})
-    OR EXISTS (SELECT FROM ${OLD_KEY_RATES})
-    OR EXISTS (SELECT FROM ${OLD_FINGERPRINTS})`)
+/** Whether any of the three pruning statements would find something. */
+export const MAY_PRUNE = [OLD_DELIVERY_COUNTS, OLD_KEY_RATES, OLD_FINGERPRINTS]
+  .map((rows) => `EXISTS (SELECT FROM ${rows})`)
+  .join(' OR ')
 
-export const pruneDeliveryCounts = statement(`
-  DELETE FROM mpreg.served
-  WHERE ${IS_OLD_COUNT}`)
+export const needsPruning = statement(`SELECT ${MAY_PRUNE}`)
+
+export const pruneDeliveryCounts = statement(`DELETE FROM ${OLD_DELIVERY_COUNTS}`)
 
 export const pruneKeyRates = statement(`
   DELETE FROM mpreg.key_pace

@@ -1,0 +1,108 @@
+/**
+ * The question that a call of `work` asks before it starts any background work. Together with the
+ * flags of the poll, it covers all that this work would do. Each condition must be true whenever
+ * its upkeep would find something, and it may be true more often.
+ */
+import { ENTERED_EPOCH } from '../../../core/storage/postgres/epochs.ts'
+import type { Query } from '../../../core/storage/postgres/query.ts'
+import { clusterHome } from '../../../core/storage/postgres/replicas.ts'
+import { statement } from '../../../core/storage/postgres/statement.ts'
+import type { FailureLimits } from '../job-table.ts'
+import type { Cursors } from './cursors.ts'
+import { HAS_TICKET } from './functions/fragments.ts'
+import { inSlotStages } from './job-slots.ts'
+import { MAY_PRUNE_JOBS } from './job-statements.ts'
+import { limitsNamespace } from './limits.ts'
+import { NEXT_DUE, type ServedQueueNames } from './statements/next-due.ts'
+import { MAY_PRUNE } from './statements/queues.ts'
+import type { Bounds } from './statements/spans.ts'
+
+interface IdleQuestion extends ServedQueueNames {
+  /** It has an entry for each queue of the cluster. */
+  readonly retention: readonly Retention[]
+  /** The namespace of the unfinished erasures among the cluster's keys. */
+  readonly erasures: string
+  /** Whether the queue of the limits exists. Without it, no process serves them. */
+  readonly keepsLimits: boolean
+}
+
+/** The limits on the ended jobs of one queue. */
+interface Retention {
+  readonly queue: number
+  readonly seconds: number
+  readonly countMax: number
+  readonly ofFailures: FailureLimits | undefined
+}
+
+interface Parameters extends Bounds, Omit<IdleQuestion, 'retention'> {
+  readonly cluster: string
+  /** The namespace of the cluster's limits. */
+  readonly limits: string
+  /** A JSON list of {@link Retention}. */
+  readonly retention: string
+  /** A worker knows no earlier epoch. */
+  readonly seen?: undefined
+}
+
+const NOW_MS = "1000 * date_part('epoch', now())"
+
+/** The planner could turn `EXISTS` into one scan for all queues, which would read dead rows. */
+const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
+
+/** A worker does this upkeep for every queue `q` of its cluster, whether it serves it or not. */
+const OF_QUEUE = [
+  hasRow(`mpreg.schedule WHERE queue = q.number AND NOT paused AND due <= ${NOW_MS}`),
+  hasRow("mpreg.job WHERE queue = q.number AND state = 'blocked'"),
+  hasRow(`mpreg.job WHERE queue * 1 = q.number AND ${HAS_TICKET} AND slot_due <= now()`),
+  // A run that waits for a slot may be part of a deadlock.
+  hasRow(inSlotStages('q.number', "'waiting'")),
+  // The dependency of a failed job may have been retried.
+  `q.name = ANY (@consumed::text[])
+      AND ${hasRow('mpreg.job WHERE queue + 0 = q.number AND cause IS NOT NULL')}`,
+]
+
+const UPKEEP = [
+  hasRow(`mpreg.queue q WHERE cluster = @cluster AND (${OF_QUEUE.join('\n      OR ')})`),
+  hasRow('mpreg.pair WHERE namespace = @erasures'),
+  `@keepsLimits::boolean AND ${hasRow(`(
+      SELECT * FROM mpreg.pair WHERE namespace = @limits OFFSET 0) state
+    WHERE expires <= ${NOW_MS} OR value::json->>'dueMs' IS NOT NULL`)}`,
+  MAY_PRUNE,
+  MAY_PRUNE_JOBS,
+]
+
+/**
+ * It also enters the epoch, which notices a restore, and fails if the server accepts no writes.
+ * `inMs` is the result of `findNextDue`.
+ */
+const askIfIdle = statement<Parameters, { hasUpkeep: boolean; inMs: number | null }>(`
+  WITH ${ENTERED_EPOCH}
+  SELECT (${NEXT_DUE}) AS "inMs",
+    ${UPKEEP.join('\n    OR ')} AS "hasUpkeep"
+  FROM entered`)
+
+export class IdleCheck {
+  readonly #query: Query
+  readonly #cluster: string
+  readonly #cursors: Cursors
+
+  constructor(query: Query, cluster: string, cursors: Cursors) {
+    this.#query = query
+    this.#cluster = cluster
+    this.#cursors = cursors
+  }
+
+  /** Resolves with 0 if upkeep is due, and otherwise with the time until the next work. */
+  async idleForMs(question: IdleQuestion): Promise<number> {
+    const cluster = this.#cluster
+    const [found] = await askIfIdle(this.#query, {
+      ...question,
+      ...this.#cursors.bounds,
+      cluster,
+      erasures: clusterHome(cluster) + question.erasures,
+      limits: limitsNamespace(cluster),
+      retention: JSON.stringify(question.retention),
+    })
+    return found?.hasUpkeep === false ? (found.inMs ?? Number.POSITIVE_INFINITY) : 0
+  }
+}

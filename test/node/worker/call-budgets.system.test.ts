@@ -1,0 +1,69 @@
+/**
+ * Budgets of statements for the calls of `work` that find nothing to do. Everything counts, from
+ * the login to the record of the call. A call on a very busy machine starts its background work, so
+ * each case takes the lowest count of several tries.
+ */
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
+import { useDatabase } from '../../jobs/database-client/database.ts'
+import { CountingProxy } from '../../support/counting-proxy.ts'
+import { isPostgresNeeded } from '../storage/postgres-server.ts'
+
+const BUDGETS = { idle: 9, withLeases: 10, withDetectors: 14 }
+const TRIES = 5
+const SCHEDULED = { forMs: 50_000, scheduled: true }
+
+describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 120_000 }, () => {
+  const database = useDatabase()
+
+  async function setUp(options: DatabaseWorkerOptions, { hasTriggers = false, workflows = 10 }) {
+    const proxy = await CountingProxy.start(await database.another())
+    onTestFinished(() => proxy[Symbol.asyncDispose]())
+    async function newWorker() {
+      const worker = await connect({ ...options, databaseUrl: proxy.url })
+      onTestFinished(() => worker.close())
+      for (let at = 0; at < workflows; at++)
+        worker.workflow(`flow-${at}`, () => at, hasTriggers ? { on: `event-${at}` } : {})
+      return worker
+    }
+    async function expectWithin(budget: number, call: () => Promise<unknown>): Promise<void> {
+      for (let tries = 0; tries < TRIES; tries++) {
+        proxy.reset()
+        expect(await call()).toEqual({ nextDueAt: null })
+        if (proxy.statements <= budget) break
+      }
+      expect(proxy.statements, proxy.texts.join('\n\n')).toBeLessThanOrEqual(budget)
+      expect(proxy.connections).toBe(1)
+    }
+    const worker = await newWorker()
+    await worker.work(SCHEDULED)
+    return { expectWithin, newWorker, worker }
+  }
+
+  const cases = ([undefined, '0.7', '0.8'] as const).flatMap((defaults) =>
+    [10, 100].flatMap((workflows) =>
+      [false, true].map((hasTriggers) => ({ defaults, hasTriggers, workflows })),
+    ),
+  )
+
+  it.each(cases)(
+    'stay within their budget, warm or cold (defaults $defaults, $workflows workflows, triggers $hasTriggers)',
+    async ({ defaults, ...workflows }) => {
+      const { expectWithin, newWorker, worker } = await setUp({ defaults }, workflows)
+      const budget = workflows.hasTriggers && defaults !== '0.8' ? BUDGETS.withLeases : BUDGETS.idle
+      await expectWithin(budget, () => worker.work(SCHEDULED))
+      await expectWithin(budget, () => worker.work({ forMs: 50_000 }))
+      await expectWithin(budget, async () => (await newWorker()).work(SCHEDULED))
+    },
+  )
+
+  it.each([10, 100])(
+    'stay within their budget with a round of the detectors and %i workflows',
+    async (workflows) => {
+      const options = { alerting: {}, defaults: '0.8' } as const
+      const { expectWithin, newWorker, worker } = await setUp(options, { workflows })
+      await expectWithin(BUDGETS.withDetectors, () => worker.work(SCHEDULED))
+      await expectWithin(BUDGETS.withDetectors, async () => (await newWorker()).work(SCHEDULED))
+    },
+  )
+})
