@@ -274,7 +274,11 @@ export class Invocation implements TimeLimit {
     if (!isBusy) {
       this.#idleResult = await this.#askIfIdle(declared)
       if (this.#idleResult !== undefined || this.#state !== 'working') return
-      await session.activate()
+      await session.activate().catch(async (error: unknown) => {
+        // Consumers that were left waiting would each report the end of their client.
+        await Promise.all([...this.#started].map((one) => one.stopOn(session)))
+        throw error
+      })
       if (this.#state !== 'working') return
       session.start()
     }
