@@ -7,17 +7,26 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type DatabaseWorkerOptions } from '../../../src/postgres.ts'
 import { useDatabase } from '../../jobs/database-client/database.ts'
 import { CountingProxy } from '../../support/counting-proxy.ts'
+import { isPgBouncerNeeded, startPgBouncer } from '../storage/pgbouncer.ts'
 import { isPostgresNeeded } from '../storage/postgres-server.ts'
 
 const BUDGETS = { idle: 9, withLeases: 10, withDetectors: 14 }
+/** Behind a pooler, each statement after the check of the schema has a `BEGIN` and a `COMMIT`. */
+const POOLED = { idle: 21, withLeases: 24, withDetectors: 36 }
 const TRIES = 5
 const SCHEDULED = { forMs: 50_000, scheduled: true }
 
 describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 120_000 }, () => {
   const database = useDatabase()
 
-  async function setUp(options: DatabaseWorkerOptions, { hasTriggers = false, workflows = 10 }) {
-    const proxy = await CountingProxy.start(await database.another())
+  async function setUp(
+    options: DatabaseWorkerOptions,
+    { hasTriggers = false, isPooled = false, workflows = 10 },
+  ) {
+    const direct = await database.another()
+    const pooler = isPooled ? await startPgBouncer(direct) : undefined
+    onTestFinished(() => pooler?.[Symbol.asyncDispose]())
+    const proxy = await CountingProxy.start(pooler?.url ?? direct)
     onTestFinished(() => proxy[Symbol.asyncDispose]())
     async function newWorker() {
       const worker = await connect({ ...options, databaseUrl: proxy.url })
@@ -32,7 +41,8 @@ describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 12
         expect(await call()).toEqual({ nextDueAt: null })
         if (proxy.statements <= budget) break
       }
-      expect(proxy.statements, proxy.texts.join('\n\n')).toBeLessThanOrEqual(budget)
+      const sent = proxy.texts.map((text) => text.replace(/\s+/g, ' ').slice(0, 100)).join('\n')
+      expect(proxy.statements, sent).toBeLessThanOrEqual(budget)
       expect(proxy.connections).toBe(1)
     }
     const worker = await newWorker()
@@ -54,6 +64,24 @@ describe.runIf(isPostgresNeeded)('the statements of an idle call', { timeout: 12
       await expectWithin(budget, () => worker.work(SCHEDULED))
       await expectWithin(budget, () => worker.work({ forMs: 50_000 }))
       await expectWithin(budget, async () => (await newWorker()).work(SCHEDULED))
+    },
+  )
+
+  it.runIf(isPgBouncerNeeded).each([false, true])(
+    'stay within their budget behind PgBouncer (triggers %s)',
+    async (hasTriggers) => {
+      const { expectWithin, worker } = await setUp({}, { hasTriggers, isPooled: true })
+      await expectWithin(hasTriggers ? POOLED.withLeases : POOLED.idle, () =>
+        worker.work(SCHEDULED),
+      )
+    },
+  )
+
+  it.runIf(isPgBouncerNeeded)(
+    'stay within their budget behind PgBouncer with a round of the detectors',
+    async () => {
+      const { expectWithin, worker } = await setUp({ alerting: {} }, { isPooled: true })
+      await expectWithin(POOLED.withDetectors, () => worker.work(SCHEDULED))
     },
   )
 

@@ -144,6 +144,34 @@ const WORK: Record<string, Case> = {
     expect(await has("mpreg.job WHERE state = 'blocked'")()).toBe(true)
     return () => seen.includes(1)
   },
+  async 'a job whose dependency has lost its queue'({ idleCall, other, sql }) {
+    const job = await other.submit('mine', 1, { after: [await other.submit('foreign', null)] })
+    await idleCall()
+    await sql("DELETE FROM mpreg.queue WHERE name = 'foreign'")
+    return async () => (await job.status()).state === 'failed'
+  },
+  async 'a run whose child has ended'({ idleCall, other, sql, worker }) {
+    worker.workflow('parent', (run) => run.job('child', 'foreign', null), { onError() {} })
+    const run = await worker.workflows.start('parent', null)
+    await idleCall()
+    const [child] = (await sql('SELECT name FROM mpreg.message')) as [{ name: string }]
+    await other.job('foreign', child.name).cancel()
+    return async () => (await run.status()).state === 'failed'
+  },
+  async 'a deadlock of slots'({ has, sql, worker }) {
+    worker.workflow(
+      'move',
+      (run, to: string | null) =>
+        to ? run.child('other', 'move', null, { fairKey: to }) : run.waitFor('go'),
+      { onError() {}, queue: { maxOpenPerKey: 1 } },
+    )
+    for (const [fairKey, to] of Object.entries({ a: 'b', b: 'c', c: null }))
+      await worker.workflows.start('move', to, { fairKey })
+    await worker.work(CALL)
+    await sql("UPDATE mpreg.job SET slot_key = 'a' WHERE slot_key = 'c' AND slot_stage = 'waiting'")
+    await sql('DELETE FROM mpreg.slot_change')
+    return has('mpreg.job WHERE ended IS NOT NULL')
+  },
   async 'a failed job whose dependency has been retried'({ other, sql, worker }) {
     const first = await other.submit('foreign', null, LATER)
     const second = await other.submit('mine', 1, { after: [first] })

@@ -9,7 +9,7 @@ const FULL = Object.assign(new Error('too many clients'), { severity: 'FATAL', c
 const DOWN = new Error('connect ECONNREFUSED')
 
 /** A pool on a server that admits `admitted` connections. */
-function start(limit: number, admitted = Number.POSITIVE_INFINITY) {
+function start(limit: number, admitted = Number.POSITIVE_INFINITY, { isSingle = false } = {}) {
   const open = new Set<PostgresConnection>()
   const reserved: PostgresConnection[] = []
   const world = { limit, admitted, isDown: false }
@@ -25,6 +25,7 @@ function start(limit: number, admitted = Number.POSITIVE_INFINITY) {
       return connection()
     },
     limit: () => world.limit,
+    isSingle,
     onReserved: (one) => reserved.push(one),
   })
   const cut = (one: PostgresConnection) => (one.client as unknown as EventEmitter).emit('end')
@@ -36,6 +37,28 @@ const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms)
 describe('the pool of connections', () => {
   beforeEach(() => void vi.useFakeTimers())
   afterEach(() => void vi.useRealTimers())
+
+  it('keeps to a single connection, and reserves another one when it expands', async () => {
+    const { open, pool, reserved } = start(4, 4, { isSingle: true })
+    const first = await pool.acquire('work')
+    const next = pool.acquire('work')
+    await pass(1_000)
+    pool.release(first)
+    expect([await next, open.size, reserved]).toEqual([first, 1, []])
+    pool.release(first)
+    await pool.expand()
+    expect([open.size, reserved.length]).toEqual([2, 1])
+    expect(await pool.acquire('work')).toBe(first)
+  })
+
+  it('works on its single connection until a full server lets it expand', async () => {
+    const { pool, reserved, world } = start(4, 1, { isSingle: true })
+    await pool.expand()
+    for (const urgency of ['heartbeat', 'work'] as const) pool.release(await pool.acquire(urgency))
+    world.admitted = 2
+    await pass(1_000)
+    expect(reserved).toHaveLength(1)
+  })
 
   it('serves every caller within its limit, and keeps work off the reserved connection', async () => {
     const step = fc.oneof(

@@ -49,10 +49,18 @@ const NOW_MS = "1000 * date_part('epoch', now())"
 /** The planner could turn `EXISTS` into one scan for all queues, which would read dead rows. */
 const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
 
+/** Whether the job `waiter` has dependencies, and all of them are open jobs of this cluster. */
+const ONLY_WAITS = `(
+      SELECT bool_and(${hasRow(`mpreg.job
+        WHERE queue = (SELECT number FROM mpreg.queue WHERE cluster = @cluster AND name = d.queue_name)
+          AND name = d.job_id AND ended IS NULL`)})
+      FROM json_to_recordset(waiter.after::json) AS d (queue_name text, job_id text))`
+
 /** A worker does this upkeep for every queue `q` of its cluster, whether it serves it or not. */
 const OF_QUEUE = [
   hasRow(`mpreg.schedule WHERE queue = q.number AND NOT paused AND due <= ${NOW_MS}`),
-  hasRow("mpreg.job WHERE queue = q.number AND state = 'blocked'"),
+  hasRow(`(SELECT after FROM mpreg.job WHERE queue = q.number AND state = 'blocked' OFFSET 0) waiter
+      WHERE ${ONLY_WAITS} IS NOT TRUE`),
   hasRow(`mpreg.job WHERE queue * 1 = q.number AND ${HAS_TICKET} AND slot_due <= now()`),
   // A run that waits for a slot may be part of a deadlock.
   hasRow(inSlotStages('q.number', "'waiting'")),
