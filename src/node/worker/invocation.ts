@@ -68,7 +68,7 @@ export class Invocation implements TimeLimit {
   #openingMs = 0
   /** The number of declarations that are under way. The session may not know all queues yet. */
   #declaring = 0
-  /** The calls and definitions that it has got. An answer does not hold for those that follow it. */
+  /** Counts its calls and definitions. An answer does not hold for those that follow it. */
   #arrivals = 0
   /** It is set if the invocation has found nothing to do, and ends without having started. */
   #idleResult: WorkResult | undefined

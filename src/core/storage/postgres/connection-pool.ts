@@ -22,7 +22,7 @@ export interface PoolDeps {
   limit(): number
   /** Prepares a connection that has become the reserved one. */
   onReserved(connection: PostgresConnection): void
-  /** If true, the pool has one connection and reserves none, until {@link ConnectionPool.expand}. */
+  /** If true, it has one connection and reserves none, until {@link ConnectionPool.expand}. */
   readonly isSingle?: boolean
 }
 

@@ -48,7 +48,7 @@ export interface PostgresOptions {
   readonly connectionsMax?: number | undefined
   /** Set by a worker that is no node. It is told of each statement. */
   readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
-  /** If true, it has one connection, and neither listens nor writes heartbeats, until `activate`. */
+  /** If true, it has one connection, no notifications and no heartbeat until `activate`. */
   readonly isDormant?: boolean | undefined
   /** It can refuse the database, by rejecting, before anything is written. */
   readonly beforeMigration?: (query: Query) => Promise<void>
