@@ -14,6 +14,7 @@ import { inSlotStages } from './job-slots.ts'
 import { MAY_PRUNE_JOBS } from './job-statements.ts'
 import { limitsNamespace } from './limits.ts'
 import { NEXT_DUE, type ServedQueueNames } from './statements/next-due.ts'
+import { hasRow } from './statements/poll.ts'
 import { MAY_PRUNE } from './statements/queues.ts'
 import type { Bounds } from './statements/spans.ts'
 
@@ -45,9 +46,6 @@ interface Parameters extends Bounds, Omit<IdleQuestion, 'retention'> {
 }
 
 const NOW_MS = "1000 * date_part('epoch', now())"
-
-/** The planner could turn `EXISTS` into one scan for all queues, which would read dead rows. */
-const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
 
 /** Whether the job `waiter` has dependencies, and all of them are open jobs of this cluster. */
 const ONLY_WAITS = `(

@@ -14,7 +14,7 @@ import { type Bounds, TIMED, WAKE_FLOOR } from './spans.ts'
 const SOON = `now() + interval '${DUE_SOON_MS} ms'`
 
 /** The planner could turn `EXISTS` into one scan for all queues, which would read dead rows. */
-const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
+export const hasRow = (rows: string): string => `(SELECT true FROM ${rows} LIMIT 1) IS NOT NULL`
 
 const isOverdue = (condition: string): string =>
   hasRow(`mpreg.message WHERE queue = number AND ${TIMED} AND due <= now() AND ${condition}`)
