@@ -30,7 +30,7 @@ export class Replicas implements Registry {
   /** Empty until the node listens. */
   #urls: readonly string[] = []
   #isRegistered = false
-  /** All replicas, or undefined if the last read has failed. */
+  /** All replicas, or undefined if the last read has failed or has not found this one alive. */
   #all: readonly RegisteredReplica[] | undefined
   /** The other replicas, as of the last read. They stay known while the database is down. */
   #others: readonly RegisteredReplica[] = []
@@ -143,7 +143,7 @@ export class Replicas implements Registry {
         all = await table.list()
       }
       if (this.#isStopped) return
-      this.#all = all
+      this.#all = all.some((one) => one.id === id && !one.hasEnded) ? all : undefined
       this.#others = all.filter((replica) => replica.id !== id)
       if (this.#urls.length > 0) this.#review(all)
     } catch (error) {

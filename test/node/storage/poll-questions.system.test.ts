@@ -156,7 +156,7 @@ describe.runIf(isPostgresNeeded)('the poll', { timeout: 120_000 }, () => {
   it.for([1_256, 999])('wakes resting cursors when the ids move from 1,000 to %i', async (id) => {
     const { answerTo, sql, storage } = await open()
     const { cursors } = storage.shared
-    const question = questionOf((watches) => cursors.restWhileIdle(watches))
+    const question = questionOf((watches) => cursors.slowDownWhileIdle(watches, () => false))
     await sql("SELECT setval('mpreg.message_id_seq', 1000)")
     await vi.waitFor(async () => {
       await cursors.advance()
@@ -205,9 +205,8 @@ describe.runIf(isPostgresNeeded)('the poll', { timeout: 120_000 }, () => {
     const stored = { expired: 100, later: 900, own: 300, silent: 300 }
     for (const [key, ms] of Object.entries(stored))
       await clusterKeys.put(TRIGGER_LEASES, key, '', ms)
-    const renewed = new Map(['expired', 'later', 'own', 'removed'].map((key) => [key, 500]))
-    const found = await triggerLeases.extend(renewed, 200)
-    expect(found.map(({ key }) => key).sort()).toEqual(['later', 'own', 'silent'])
+    const extended = await triggerLeases.extend(['expired', 'later', 'own', 'removed'], 200, 500)
+    expect(extended.sort()).toEqual(['later', 'own'])
     const rows = await sql('SELECT json_object_agg(key, expires) AS stored FROM mpreg.pair')
     expect(rows).toEqual([{ stored: { ...stored, own: 500 } }])
   })

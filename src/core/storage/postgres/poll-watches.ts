@@ -3,8 +3,7 @@
  * else. A feature runs its own statements only if the answer says so, or if no answer has come in
  * time. It therefore works just as well while the poll is slow, is broken, or does not run at all.
  */
-import { AsyncResource } from 'node:async_hooks'
-import type { Cancel } from '../../base/index.ts'
+import { type Cancel, currentContext, withoutSpans } from '../../base/index.ts'
 import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
 
@@ -21,7 +20,8 @@ export interface Question {
 }
 
 /**
- * If it rejects, the next call has `isDue` set. The doctor reports a database that fails.
+ * The periodic work of a feature. If it rejects, its next call has `isDue` set. The doctor reports
+ * a database that fails.
  * @param isDue False if the poll has shown that the feature's own statements would find nothing.
  */
 export type Look = (isDue: boolean) => unknown
@@ -30,7 +30,7 @@ export type Look = (isDue: boolean) => unknown
 const LEAD_MS = 750
 /** A poll that takes this long may be waiting for a lock on a table that only a question reads. */
 const LATE_MS = 500
-/** A statement that waits for such a lock has timed out after this time. */
+/** Polls then omit the questions until the statement that waits for that lock has timed out. */
 const OMITTED_MS = 30_000
 /** The SQLSTATEs that a question can cause, such as those for a missing table and for a standby. */
 const REFUSALS = /^(?:0A|22|3F|42)/
@@ -51,10 +51,13 @@ export class PollWatches {
   /** A long backlog makes each poll slow. Its answers would be late, and repeating it is costly. */
   #isSlow = false
 
-  /** Calls `look` at least once in each interval. Two calls never overlap. */
+  /** Calls `look` once in each interval, unless it is still running. Two calls never overlap. */
   add(everyMs: number, question: Question, look: Look): Cancel {
     // A call of the application can cause a poll, and must not get the look into its trace.
-    const watch = new Watch(everyMs, question, AsyncResource.bind(look))
+    const inContext = currentContext()
+    const watch = new Watch(everyMs, question, (isDue) =>
+      inContext(() => withoutSpans(() => look(isDue))),
+    )
     this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
@@ -89,7 +92,8 @@ export class PollWatches {
       trouble.resolve()
       return alone
     })
-    return Promise.race([together, alone]).finally(() => clearTimeout(timer))
+    // With one connection, the repetition may time out while it waits behind the first try.
+    return Promise.race([together, alone.catch(() => together)]).finally(() => clearTimeout(timer))
   }
 
   async #ask<Row>(query: Query, poll: Sql): Promise<Row[]> {
@@ -116,7 +120,7 @@ class Watch {
   readonly question: Question
   readonly #everyMs: number
   readonly #look: Look
-  /** It is undefined during a look, and after the end. */
+  /** The wait for an answer. There is none while the feature works, or after a stop. */
   #wait: { readonly untilMs: number; readonly timer: NodeJS.Timeout } | undefined
   #fingerprint: string | null | undefined
   #hasFailed = false
@@ -129,7 +133,7 @@ class Watch {
     this.#waitFrom(performance.now())
   }
 
-  /** Returns what takes the answer of a poll that begins now, or undefined if it is too early. */
+  /** Returns the callback for the answer of a poll that begins now, unless that is too early. */
   waitAt(nowMs: number): OnAnswer | undefined {
     const wait = this.#wait
     if (wait === undefined || nowMs < wait.untilMs - LEAD_MS) return undefined

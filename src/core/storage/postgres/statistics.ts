@@ -5,11 +5,13 @@
  * Without the role `pg_read_all_stats`, the sessions of other users show only their application and
  * their transaction ids. https://www.postgresql.org/docs/current/monitoring-stats.html
  */
+
 import type { WorkLabels } from '../../wire/index.ts'
 import { CONNECTION_LIMITS } from './connection.ts'
 import type { Database, StatementObserver } from './database.ts'
 import type { IntervalClaims } from './interval-claims.ts'
 import { type LockQueues, readLockQueues } from './lock-queues.ts'
+import { sqlStateOf } from './postgres-error.ts'
 
 interface DatabaseLevel {
   readonly labels: WorkLabels
@@ -85,7 +87,10 @@ const READ_VIEWS = `
         GROUP BY relname ORDER BY total DESC LIMIT ${SCANNED_TABLES_MAX}) AS scanned)
   )::text AS views`
 
+const QUERY_CANCELED = '57014'
+
 export class DatabaseStatistics {
+  #urgency: 'heartbeat' | 'lease' = 'heartbeat'
   readonly claims: IntervalClaims
   readonly #database: Database
   /** When each transaction was first seen. This gives an age to those whose start is hidden. */
@@ -106,11 +111,17 @@ export class DatabaseStatistics {
   }
 
   /**
-   * Uses the reserved connection, because all others may be taken or blocked. It has the time limit
-   * of a heartbeat, so that the session's limit need not change.
+   * Uses the reserved connection, because all others may be taken or blocked. The first try has the
+   * time limit of a heartbeat, so that the session's limit need not change. If that is too short,
+   * this and all later calls get the usual limit.
    */
   async levels(): Promise<DatabaseLevel[]> {
-    const [row] = await this.#database.query<{ views: string }>(READ_VIEWS, [], 'heartbeat')
+    const read = () => this.#database.query<{ views: string }>(READ_VIEWS, [], this.#urgency)
+    const [row] = await read().catch((error: unknown) => {
+      if (this.#urgency === 'lease' || sqlStateOf(error) !== QUERY_CANCELED) throw error
+      this.#urgency = 'lease'
+      return read()
+    })
     const views: Views = JSON.parse((row as { views: string }).views)
     const here = views.sessions.filter(({ isOfDatabase }) => isOfDatabase)
     return [

@@ -23,12 +23,12 @@ function setUp() {
       stored.set(name, change({}).triggers),
   } as unknown as QueueRegistry
   const all = () => keys.list(TRIGGER_LEASES, '', 1000 * env.clock.wall())
-  async function extend(expiriesMs: ReadonlyMap<string, number>) {
+  async function extend(wanted: readonly string[], _nowMs: number, expiresMs: number) {
     if (state.isDown) throw new Error('down')
     state.extensions++
-    for (const { key, value } of await all())
-      if (expiriesMs.has(key)) await keys.put(TRIGGER_LEASES, key, value, expiriesMs.get(key) ?? 0)
-    return [...(await all())]
+    const found = (await all()).filter(({ key }) => wanted.includes(key))
+    for (const { key, value } of found) await keys.put(TRIGGER_LEASES, key, value, expiresMs)
+    return found.map(({ key }) => key)
   }
   const leases = new TriggerLeases({ env, queues, keys: () => keys })
   const node = new LeaseExtensions({ clock: env.clock, queues, leases, table: () => ({ extend }) })
@@ -43,7 +43,7 @@ function setUp() {
   const loseAll = async () => {
     for (const { key } of await all()) await keys.remove(TRIGGER_LEASES, key)
   }
-  return { all, loseAll, renew, state, stored }
+  return { all, env, loseAll, node, renew, state, stored }
 }
 
 it('keeps leases that are renewed at different times with one statement in each period', async () => {
@@ -71,7 +71,7 @@ it("stores a lost lease again, and keeps the other workers' triggers meanwhile",
   await renew('q', 'a', on('old'))
   await renew('q', 'b', on('new'))
   await loseAll()
-  for (let round = 0; round < 2; round++) await renew('q', 'b', on('new'), 10_000)
+  await renew('q', 'b', on('new'), 10_000)
   expect(await all()).toHaveLength(2)
   expect(stored.get('q')).toBe(on('new', 'old'))
 })
@@ -83,4 +83,34 @@ it('renews each lease by itself after an extension has failed', async () => {
   await expect(renew('q', 'a', on('e'), 10_000)).rejects.toThrow('down')
   await renew('q', 'a', on('e'), 50)
   expect(state.reads).toBe(1)
+})
+
+it('stores a lost lease again at once, although its workflow has kept its triggers', async () => {
+  const { all, loseAll, renew } = setUp()
+  await renew('q', 'a', on('e'))
+  await loseAll()
+  await renew('q', 'a', on('e'), 10_000)
+  expect(await all()).toHaveLength(1)
+})
+
+it("does not let the noted renewal of a crashed worker end its successor's triggers", async () => {
+  const { node, renew, stored } = setUp()
+  await renew('other', 'c', on('e'))
+  await renew('q', 'a', on('old'))
+  await renew('other', 'c', on('e'), 10_000)
+  await renew('q', 'a', on('old'), 1)
+  await renew('q', 'b', on('new'))
+  await node.end('q', { worker: 'b', triggers: on('new'), isOwn: false })
+  await renew('other', 'c', on('e'), 10_000)
+  expect(stored.get('q')).toBe(on('new', 'old'))
+})
+
+it('keeps every lease through a freeze of 49 seconds', async () => {
+  const { all, env, renew } = setUp()
+  for (let round = 0; round < 5; round++) {
+    for (const queue of ['first', 'second']) await renew(queue, 'a', on('e'), 1)
+    await env.advance(10_000)
+  }
+  await env.advance(49_000)
+  expect(await all()).toHaveLength(2)
 })

@@ -1,44 +1,37 @@
 /**
- * Lets the renewals of all trigger leases at a node share one statement. A renewal that changes
- * nothing is only noted, and one renewal in each period stores all that were noted. A lease lasts
- * for six periods, so that delay cannot end it.
+ * Lets the renewals of all trigger leases at a node share one statement. While a workflow has just
+ * the triggers of a worker, that worker's renewal is only noted, and one renewal in each period
+ * extends all that were noted. Any other renewal may have to add or remove triggers, and is stored
+ * at once.
  */
 import type { Clock } from '../../../core/base/index.ts'
-import type { KeyValue } from '../../../core/storage/index.ts'
 import { TRIGGER_RENEWAL_MS } from '../../wire/index.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import {
-  LEASE_MS,
-  prefixOf,
-  type TriggerLease,
-  type TriggerLeases,
-  unionOf,
-} from './trigger-leases.ts'
+import { LEASE_MS, type TriggerLease, type TriggerLeases, unionOf } from './trigger-leases.ts'
 
 export interface LeaseExtensionsDeps {
   readonly clock: Clock
   readonly queues: QueueRegistry
   readonly leases: TriggerLeases
-  table(): { extend(expiriesMs: ReadonlyMap<string, number>, nowMs: number): Promise<KeyValue[]> }
+  table(): { extend(keys: readonly string[], nowMs: number, expiresMs: number): Promise<string[]> }
 }
 
-/** A lease that this node has stored. The times are those of renewals, in Unix milliseconds. */
-interface Held {
-  readonly queue: string
+interface StoredLease {
   readonly triggers: string
+  /** When this node last stored or extended the lease, in Unix milliseconds. */
   storedMs: number
-  renewedMs: number
+  isRenewed: boolean
 }
 
 /** Timers are not exact, so this is a little less than the time between a worker's renewals. */
 const PERIOD_MS = 0.95 * TRIGGER_RENEWAL_MS
 /** The stored lease must outlast the next extension, which can be two periods away. */
-const HELD_MS = LEASE_MS / 2
+const RECENT_MS = LEASE_MS / 2
 
 export class LeaseExtensions {
   readonly #deps: LeaseExtensionsDeps
   /** The leases by their stored keys. Any other lease is renewed with statements of its own. */
-  readonly #held = new Map<string, Held>()
+  readonly #stored = new Map<string, StoredLease>()
   #extendedMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: LeaseExtensionsDeps) {
@@ -46,73 +39,65 @@ export class LeaseExtensions {
   }
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
-    const { clock, leases } = this.#deps
-    const nowMs = this.#nowMs
-    const held = this.#find(queue, lease)
-    if (held === undefined) {
-      await leases.renew(queue, lease)
-      for (const [key, one] of this.#held) if (!this.#isRecent(one)) this.#held.delete(key)
-      const times = { storedMs: nowMs, renewedMs: nowMs }
-      this.#held.set(keyOf(queue, lease), { queue, triggers: lease.triggers, ...times })
-      return
+    const { leases } = this.#deps
+    const key = leases.keyOf(queue, lease)
+    const stored = this.#unchanged(queue, lease)
+    if (stored !== undefined) {
+      stored.isRenewed = true
+      await this.#extendIfDue()
+      if (this.#stored.has(key)) return
     }
-    held.renewedMs = nowMs
-    if (clock.monotonic() - this.#extendedMs < PERIOD_MS) return
-    this.#extendedMs = clock.monotonic()
-    await this.#extend().catch((error: unknown) => {
-      // Each worker then learns of the outage from its next renewal.
-      this.#held.clear()
-      throw error
-    })
+    const storedMs = this.#nowMs
+    await leases.renew(queue, lease)
+    for (const [other, one] of this.#stored) if (!this.#isRecent(one)) this.#stored.delete(other)
+    this.#stored.set(key, { triggers: lease.triggers, storedMs, isRenewed: false })
   }
 
   async bridgeOutage(queue: string, lease: TriggerLease, triggers: string): Promise<void> {
-    if (this.#find(queue, lease) === undefined)
+    if (this.#unchanged(queue, lease) === undefined)
       await this.#deps.leases.bridgeOutage(queue, lease, triggers)
   }
 
   end(queue: string, lease: TriggerLease): Promise<void> {
-    this.#held.delete(keyOf(queue, lease))
-    return this.#deps.leases.end(queue, lease)
+    const { leases } = this.#deps
+    this.#stored.delete(leases.keyOf(queue, lease))
+    return leases.end(queue, lease)
   }
 
-  #find(queue: string, lease: TriggerLease): Held | undefined {
-    const held = this.#held.get(keyOf(queue, lease))
-    return held?.triggers === lease.triggers && this.#isRecent(held) ? held : undefined
+  /** Returns the stored lease if its renewal would change nothing but its expiry. */
+  #unchanged(queue: string, lease: TriggerLease): StoredLease | undefined {
+    const { leases, queues } = this.#deps
+    const stored = this.#stored.get(leases.keyOf(queue, lease))
+    if (stored?.triggers !== lease.triggers || !this.#isRecent(stored)) return undefined
+    return queues.get(queue)?.config.triggers === unionOf([lease]) ? stored : undefined
   }
 
-  #isRecent({ storedMs }: Held): boolean {
-    return Math.abs(this.#nowMs - storedMs) < HELD_MS
+  #isRecent({ storedMs }: StoredLease): boolean {
+    return Math.abs(this.#nowMs - storedMs) < RECENT_MS
   }
 
   get #nowMs(): number {
     return Math.floor(this.#deps.clock.wall() * 1000)
   }
 
-  async #extend(): Promise<void> {
-    const { leases, queues, table } = this.#deps
-    const noted = [...this.#held]
-      .filter(([, { renewedMs, storedMs }]) => renewedMs !== storedMs)
-      .map(([key, held]) => ({ key, held, renewedMs: held.renewedMs }))
-    const expiriesMs = new Map(noted.map(({ key, renewedMs }) => [key, renewedMs + LEASE_MS]))
-    const found = await table().extend(expiriesMs, this.#nowMs)
-    const byQueue = Map.groupBy(found, ({ key }) => key.slice(0, key.indexOf(' ') + 1))
-    const outdated = new Set<string>()
-    for (const { held, key, renewedMs } of noted) {
-      const ofQueue = byQueue.get(prefixOf(held.queue)) ?? []
-      // If a lease was lost, the others may be lost too. Its next renewal bridges that outage.
-      if (!ofQueue.some((one) => one.key === key)) {
-        this.#held.delete(key)
-        continue
+  async #extendIfDue(): Promise<void> {
+    const { clock, table } = this.#deps
+    if (clock.monotonic() - this.#extendedMs < PERIOD_MS) return
+    this.#extendedMs = clock.monotonic()
+    const nowMs = this.#nowMs
+    const renewed = [...this.#stored].filter(([, { isRenewed }]) => isRenewed)
+    for (const [, stored] of renewed) stored.isRenewed = false
+    const keys = renewed.map(([key]) => key)
+    try {
+      const extended = new Set(await table().extend(keys, nowMs, nowMs + LEASE_MS))
+      for (const [key, stored] of renewed) {
+        if (extended.has(key)) stored.storedMs = nowMs
+        else this.#stored.delete(key)
       }
-      held.storedMs = renewedMs
-      const leased = unionOf(ofQueue.map(({ value }) => JSON.parse(value)))
-      if (leased !== queues.get(held.queue)?.config.triggers) outdated.add(held.queue)
+    } catch (error) {
+      // Each worker then learns of the outage from its next renewal.
+      this.#stored.clear()
+      throw error
     }
-    for (const queue of outdated) await leases.apply(queue)
   }
-}
-
-function keyOf(queue: string, { worker }: TriggerLease): string {
-  return prefixOf(queue) + worker
 }

@@ -42,7 +42,7 @@ export class TriggerLeases {
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
     if (lease.isOwn) this.#ownWorkers.add(lease.worker)
-    await this.#put(this.#keyOf(queue, lease), lease)
+    await this.#put(this.keyOf(queue, lease), lease)
     await this.apply(queue)
   }
 
@@ -52,7 +52,7 @@ export class TriggerLeases {
    * return.
    */
   async bridgeOutage(queue: string, lease: TriggerLease, triggers: string): Promise<void> {
-    if (await this.#deps.keys().get(LEASES, this.#keyOf(queue, lease), this.#nowMs)) return
+    if (await this.#deps.keys().get(LEASES, this.keyOf(queue, lease), this.#nowMs)) return
     // It ranks directly after this worker, so that a new deploy still has the last word.
     const worker = `${lease.worker}+`
     await this.#put(prefixOf(queue) + worker, { worker, triggers, isOwn: false })
@@ -66,7 +66,7 @@ export class TriggerLeases {
     if ((await this.#leasesOf(queue)).some((one) => one.worker > worker)) await this.apply(queue)
   }
 
-  #keyOf(queue: string, { triggers, worker }: TriggerLease): string {
+  keyOf(queue: string, { triggers, worker }: TriggerLease): string {
     return prefixOf(queue) + (this.#deps.isIntermittent ? shortDigest(triggers) : worker)
   }
 
@@ -116,6 +116,6 @@ export function mergedTriggers(lists: readonly string[]): string {
   return JSON.stringify(latest.sort((a, b) => (a.event < b.event ? -1 : 1)))
 }
 
-export function prefixOf(queue: string): string {
+function prefixOf(queue: string): string {
   return `${shortDigest(queue)} `
 }

@@ -64,6 +64,7 @@ export function queueFunctions(deps: QueueFunctionsDeps): {
   const { keys } = erasures.host
   const leases = new TriggerLeases({ env, queues, keys })
   const table = () => (host.storage() as PostgresQueueStorage).shared.triggerLeases
+  // Only local queues have claims on their names.
   const isInPostgres = deps.claims === undefined
   const renewals = isInPostgres
     ? new LeaseExtensions({ clock: env.clock, queues, leases, table })

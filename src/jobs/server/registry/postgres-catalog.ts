@@ -75,7 +75,7 @@ export class PostgresCatalog implements QueueCatalog {
    * consumer.
    */
   #delivered = new Map<number, Map<string, number>>()
-  /** Whether the list of consumers is outdated, or has messages in flight, which may have left. */
+  /** Whether the list of consumers is outdated, or shows deliveries that may have ended since. */
   #mustListConsumers = false
   /** The numbers of the queues to which clients have added blocked jobs since the last poll. */
   readonly #withNewBlocked = new Set<number>()
@@ -247,7 +247,7 @@ export class PostgresCatalog implements QueueCatalog {
     void this.#reviewJobs()
     if (shared.isPassive) return this.#afterPause(() => this.#follow())
     this.#cancels.add(watches.add(PRUNE_MS, needsPruning, (isDue) => isDue && shared.prune()))
-    this.#cancels.add(cursors.restWhileIdle(watches))
+    this.#cancels.add(cursors.slowDownWhileIdle(watches, () => this.#hasDeliveries))
     void this.#poll()
     void this.#advanceCursors()
   }
@@ -288,6 +288,10 @@ export class PostgresCatalog implements QueueCatalog {
   /** A quick list of few messages is mostly network latency, so the duty cycle does not apply. */
   get #mayCount(): boolean {
     return !this.#isCounting && (this.#isCountCheap || this.#messageCounts.isDue)
+  }
+
+  get #hasDeliveries(): boolean {
+    return this.#found.some(({ inFlight }) => inFlight > 0)
   }
 
   get #isCountCheap(): boolean {
@@ -523,7 +527,7 @@ export class PostgresCatalog implements QueueCatalog {
     const deliveries = reported.flatMap(({ engine, number }) =>
       engine.deliveryCounts(counted.get(number)),
     )
-    const isBusy = deliveries.length > 0 || this.#found.some(({ inFlight }) => inFlight > 0)
+    const isBusy = deliveries.length > 0 || this.#hasDeliveries
     if (!mayHaveChanged && !isBusy && !this.#mustListConsumers) return
     try {
       const listed = await this.#store.recordDeliveries(deliveries)

@@ -45,8 +45,8 @@ const AHEAD_SECONDS = 30
 const AGE_MS_MAX = 20_000
 /** A deadline counts from the start of its transaction, which may idle for 5 s before it writes. */
 const SLACK_SECONDS = 6
-/** While the poll shows that little has changed, a probe of this age needs no successor yet. */
-const RESTING_SECONDS = 8
+/** While the poll shows that little has changed, probes are this far apart. */
+const IDLE_PROBE_SECONDS = 8
 /** The audit covers all ids in at most this many quiet intervals. */
 const AUDIT_SLICES = 200
 const EVERYWHERE = '[{}]'
@@ -81,7 +81,8 @@ export class Cursors {
   /** The newest probe of which all writers have ended. */
   #settled: Probe | undefined
   #auditId = 0
-  #auditedMs: number | undefined
+  /** The time by which idleness has put off the next survey. The audit makes up for it. */
+  #putOffMs = 0
   #quietUntilMs = Number.NEGATIVE_INFINITY
   /** Counts the calls of {@link forget}, so that a survey which began before one is discarded. */
   #generation = 0
@@ -111,13 +112,15 @@ export class Cursors {
   }
 
   /** Prolongs each quiet interval for as long as the poll shows that a survey would gain little. */
-  restWhileIdle(watches: PollWatches): Cancel {
+  slowDownWhileIdle(watches: PollWatches, isBusy: () => boolean): Cancel {
     const { gapIds: ids, quietMs } = this.#limits
     const ask = (query: Query) =>
-      isProbeOutdated(query, { ...this.#latest, ids, seconds: RESTING_SECONDS })
+      isProbeOutdated(query, { ...this.#latest, ids, seconds: IDLE_PROBE_SECONDS })
     return watches.add(quietMs, { kind: 'flag', ask }, (isDue) => {
       const nowMs = performance.now()
-      if (!isDue && nowMs < this.#quietUntilMs) this.#quietUntilMs = nowMs + quietMs
+      if (isDue || isBusy() || nowMs >= this.#quietUntilMs) return
+      this.#putOffMs += nowMs + quietMs - this.#quietUntilMs
+      this.#quietUntilMs = nowMs + quietMs
     })
   }
 
@@ -162,9 +165,8 @@ export class Cursors {
     const [generation, sinceMs, sinceWallMs] = [this.#generation, performance.now(), Date.now()]
     const before = this.#current
     const auditFromId = this.#auditId > settled.lastId ? 0 : this.#auditId
-    const restedMs = Math.min(AGE_MS_MAX, sinceMs - (this.#auditedMs ?? sinceMs))
-    const slices = Math.max(1, Math.round(restedMs / LIMITS.quietMs))
-    this.#auditedMs = sinceMs
+    const slices = 1 + Math.ceil(Math.min(AGE_MS_MAX, this.#putOffMs) / LIMITS.quietMs)
+    this.#putOffMs = 0
     this.#auditId =
       auditFromId + slices * Math.max(auditIdsMin, Math.ceil(settled.lastId / AUDIT_SLICES))
     const found = await surveyQueues(this.#query, {
