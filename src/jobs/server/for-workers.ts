@@ -305,7 +305,8 @@ export class WorkerQueues {
     const queues = this.#queues
     const here = this.#access.here()
     const known = queues.get(name)?.config
-    if (known !== undefined && this.#isJustLoaded) {
+    // Until the swap, another deployment was free to change the options that the list has.
+    if (known !== undefined && this.#isJustLoaded && !this.deployments.hasSwapped) {
       const wanted = updatedConfig(name, withDeclaredDefaults(given, known), known)
       if (isUnchanged(changesBetween(known, wanted)))
         return { status: 'unchanged', changes: {}, ...here }

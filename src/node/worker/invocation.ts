@@ -68,7 +68,7 @@ export class Invocation implements TimeLimit {
   #openingMs = 0
   /** The number of declarations that are under way. The session may not know all queues yet. */
   #declaring = 0
-  /** Counts its calls and definitions. An answer does not hold for those that follow it. */
+  /** Counts its calls and declarations. One that comes during the idle check makes that void. */
   #arrivals = 0
   /** It is set if the invocation has found nothing to do, and ends without having started. */
   #idleResult: WorkResult | undefined
@@ -186,6 +186,7 @@ export class Invocation implements TimeLimit {
     this.#started.add(definition)
     this.#declaring++
     await this.#inContext(() => definition.startOn(this.#session))
+    this.#arrivals++
     this.#declaring--
   }
 
@@ -208,7 +209,7 @@ export class Invocation implements TimeLimit {
   async #repeatHeld(): Promise<void> {
     if (this.#state !== 'working' || this.#isClosed || this.hasDeclined) return
     this.#declaring++
-    await this.#held.repeat()
+    if (await this.#held.repeat()) this.#arrivals++
     this.#declaring--
   }
 
@@ -300,7 +301,7 @@ export class Invocation implements TimeLimit {
     const ask = async () => {
       await declared
       const arrivals = this.#arrivals
-      // If the failure lasts, the start of the session reports it.
+      // The call then counts as busy, and its other statements report a database that is down.
       const inMs = await this.#session.idleForMs().catch(() => 0)
       return arrivals === this.#arrivals ? inMs : 0
     }
@@ -335,10 +336,7 @@ export class Invocation implements TimeLimit {
     const knowsAllQueues = this.#declaring === 0
     this.#state = 'finishing'
     if (!hasBegun && this.#isClosed) return dueNow()
-    if (!hasBegun)
-      throw new RequestTimeoutError(
-        `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${budget.forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
-      )
+    if (!hasBegun) throw notBegun(budget)
     const stopped = Promise.all([
       session.alerts?.round,
       session.queues.dispatcher.finish(),
@@ -346,6 +344,8 @@ export class Invocation implements TimeLimit {
     ])
     const closed = this.#stopRequest.promise.then(() => session.pause(STOP_MS))
     await this.#within(budget.runsForMs, Promise.race([stopped, closed]))
+    if (!session.isStarted && this.#idleResult === undefined && !this.#isClosed)
+      throw notBegun(budget)
     if (!session.isStarted) return this.#idleResult ?? dueNow()
     // A run stores the interruption of its steps, and is then suspended. The second pass is for a
     // run whose function awaits something else.
@@ -398,6 +398,12 @@ export class Invocation implements TimeLimit {
     const cancel = this.#env.timers.after(Math.max(0, Math.ceil(ms)), () => late.resolve(undefined))
     return Promise.race([promise, late.promise]).finally(cancel)
   }
+}
+
+function notBegun({ forMs }: TimeBudget): RequestTimeoutError {
+  return new RequestTimeoutError(
+    `work could not connect to PostgreSQL and set up its schema early enough to begin a step within ${forMs} ms: check the database, raise forMs, or call setUp() when you deploy`,
+  )
 }
 
 function dueIn(ms: number): WorkResult {

@@ -458,6 +458,15 @@ describe.runIf(isPostgresNeeded)('a warm and otherwise idle worker', { timeout: 
       expect(world.seen).toEqual([1])
     })
 
+    it('rejects if its time ends before it can begin', async () => {
+      const { databaseUrl, sql, worker } = await newWorld()
+      await sql("UPDATE mpreg.epoch SET checked = '2020-01-01'")
+      await inTransaction(poolOf(databaseUrl), async (transaction) => {
+        await transaction.query('SELECT FROM mpreg.epoch FOR UPDATE')
+        await expect(worker.work({ forMs: 1_500 })).rejects.toThrow('early enough')
+      })
+    })
+
     it('can be closed, and leaves no connection', async () => {
       const world = await newWorld()
       let closed: Promise<void> | undefined

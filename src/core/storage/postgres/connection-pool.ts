@@ -123,8 +123,9 @@ export class ConnectionPool {
   }
 
   /**
-   * Gives a single pool its reserved connection, and lets it grow. It resolves once the attempt to
-   * connect has ended or has turned out to be slow. If that fails, the pool goes on trying.
+   * Opens the reserved connection of a pool that has only one, and lets the pool grow. It resolves
+   * once the attempt to connect has ended or has turned out to be slow. If that fails, the pool
+   * goes on trying.
    */
   async expand(): Promise<void> {
     if (!this.#isSingle) return

@@ -74,6 +74,8 @@ const LEFT_RUN = { forSeconds: 5, ageSecondsMax: 600 }
 export class DeploymentSession {
   /** Whether this deployment has left work to the one that has replaced it. */
   hasDeclined = false
+  /** Whether this session has changed a record, as the first call after a deploy does. */
+  hasSwapped = false
   readonly #deps: DeploymentSessionDeps
   readonly #leases: TriggerLeases
   readonly #entering = new Map<Deployment, Promise<unknown>>()
@@ -244,6 +246,7 @@ export class DeploymentSession {
       const swaps = queues.flatMap(
         ([queue, caller], at) => this.#plan(queue, caller, byQueue.get(keys[at]) ?? []) ?? [],
       )
+      this.hasSwapped ||= swaps.length > 0
       // A swap fails only if that of another process succeeds.
       if (swaps.length === 0 || (await store.deployments.swap(swaps, this.#nowMs))) return
     }

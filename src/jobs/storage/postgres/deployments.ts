@@ -148,7 +148,7 @@ export class DeploymentTable {
     return (await swapRecords(this.#query, given)).length === swaps.length
   }
 
-  /** Stores the leases, deletes the expired ones, and returns what else their queues have. */
+  /** Stores the leases, deletes the expired ones, and returns the other leases of their queues. */
   renewLeases(
     renewals: readonly LeaseRenewal[],
     times: { readonly nowMs: number; readonly expiresMs: number },
