@@ -73,6 +73,8 @@ interface Outgoing extends Parcel {
 
 const ABSENT_MS = 2_000
 const ABSENT_MAX = 10_000
+/** A longer key is not remembered as absent, so each read of it asks the other nodes. */
+const ABSENT_KEY_CHARACTERS_MAX = 500
 const OPERATIONS_REMEMBERED_MAX = 50_000
 const BATCH_CHARACTERS = 256 * 1024
 const BATCH_OPERATIONS = 500
@@ -253,6 +255,7 @@ export class Replication implements OtherCopies {
     if (
       found === undefined &&
       asked.length > 0 &&
+      text.length <= ABSENT_KEY_CHARACTERS_MAX &&
       this.#changes.latest(text)?.timestamp === latest?.timestamp
     ) {
       if (this.#absent.size >= ABSENT_MAX)

@@ -34,6 +34,7 @@ import {
   GOSSIP_TTL,
   HOLDERS_MAX,
   MAINTENANCE_INTERVAL_MS,
+  OUTBOX_BYTES_MAX,
   OUTBOX_MAX,
   UPDATE_TEXT_MAX,
 } from './constants.ts'
@@ -62,6 +63,8 @@ export interface GossipOptions {
   readonly maxHops: number
   /** How long a catalog entry lives unless it is refreshed, in seconds. */
   readonly catalogTtlSeconds: number
+  /** Whether the outbox has a limit in bytes too. */
+  readonly boundsMemory?: boolean
 }
 
 export interface PublishOptions {
@@ -158,7 +161,7 @@ export class Gossip {
     this.#clock = createFabricClock(nodeId)
     this.#messages = new MessageFactory(env, nodeId, this.#clock)
     this.#remembered = createRememberedMessages(env.clock)
-    this.#outbox = createOutbox(OUTBOX_MAX)
+    this.#outbox = createOutbox(OUTBOX_MAX, options.boundsMemory ? OUTBOX_BYTES_MAX : undefined)
     this.#scheduler = createScheduler(
       { clock: env.clock, nodeId, diagnostics },
       { interval: options.intervalSeconds, fanout: options.fanout },

@@ -84,3 +84,15 @@ describe('the outbox', () => {
     expect(outbox.length).toBe(1)
   })
 })
+
+it('refuses a message beyond its bytes, and has room again once others have left', () => {
+  const outbox = createOutbox(100, 25_000)
+  const large = (id: string) =>
+    item(id, { payload: new RawJson(`"${'x'.repeat(10_000)}"`) } as Partial<GossipMessage>)
+  const putThree = () => ['a', 'b', 'c'].map((id) => outbox.put(large(id)))
+  expect(putThree()).toEqual([true, true, false])
+  outbox.take(2)
+  expect(putThree()).toEqual([true, true, false])
+  outbox.dropExpired(2_000)
+  expect(putThree()).toEqual([true, true, false])
+})

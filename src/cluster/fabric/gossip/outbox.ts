@@ -5,6 +5,7 @@
  * duplicates, and the copy with fewer hops is kept. An update is never dropped in favour of a
  * different one.
  */
+import { heldBytes } from '../../../core/base/index.ts'
 import type { GossipMessage } from '../../../core/wire/index.ts'
 import { isControl } from './message.ts'
 
@@ -25,7 +26,7 @@ export type Audience = 'unversioned' | 'reference'
 
 export type Outbox = ReturnType<typeof createOutbox>
 
-export function createOutbox(capacity: number) {
+export function createOutbox(capacity: number, bytesMax = Number.POSITIVE_INFINITY) {
   /**
    * Both queues are FIFO, because an addition and the removal that follows it must not be
    * reordered.
@@ -33,9 +34,27 @@ export function createOutbox(capacity: number) {
   let urgent: Outgoing[] = []
   let normal: Outgoing[] = []
   const updates = new Map<string, Outgoing>()
+  /** The size of each queued message, in bytes. */
+  const sizes = new Map<Outgoing, number>()
+  let bytes = 0
   let catalogUpdates = 0
 
+  /** Returns false if the message does not fit. */
+  function reserve(item: Outgoing): boolean {
+    const size = heldBytes(item.message)
+    if (bytes + size > bytesMax) return false
+    sizes.set(item, size)
+    bytes += size
+    return true
+  }
+
+  function release(item: Outgoing): void {
+    bytes -= sizes.get(item) ?? 0
+    sizes.delete(item)
+  }
+
   function left(item: Outgoing): void {
+    release(item)
     if (item.message.message_type !== 'catalog_update') return
     catalogUpdates--
     const key = coalescingKey(item)
@@ -43,6 +62,8 @@ export function createOutbox(capacity: number) {
   }
 
   function replace(key: string, queued: Outgoing, item: Outgoing): void {
+    if (!reserve(item)) return
+    release(queued)
     for (const queue of [urgent, normal]) {
       const at = queue.indexOf(queued)
       if (at >= 0) queue[at] = item
@@ -66,7 +87,7 @@ export function createOutbox(capacity: number) {
         if (item.message.hop_count < queued.message.hop_count) replace(key, queued, item)
         return true
       }
-      if (urgent.length + normal.length >= capacity) return false
+      if (urgent.length + normal.length >= capacity || !reserve(item)) return false
       if (item.message.hop_count === 0 && isControl(item.message)) urgent.push(item)
       else normal.push(item)
       if (item.message.message_type === 'catalog_update') catalogUpdates++

@@ -1,9 +1,12 @@
 /** Runs calls and sends as steps of the function or handler that makes them. */
+import { copiedText } from '../text/copied-text.ts'
 import { describeThrown } from '../thrown.ts'
 import { NestedWork } from './nested-work.ts'
 import { type AwaitedJob, currentScope, type WorkScope } from './work-scope.ts'
 
 const ERROR_CHARACTERS_MAX = 300
+/** No function or queue can have a longer name, but a caller may ask for one. */
+const NAME_CHARACTERS_MAX = 1_100
 
 /** Like {@link asStep} in the current scope. Outside of any scope, it only starts the work. */
 export function inCurrentScope<T>(
@@ -28,11 +31,12 @@ export function asStep<T>(
   start: () => Promise<T>,
   job?: AwaitedJob,
 ): Promise<T> {
-  const end = beginStep(scope, name, id ?? '')
+  const listed = name.length > NAME_CHARACTERS_MAX ? copiedText(name, NAME_CHARACTERS_MAX) : name
+  const end = beginStep(scope, listed, id ?? '')
   const endWait = scope.site?.beginWait(scope, name, id, job)
   const failed = (error: unknown): never => {
     endWait?.()
-    end(describeThrown(error).message.slice(0, ERROR_CHARACTERS_MAX))
+    end(copiedText(describeThrown(error).message, ERROR_CHARACTERS_MAX))
     throw error
   }
   try {

@@ -1,6 +1,7 @@
 /** Runs the requests of other nodes, each at most once. */
 
 import {
+  copiedText,
   type Env,
   LinkedList,
   type LogScope,
@@ -159,7 +160,8 @@ export class IncomingRequests {
       span?.fail(reason)
       span?.end()
     }
-    this.#running.set(requestId, { origin: headers.routing_path[0], abort, flow })
+    // The map keeps a key for a while after its removal, and this one is a view into its frame.
+    this.#running.set(copiedText(requestId), { origin: headers.routing_path[0], abort, flow })
     return true
   }
 

@@ -8,7 +8,7 @@
  * "Forward Decay", 2009). A stratum has *all* its cases above some rank, its floor. So the cases of
  * several strata or nodes that lie above their highest floor are again a fair sample.
  */
-import { type Clock, copiedText, type ErrorForms } from '../../base/index.ts'
+import { type Clock, copiedText, type ErrorForms, heldBytes } from '../../base/index.ts'
 import {
   attributesFrom,
   type CaseAttribute,
@@ -50,7 +50,14 @@ export interface EndedWork {
 interface Stratum {
   floorMs: number
   /** The highest rank comes first. */
-  readonly kept: { readonly rankMs: number; readonly endMs: number; readonly work: EndedWork }[]
+  readonly kept: KeptCase[]
+}
+
+interface KeptCase {
+  readonly rankMs: number
+  readonly endMs: number
+  readonly work: EndedWork
+  readonly bytes: number
 }
 
 /** The mean of the random lifetime. */
@@ -60,6 +67,7 @@ const SWEEP_MS = 10_000
 const CASES_PER_STRATUM_MAX = 32
 /** With many strata, each one keeps fewer cases. */
 const CASES_MAX = 12_000
+const CASES_BYTES_MAX = 16_000_000
 const STRATA_MAX = 3_000
 const FAILED = 0
 /** The place of the requests that were refused after an exception. No duration leads to it. */
@@ -73,13 +81,20 @@ export class CaseSamples {
   readonly #errors: ErrorForms
   readonly #nodeName: () => string
   readonly #kinds = new Map<WorkKind, Map<string, Map<number, Stratum>>>()
+  readonly #bytesMax: number
   #strataCount = 0
   #sweptMs = Number.NEGATIVE_INFINITY
   #randomState = 0x2f6e2b1
   /** What the latest successful {@link draws} has chosen. */
   #drawn: { readonly stratum: Stratum; readonly rankMs: number; readonly endMs: number } | undefined
 
-  constructor(clock: Clock, nodeName: () => string, errors = REDACTED) {
+  constructor(
+    clock: Clock,
+    nodeName: () => string,
+    errors = REDACTED,
+    { boundsMemory = false } = {},
+  ) {
+    this.#bytesMax = boundsMemory ? CASES_BYTES_MAX : Number.POSITIVE_INFINITY
     this.#clock = clock
     this.#errors = errors
     this.#nodeName = nodeName
@@ -124,7 +139,7 @@ export class CaseSamples {
     const id = copiedText(given.id, NAME_CHARACTERS_MAX)
     const work = { ...given, id, error: keptError(this.#errors, given.error, NAME_CHARACTERS_MAX) }
     const at = stratum.kept.findLastIndex((one) => one.rankMs > rankMs) + 1
-    stratum.kept.splice(at, 0, { rankMs, endMs, work })
+    stratum.kept.splice(at, 0, { rankMs, endMs, work, bytes: heldBytes(work) })
     this.#trim(stratum, endMs)
     this.#sweep(endMs)
   }
@@ -184,8 +199,11 @@ export class CaseSamples {
   #trim(stratum: Stratum, nowMs: number): void {
     const { kept } = stratum
     const room = Math.min(CASES_PER_STRATUM_MAX, Math.floor(CASES_MAX / this.#strataCount))
+    let spareBytes = this.#bytesMax / this.#strataCount
+    for (const { bytes } of kept) spareBytes -= bytes
     for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
-      if (kept.length <= room && last.rankMs > nowMs - KEPT_MS) return
+      if (kept.length <= room && spareBytes >= 0 && last.rankMs > nowMs - KEPT_MS) return
+      spareBytes += last.bytes
       stratum.floorMs = last.rankMs
       kept.pop()
     }

@@ -1,9 +1,11 @@
 /** The bounded stores of spans. None has an index, because they are rarely searched. */
-import { BoundedQueue, STEPS_MAX, UNLISTED_MAX } from '../../base/index.ts'
+import { BoundedQueue, heldBytes, STEPS_MAX, UNLISTED_MAX } from '../../base/index.ts'
 import type { KeptSpan } from '../../wire/index.ts'
 
 /** A span takes as much memory as this many steps. A store holds fewer spans if they have many. */
 const STEPS_PER_SPAN = 4
+/** A span with long texts weighs one step for this many of its bytes. */
+const BYTES_PER_STEP = 500
 /** A full store drops this share at once, so that it rarely has to compare its groups. */
 const FREED_SHARE = 0.1
 
@@ -36,6 +38,31 @@ export class SpanRing {
 
   all(): KeptSpan[] {
     return Array.from(this.#spans, ({ span }) => span)
+  }
+}
+
+/** Keeps the latest entries of a list, within a number and a size. */
+export class SizedList<Entry> {
+  readonly #entries: BoundedQueue<{ readonly entry: Entry; readonly bytes: number }>
+  readonly #bytesMax: number
+  #bytes = 0
+
+  constructor(entriesMax: number, bytesMax: number) {
+    this.#bytesMax = bytesMax
+    this.#entries = new BoundedQueue(entriesMax, ({ bytes }) => {
+      this.#bytes -= bytes
+    })
+  }
+
+  push(entry: Entry): void {
+    const bytes = heldBytes(entry)
+    this.#bytes += bytes
+    this.#entries.push({ entry, bytes })
+    while (this.#bytes > this.#bytesMax) this.#bytes -= this.#entries.shift()?.bytes ?? 0
+  }
+
+  *[Symbol.iterator](): IterableIterator<Entry> {
+    for (const { entry } of this.#entries) yield entry
   }
 }
 
@@ -90,10 +117,10 @@ export class FairSpans {
 }
 
 /** A full list of steps may also have groups of unlisted requests. */
-function weightOf({ attributes, stack, steps }: KeptSpan): number {
+function weightOf(span: KeptSpan): number {
+  const { attributes, stack, steps } = span
   const details = (stack?.length ?? 0) + (attributes ? Object.keys(attributes).length : 0)
   const unlisted = steps.length < STEPS_MAX ? 0 : UNLISTED_MAX
-  const texts = [...steps, ...(steps.at(-1)?.unlisted ?? [])]
-  const characters = texts.reduce((sum, { statement = '' }) => sum + statement.length, 0)
-  return STEPS_PER_SPAN + steps.length + unlisted + details / 2 + Math.floor(characters / 500)
+  const ofParts = STEPS_PER_SPAN + steps.length + unlisted + details / 2
+  return Math.max(ofParts, Math.ceil(heldBytes(span) / BYTES_PER_STEP))
 }

@@ -9,7 +9,6 @@
  * to.
  */
 import {
-  BoundedQueue,
   type Cancel,
   type Clock,
   copiedText,
@@ -32,7 +31,7 @@ import { CollectionPauses } from './collection-pauses.ts'
 import { errorFingerprint, NAME_CHARACTERS_MAX } from './names.ts'
 import { EXAMPLE_MS_MIN, isSlow } from './span-filter.ts'
 import { plainSpan, withErrorsInForm } from './span-forms.ts'
-import { FairSpans, SpanRing } from './span-stores.ts'
+import { FairSpans, SizedList, SpanRing } from './span-stores.ts'
 import { SpanTap } from './span-tap.ts'
 import { UsualTimes } from './usual-times.ts'
 import type { WorkMeter } from './work-meter.ts'
@@ -51,7 +50,9 @@ export interface ListedCall<Span = WorkSpan> {
 type SpanObserver = (span: KeptSpan, errorKind: string, isWhole: boolean) => void
 
 const LISTED_MAX = 1_000
+const LISTED_BYTES_MAX = 4_000_000
 const SLOW_COMMANDS_MAX = 100
+const SLOW_COMMANDS_BYTES_MAX = 1_000_000
 const RECENT_MAX = 2_000
 const FAILED_MAX = 2_000
 const KEPT_MAX = 2_000
@@ -73,7 +74,7 @@ export class TraceExamples {
   readonly tap: SpanTap
   readonly usual = new UsualTimes()
   readonly pauses = new CollectionPauses()
-  /** The spans of problems, by trace id. `ProblemTraces` limits their number. */
+  /** The spans of problems, by trace id. `ProblemTraces` limits their number and their size. */
   readonly pinned = new Map<string, readonly KeptSpan[]>()
   readonly #clock: Clock
   readonly #errors: ErrorForms
@@ -83,8 +84,8 @@ export class TraceExamples {
   readonly #refused = new FairSpans(REFUSED_MAX)
   /** Has the work that succeeded: slow work, sampled cases, and the parts of other traces. */
   readonly #kept = new FairSpans(KEPT_MAX)
-  readonly #listed = new BoundedQueue<ListedCall<KeptSpan>>(LISTED_MAX)
-  readonly #slowCommands = new BoundedQueue<KeptSpan>(SLOW_COMMANDS_MAX)
+  readonly #listed: SizedList<ListedCall<KeptSpan>>
+  readonly #slowCommands = new SizedList<KeptSpan>(SLOW_COMMANDS_MAX, SLOW_COMMANDS_BYTES_MAX)
   readonly #stored = new WeakSet<KeptSpan>()
   /** The spans that are kept with all that is below them. */
   readonly #whole = new WeakSet<KeptSpan>()
@@ -102,7 +103,11 @@ export class TraceExamples {
   #secondEndsMs = Number.NEGATIVE_INFINITY
   #ordinaryCount = 0
 
-  constructor(clock: Clock, errors = REDACTED) {
+  constructor(clock: Clock, errors = REDACTED, { boundsMemory = false } = {}) {
+    this.#listed = new SizedList(
+      LISTED_MAX,
+      boundsMemory ? LISTED_BYTES_MAX : Number.POSITIVE_INFINITY,
+    )
     this.#clock = clock
     this.#errors = errors
     this.tap = new SpanTap(clock)

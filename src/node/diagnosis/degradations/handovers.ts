@@ -3,6 +3,7 @@
  * successor now and then. When the judges change, every holder passes what it has to the new owner.
  */
 
+import { heldBytes } from '../../../core/base/index.ts'
 import { isOriginalWork, isRoute, type WorkSubject } from '../../../core/wire/index.ts'
 import type { SavedWatch } from '../../../observe/diagnosis/index.ts'
 import { seriesKey, type WorkJudge } from '../../../observe/diagnosis/index.ts'
@@ -10,6 +11,7 @@ import type { Judges } from './judges.ts'
 import { type BaselineHandover, changesAt } from './messages.ts'
 
 const COPIES_MAX = 4_000
+const COPIES_BYTES_MAX = 32_000_000
 /** A handover is split, so that each message stays well below the size limit. */
 const HANDOVER_CHARACTERS_MAX = 200_000
 const CHANGES_MAX = 100
@@ -24,8 +26,11 @@ export class Handovers {
    * Another node judges these subjects, and the copies let their baselines outlive that node.
    */
   readonly #copies = new Map<string, SavedWatch>()
+  readonly #bytesMax: number
+  #bytes = 0
 
-  constructor(nodeId: string, judge: WorkJudge) {
+  constructor(nodeId: string, judge: WorkJudge, { boundsMemory = false } = {}) {
+    this.#bytesMax = boundsMemory ? COPIES_BYTES_MAX : Number.POSITIVE_INFINITY
     this.#nodeId = nodeId
     this.#judge = judge
   }
@@ -44,7 +49,7 @@ export class Handovers {
   adoptOwn(judges: Judges, now: number): void {
     for (const [key, saved] of this.#copies) {
       if (!this.owns(judges, saved.series)) continue
-      this.#copies.delete(key)
+      this.#drop(key)
       this.#judge.adopt(saved, now)
     }
   }
@@ -84,9 +89,18 @@ export class Handovers {
   #keep(saved: SavedWatch): void {
     const key = seriesKey(saved.series)
     if ((this.#copies.get(key)?.intervals ?? 0) > saved.intervals) return
-    this.#copies.delete(key)
+    this.#drop(key)
     this.#copies.set(key, saved)
-    if (this.#copies.size > COPIES_MAX) this.#copies.delete(this.#copies.keys().next().value ?? '')
+    this.#bytes += heldBytes(saved)
+    for (const oldest of this.#copies.keys()) {
+      if (this.#copies.size <= COPIES_MAX && this.#bytes <= this.#bytesMax) return
+      this.#drop(oldest)
+    }
+  }
+
+  #drop(key: string): void {
+    this.#bytes -= heldBytes(this.#copies.get(key))
+    this.#copies.delete(key)
   }
 
   #parcels(

@@ -113,8 +113,9 @@ export class NodeDegradations {
     this.#running = running
     const { callNode } = remote
     this.#asking = createAsking({ ...host.env, clusterId, catalog: fabric.catalog, callNode })
-    this.#judge = new WorkJudge(clock.wall(), defaultFlagsOf(host.settings.defaults))
-    this.#handovers = new Handovers(nodeId, this.#judge)
+    const flags = defaultFlagsOf(host.settings.defaults)
+    this.#judge = new WorkJudge(clock.wall(), flags)
+    this.#handovers = new Handovers(nodeId, this.#judge, flags)
     this.answers = {
       workSummary: (batch, cluster) =>
         cluster === clusterId && isRowBatch(batch) && this.#receive(batch),

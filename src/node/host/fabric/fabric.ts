@@ -38,6 +38,7 @@ import { routeKeyStore } from '../../../cluster/persistence/index.ts'
 import {
   type Cancel,
   comparableNodeUrl,
+  defaultFlagsOf,
   isDnsPeerUrl,
   isSameNodeUrl,
   type OnDemand,
@@ -454,6 +455,7 @@ export class Fabric {
         fanout: GOSSIP_FANOUT,
         maxHops: settings.fabricRoutingMaxHops,
         catalogTtlSeconds: settings.fabricCatalogTtlSeconds,
+        boundsMemory: defaultFlagsOf(settings.defaults).boundsMemory,
       },
     )
   }

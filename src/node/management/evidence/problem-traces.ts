@@ -3,7 +3,7 @@
  * finding, which carries their ids to all nodes. Each node then keeps its own spans of the traces
  * that its problems name, so this needs no requests of its own.
  */
-import { type Clock, traceIdOf } from '../../../core/base/index.ts'
+import { type Clock, heldBytes, traceIdOf } from '../../../core/base/index.ts'
 import type { Finding, TraceExamples } from '../../../core/telemetry/index.ts'
 import type { KeptSpan, Problem } from '../../../core/wire/index.ts'
 import { PROBLEMS_KEPT_SECONDS } from '../../../observe/diagnosis/index.ts'
@@ -19,6 +19,8 @@ export interface ProblemTracesDeps {
 const NAMED_MAX = 200
 const OFFERED_MAX = 40
 const TRACE_SPANS_MAX = 20
+/** Beyond this size, the traces that were pinned first remain only in the storage. */
+const PINNED_BYTES_MAX = 8_000_000
 /** A lasting problem has its traces stored again after this long. */
 const RENEW_SECONDS = 86_400
 
@@ -78,7 +80,14 @@ export class ProblemTraces {
       .filter(({ trace }) => traceIdOf(trace) === id)
       .sort((a, b) => Number(!a.error) - Number(!b.error) || b.ms - a.ms)
       .slice(0, TRACE_SPANS_MAX)
-    this.#deps.examples.pinned.set(id, spans)
+    const { pinned } = this.#deps.examples
+    pinned.delete(id)
+    pinned.set(id, spans)
+    let bytes = 0
+    for (const [other, its] of [...pinned].reverse()) {
+      bytes += heldBytes(its)
+      if (bytes > PINNED_BYTES_MAX) pinned.delete(other)
+    }
     return spans
   }
 

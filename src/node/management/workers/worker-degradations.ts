@@ -98,7 +98,8 @@ export class WorkerDegradations {
       if (packed === undefined && isAwaited(start, start + seconds)) return
       this.#judgedUntil = start + seconds
       const rows = packed === undefined ? [] : unpackRows(packed).filter(isJudged)
-      if (rows.length > 0) this.#judge ??= new WorkJudge(start, { reportsRareFailures: true })
+      if (rows.length > 0)
+        this.#judge ??= new WorkJudge(start, { boundsMemory: true, reportsRareFailures: true })
       const judge = this.#judge
       if (judge === undefined) continue
       for (const change of changes)

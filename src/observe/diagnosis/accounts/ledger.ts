@@ -60,6 +60,14 @@ export class Ledger {
     return this.#intervals
   }
 
+  /** An estimate of its memory. */
+  get bytes(): number {
+    let bytes = this.#usual.bytes
+    for (const { sheet } of this.#latest) bytes += sheet.bytes
+    for (const { before, lately } of this.#onsets.values()) bytes += before.bytes + lately.bytes
+    return bytes
+  }
+
   /** Takes the next interval, which may be empty. */
   observe(at: number, entries: readonly Entry[]): void {
     for (const since of this.#onsets.keys()) if (!this.#asked.has(since)) this.#onsets.delete(since)

@@ -1,5 +1,5 @@
 /** What one subject and its children have done during some time. */
-import { callerLabel } from '../../../core/base/index.ts'
+import { callerLabel, heldBytes } from '../../../core/base/index.ts'
 import { OPEN_WORK, type WorkRow, type WorkSubject } from '../../../core/wire/index.ts'
 import { added, childEntries, type Line, lineKey, NOTHING, ownEntry, type Sums } from './entries.ts'
 
@@ -27,6 +27,9 @@ const LINES_MAX = 100
 const SAVED_LINES_MAX = 20
 /** A line of a fading sheet is forgotten below this many operations. */
 const COUNT_MIN = 0.01
+/** The memory of an empty sheet, and that of a line without its texts. */
+const SHEET_BYTES = 400
+const LINE_BYTES = 400
 
 export class Sheet {
   #seconds: number
@@ -55,6 +58,14 @@ export class Sheet {
 
   get seconds(): number {
     return this.#seconds
+  }
+
+  /** An estimate of its memory. The key of a line repeats the line's texts. */
+  get bytes(): number {
+    let bytes = SHEET_BYTES
+    for (const [key, { sums }] of this.#lines)
+      bytes += LINE_BYTES + 2 * heldBytes(key) + heldBytes(sums.answers)
+    return bytes
   }
 
   get lines(): SheetLine[] {

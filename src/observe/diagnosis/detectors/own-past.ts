@@ -100,6 +100,11 @@ export class OwnPastDetector {
     return this.#streak
   }
 
+  /** The intervals that are kept as evidence. */
+  get run(): readonly IntervalRows[] {
+    return this.#run
+  }
+
   /** Whether a deviation has been found, or evidence for one is being collected. */
   get isSuspicious(): boolean {
     return this.#run.length > 0

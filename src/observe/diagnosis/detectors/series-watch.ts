@@ -224,7 +224,7 @@ export class SeriesWatch {
 
   save(): SavedWatch {
     const { recent, series } = this.#sliced
-    const isSuspicious = this.#isSuspicious && this.#inherited.length === 0
+    const isSuspicious = this.isSuspicious && this.#inherited.length === 0
     return {
       ...this.#sliced.save(),
       ...(isSuspicious && { workers: NONE }),
@@ -236,7 +236,7 @@ export class SeriesWatch {
     }
   }
 
-  get #isSuspicious(): boolean {
+  get isSuspicious(): boolean {
     return (
       this.#open.size > 0 ||
       this.#sliced.slices.some(({ detectors }) => detectors.some((one) => one.isSuspicious))

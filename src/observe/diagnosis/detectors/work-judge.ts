@@ -31,6 +31,7 @@ import type { JudgedRow } from './measures.ts'
 import { arrivalsOf, evenArrivals, type SeriesOfSubject } from './open-work.ts'
 import { measuredHarmOf } from './outage.ts'
 import { RENAMED, recentRollout, renamedSteps } from './renamed-steps.ts'
+import { SeriesBudget } from './series-budget.ts'
 import { type SavedWatch, SeriesWatch } from './series-watch.ts'
 import { isReconnecting, type Series } from './slices.ts'
 
@@ -84,6 +85,7 @@ export class WorkJudge {
   /** The accounts of the watched subjects, by `KIND:NAME`. */
   readonly #ledgers = new Map<string, Ledger>()
   readonly #judgesStreaks: boolean
+  readonly #budget: SeriesBudget | undefined
   /** The degradations of the latest interval, by their symptom and series. */
   #latest = new Map<string, Degradation>()
   #changes: WorkChange[] = []
@@ -95,12 +97,16 @@ export class WorkJudge {
   #overflows = 0
 
   /** @param now Unix seconds. */
-  constructor(now: number, flags?: Pick<DefaultFlags, 'reportsRareFailures'>) {
+  constructor(
+    now: number,
+    flags?: Partial<Pick<DefaultFlags, 'boundsMemory' | 'reportsRareFailures'>>,
+  ) {
+    this.#budget = flags?.boundsMemory ? new SeriesBudget() : undefined
     this.#judgesStreaks = flags?.reportsRareFailures ?? false
     this.#watchedSince = now
   }
 
-  /** The number of rows that went unjudged because the limit on series was reached. */
+  /** The number of rows that went unjudged because a limit on series was reached. */
   get overflows(): number {
     return this.#overflows
   }
@@ -145,7 +151,7 @@ export class WorkJudge {
       (change) => isStart(change) && start - change.at < WARM_SECONDS,
     )
     const past = { changes: this.#changes, hasLeft }
-    const hasRoom = this.#slices < SLICES_MAX
+    const hasRoom = this.#slices < SLICES_MAX && !this.#budget?.isFull
     const found: Degradation[] = []
     const hasBursts = this.#hasBursts
     this.#slices = 0
@@ -180,7 +186,19 @@ export class WorkJudge {
       this.#countWait(watch.series)
       this.#hasBursts ||= watch.hasBursts
     }
-    return this.#withAccounts(found, start)
+    const degradations = this.#withAccounts(found, start)
+    for (const series of this.#budget?.excess(this.#sized()) ?? []) this.forget(series)
+    return degradations
+  }
+
+  /** Returns each watch with its subject's ledger, if it is the first that needs it. */
+  *#sized(): Generator<[SeriesWatch, Ledger | undefined]> {
+    const ledgers = new Map(this.#ledgers)
+    for (const watch of this.#watches.values()) {
+      const subject = callerLabel(watch.series)
+      yield [watch, ledgers.get(subject)]
+      ledgers.delete(subject)
+    }
   }
 
   /** Returns entries for the judges of renamed or idle steps. Call it once in each interval. */
@@ -386,9 +404,13 @@ export class WorkJudge {
 
   /** Returns false if there is no room for another series of this kind. */
   #reserve(series: Series): boolean {
-    if (this.#watches.size >= SERIES_MAX || this.#isOverQuota(series)) return false
+    if (this.#isFull || this.#isOverQuota(series)) return false
     if (series.kind === 'dependency') this.#dependencies++
     return true
+  }
+
+  get #isFull(): boolean {
+    return this.#watches.size >= SERIES_MAX || this.#budget?.isFull === true
   }
 
   #isOverQuota({ kind }: Series): boolean {
@@ -396,7 +418,7 @@ export class WorkJudge {
   }
 
   #prune(now: number): void {
-    const hasNoRoom = this.#watches.size >= SERIES_MAX
+    const hasNoRoom = this.#isFull
     for (const [key, watch] of this.#watches) {
       const isFull = hasNoRoom || this.#isOverQuota(watch.series)
       const kept = watch.series.kind === 'connection' ? CONNECTIONS_KEPT_SECONDS : KEPT_SECONDS
