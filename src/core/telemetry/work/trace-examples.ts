@@ -236,9 +236,13 @@ export class TraceExamples {
     this.#listed.push({ ...call, span: completed(call.span) })
   }
 
-  /** Returns the latest calls that were refused, failed or were slow, newest first. */
-  listed(): ListedCall[] {
-    return [...this.#listed].reverse().map((call) => ({
+  /**
+   * Returns the latest calls that were refused, failed or were slow, newest first.
+   * @param outcome Selects some of them before their errors are put into form, which is slow.
+   */
+  listed(outcome?: CallOutcomeKind): ListedCall[] {
+    const calls = [...this.#listed].filter((call) => (outcome ?? call.outcome) === call.outcome)
+    return calls.reverse().map((call) => ({
       ...call,
       span: plainSpan(this.shown(call.span)),
       traceKey: call.span.trace,

@@ -81,7 +81,7 @@ export function nodeFacts(sources: FactSources, wanted: FactsWanted = EVERYTHING
   const telemetry = host.isPassive ? undefined : sources.telemetry
   const { env, meters, refusals, registry, settings } = host
   const { max_ms, p99_ms } = host.isPassive ? { max_ms: 0, p99_ms: 0 } : running.stalls.delays()
-  const refusedCalls = host.work.examples.listed().filter(({ outcome }) => outcome === 'refused')
+  const refusedCalls = host.work.examples.listed('refused')
   const stalls = host.isPassive ? [] : running.stalls.stalls()
   const functions = registry.list()
   const hanging = hangingAmong(functions, host)
