@@ -345,13 +345,7 @@ export class NodeUsers implements Users {
       frameFor: (_nodeId, orders) => userOrdersFrame(orders),
     })
     this.#exchange = exchange
-    const storage = this.#storage()
-    if (this.#isReplica && storage !== undefined && 'watches' in storage)
-      this.#stopRereading = storage.watches.add(
-        REREAD_MS,
-        storage.changesOfKeys(REVOCATIONS),
-        (isDue) => isDue && this.#reread(),
-      )
+    if (this.#isReplica) this.#stopRereading = this.#keepRereading()
     return {
       frames: {
         'fabric-users': (from, { payload }) => {
@@ -378,6 +372,14 @@ export class NodeUsers implements Users {
       logins_refused: this.#loginsRefused,
       limited: this.#limited,
     }
+  }
+
+  #keepRereading(): Cancel {
+    const storage = this.#storage()
+    if (storage === undefined || !('watches' in storage))
+      return this.#env.timers.every(REREAD_MS, () => this.#reread().catch(() => {}))
+    const changes = storage.changesOfKeys(REVOCATIONS)
+    return storage.watches.add(REREAD_MS, changes, (isDue) => isDue && this.#reread())
   }
 
   /** Carries out the revocations that other replicas have stored. Rejects with `StorageError`. */

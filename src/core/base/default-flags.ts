@@ -265,16 +265,9 @@ export const DEFAULT_FLAGS = {
   boundsMemory: {
     since: '0.8',
     subject:
-      "The detectors' series, the sampled cases, the list of calls and the waiting gossip in a node's [memory](deployment.md#memory)",
+      "The detectors' series, the sampled cases, the list of calls, the traces of problems and the waiting gossip in a node's [memory](deployment.md#memory)",
     on: 'Their size is limited, so a node keeps fewer of them if they are large.',
     off: 'Only their number is limited.',
-  },
-  loadsWebAppOnDemand: {
-    since: '0.8',
-    subject:
-      'The routes of the monitoring port, which take about 7 MB of [memory](deployment.md#memory)',
-    on: 'They are loaded for the first request. Until then, the node holds four file descriptors in reserve for that.',
-    off: 'They are loaded ten seconds after the start at the latest.',
   },
   printsTraceIds: {
     since: '0.8',

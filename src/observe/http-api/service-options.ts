@@ -17,8 +17,6 @@ export interface MonitorServiceOptions {
    * another.
    */
   readonly isPortFree?: boolean
-  /** Whether the routes are loaded only for a request. See web-server.ts. */
-  readonly loadsOnDemand?: boolean
   /** Whether to send CORS headers, which let web pages of other origins read the responses. */
   readonly cors: boolean
   readonly token: string | null

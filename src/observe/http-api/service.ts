@@ -28,7 +28,6 @@ export function createMonitorService(views: Lazy<MonitorViews>, options: Monitor
     log,
     timers: env.timers,
     background: env.background,
-    loadsOnDemand: options.loadsOnDemand,
     tls,
     createApp,
   })

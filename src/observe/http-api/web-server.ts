@@ -2,9 +2,9 @@
  * The web server of the monitoring service. It manages the sockets, their limits and optional TLS.
  *
  * Loading the framework and its routes would account for a quarter of a node's startup time, so the
- * app is created on the first request. An operator's first request often comes when the node is in
- * trouble, and the node may then have no file descriptor left for loading code. So it either holds
- * some in reserve, or creates the app a few seconds after startup.
+ * app is created on the first request, or a few seconds after startup. It cannot be deferred
+ * indefinitely: an operator's first request often comes when the node is in trouble, and the node
+ * may then have no file descriptor left for loading code.
  */
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
@@ -23,7 +23,6 @@ import {
   withoutSpans,
 } from '../../core/base/index.ts'
 import { errorLine } from '../../core/wire/index.ts'
-import { reserveDescriptors } from './spare-descriptors.ts'
 
 // A regular import of node:http would also load the client behind `fetch`, which takes 20 ms.
 const { createServer } = process.getBuiltinModule('node:http')
@@ -43,8 +42,6 @@ export interface WebServerInit {
   readonly log: LogScope
   readonly timers: Timers
   readonly background?: Background | undefined
-  /** Whether the app is never created without a request, which saves its memory. */
-  readonly loadsOnDemand?: boolean | undefined
   /** The TLS configuration, or undefined for plain HTTP. */
   readonly tls: MonitorTls | undefined
   /**
@@ -90,7 +87,6 @@ export class WebServer {
   readonly #latestRequests = new WeakMap<Duplex, IncomingMessage>()
   /** The app, or undefined until it is first needed. */
   #app: Promise<FastifyInstance | undefined> | undefined
-  #releaseDescriptors: Cancel | undefined
 
   constructor(init: WebServerInit) {
     this.#init = init
@@ -102,7 +98,9 @@ export class WebServer {
    */
   async listen(host: string, wanted: number): Promise<number> {
     const { address, port } = await this.#bind(host, wanted)
-    this.#prepareLoad()
+    // In the process of another application, the memory of an unused app matters more.
+    if (this.#init.background === undefined)
+      this.#stops.push(this.#init.timers.after(APP_DELAY_MS, () => void this.#loadApp()))
     if (host !== 'localhost') return port
     // Bind every address of `localhost`, because clients differ in whether they resolve it to IPv4
     // or IPv6. Failures are ignored, because the machine may lack one of the two.
@@ -116,21 +114,12 @@ export class WebServer {
   async close(): Promise<void> {
     const servers = this.#servers.splice(0)
     for (const stop of this.#stops.splice(0)) stop()
-    this.#releaseDescriptors?.()
     const closed = servers.map((server) => once(server.close(), 'close'))
     // Close the app first, so that the clients of its event streams see a clean end rather than a
     // reset.
     await this.#app?.then((app) => app?.close()).catch(() => {})
     for (const server of servers) server.closeAllConnections()
     await Promise.all(closed)
-  }
-
-  #prepareLoad(): void {
-    const { background, loadsOnDemand, timers } = this.#init
-    // In the process of another application, the resources of an unused app matter more.
-    if (background !== undefined) return
-    if (loadsOnDemand) this.#releaseDescriptors = reserveDescriptors()
-    else this.#stops.push(timers.after(APP_DELAY_MS, () => void this.#loadApp()))
   }
 
   async #bind(host: string, port: number): Promise<AddressInfo> {
@@ -185,7 +174,6 @@ export class WebServer {
 
   /** Creates the app on first use. If that fails, it logs the error and resolves with undefined. */
   #loadApp(): Promise<FastifyInstance | undefined> {
-    this.#releaseDescriptors?.()
     this.#app ??= withoutSpans(() => this.#init.createApp()).catch((error: unknown) => {
       this.#app = undefined
       this.#init.log.error(`the monitoring service cannot answer: ${errorLine(error)}`, error)

@@ -12,6 +12,7 @@ import {
   type WorkRow,
 } from '../../../src/core/wire/index.ts'
 import { Handovers } from '../../../src/node/diagnosis/degradations/handovers.ts'
+import { Judges } from '../../../src/node/diagnosis/degradations/judges.ts'
 import { ProblemTraces } from '../../../src/node/management/evidence/problem-traces.ts'
 import { WorkJudge } from '../../../src/observe/diagnosis/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
@@ -108,7 +109,7 @@ it('limits its kept traces and its list of calls, even if every span is large', 
   const env = createVirtualEnv({ seed: 1 })
   const { examples } = new WorkTable(env, () => 'web', FLAGS)
   const keeper = { keepProblemTrace() {} }
-  const traces = new ProblemTraces({ clock: env.clock, examples, keeper })
+  const traces = new ProblemTraces({ clock: env.clock, examples, keeper, ...FLAGS })
   examples.tap.watch({ names: [], wantsOrdinary: true })
   function record(): void {
     let number = 0
@@ -205,6 +206,9 @@ it("limits its copies of other nodes' baselines", async () => {
       handovers.receive({ sent_at: 0, watched_since: 0, watches, changes: [] }, 0)
     }
   }
-  expect(await growthOf(receive)).toBeLessThan(32 * MB)
+  const inTransit = await growthOf(receive)
+  expect(inTransit).toBeLessThan(132 * MB)
+  const endInterval = () => handovers.adoptOwn(new Judges(['ws://other']), 0)
+  expect(inTransit + (await growthOf(endInterval))).toBeLessThan(32 * MB)
   expect(handovers.isEmpty).toBe(false)
 })

@@ -24,6 +24,8 @@ export interface Outgoing {
  */
 export type Audience = 'unversioned' | 'reference'
 
+const CLOCK_ENTRY_BYTES = 24
+
 export type Outbox = ReturnType<typeof createOutbox>
 
 export function createOutbox(capacity: number, bytesMax = Number.POSITIVE_INFINITY) {
@@ -41,7 +43,10 @@ export function createOutbox(capacity: number, bytesMax = Number.POSITIVE_INFINI
 
   /** Returns false if the message does not fit. */
   function reserve(item: Outgoing): boolean {
-    const size = heldBytes(item.message)
+    if (bytesMax === Number.POSITIVE_INFINITY) return true
+    // The messages share the ids in their vector clocks.
+    const { vector_clock: clock, ...own } = item.message
+    const size = heldBytes(own) + CLOCK_ENTRY_BYTES * Object.keys(clock).length
     if (bytes + size > bytesMax) return false
     sizes.set(item, size)
     bytes += size

@@ -202,7 +202,8 @@ export class CaseSamples {
     let spareBytes = this.#bytesMax / this.#strataCount
     for (const { bytes } of kept) spareBytes -= bytes
     for (let last = kept.at(-1); last !== undefined; last = kept.at(-1)) {
-      if (kept.length <= room && spareBytes >= 0 && last.rankMs > nowMs - KEPT_MS) return
+      const fits = spareBytes >= 0 || kept.length === 1
+      if (kept.length <= room && fits && last.rankMs > nowMs - KEPT_MS) return
       spareBytes += last.bytes
       stratum.floorMs = last.rankMs
       kept.pop()

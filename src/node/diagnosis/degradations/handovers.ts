@@ -12,6 +12,8 @@ import { type BaselineHandover, changesAt } from './messages.ts'
 
 const COPIES_MAX = 4_000
 const COPIES_BYTES_MAX = 32_000_000
+/** Until the next interval, the copies may also hold all series that a judge hands over. */
+const TRANSIT_BYTES_MAX = 100_000_000
 /** A handover is split, so that each message stays well below the size limit. */
 const HANDOVER_CHARACTERS_MAX = 200_000
 const CHANGES_MAX = 100
@@ -52,6 +54,7 @@ export class Handovers {
       this.#drop(key)
       this.#judge.adopt(saved, now)
     }
+    this.#trim(this.#bytesMax)
   }
 
   /**
@@ -92,8 +95,12 @@ export class Handovers {
     this.#drop(key)
     this.#copies.set(key, saved)
     this.#bytes += heldBytes(saved)
+    this.#trim(this.#bytesMax + TRANSIT_BYTES_MAX)
+  }
+
+  #trim(bytesMax: number): void {
     for (const oldest of this.#copies.keys()) {
-      if (this.#copies.size <= COPIES_MAX && this.#bytes <= this.#bytesMax) return
+      if (this.#copies.size <= COPIES_MAX && this.#bytes <= bytesMax) return
       this.#drop(oldest)
     }
   }

@@ -14,12 +14,13 @@ export interface ProblemTracesDeps {
   readonly clock: Clock
   readonly examples: Pick<TraceExamples, 'all' | 'pinned' | 'usual'>
   readonly keeper: Pick<EvidenceKeeper, 'keepProblemTrace'>
+  readonly boundsMemory?: boolean
 }
 
 const NAMED_MAX = 200
 const OFFERED_MAX = 40
 const TRACE_SPANS_MAX = 20
-/** Beyond this size, the traces that were pinned first remain only in the storage. */
+/** Beyond this size, offered traces are dropped, and then those that were named longest ago. */
 const PINNED_BYTES_MAX = 8_000_000
 /** A lasting problem has its traces stored again after this long. */
 const RENEW_SECONDS = 86_400
@@ -63,6 +64,7 @@ export class ProblemTraces {
         keeper.keepProblemTrace(id, spans, now + PROBLEMS_KEPT_SECONDS + RENEW_SECONDS)
     }
     this.#trim(this.#named, NAMED_MAX)
+    this.#limitBytes()
   }
 
   #hold({ trace }: KeptSpan, all: readonly KeptSpan[]): string {
@@ -71,6 +73,7 @@ export class ProblemTraces {
     this.#pin(id, all)
     this.#offered.add(id)
     this.#trim(this.#offered, OFFERED_MAX)
+    this.#limitBytes()
     return id
   }
 
@@ -80,15 +83,18 @@ export class ProblemTraces {
       .filter(({ trace }) => traceIdOf(trace) === id)
       .sort((a, b) => Number(!a.error) - Number(!b.error) || b.ms - a.ms)
       .slice(0, TRACE_SPANS_MAX)
-    const { pinned } = this.#deps.examples
-    pinned.delete(id)
-    pinned.set(id, spans)
-    let bytes = 0
-    for (const [other, its] of [...pinned].reverse()) {
-      bytes += heldBytes(its)
-      if (bytes > PINNED_BYTES_MAX) pinned.delete(other)
-    }
+    this.#deps.examples.pinned.set(id, spans)
     return spans
+  }
+
+  #limitBytes(): void {
+    if (!this.#deps.boundsMemory) return
+    const { pinned } = this.#deps.examples
+    let bytes = 0
+    for (const id of [...this.#offered, ...this.#named.keys()].reverse()) {
+      bytes += heldBytes(pinned.get(id))
+      if (bytes > PINNED_BYTES_MAX) pinned.delete(id)
+    }
   }
 
   #trim(ids: Map<string, number> | Set<string>, max: number): void {

@@ -3,7 +3,7 @@
  * serves them over HTTP if it has real sockets.
  */
 import type { TLSSocket } from 'node:tls'
-import { defaultFlagsOf, hostForUrl } from '../../../core/base/index.ts'
+import { hostForUrl } from '../../../core/base/index.ts'
 import {
   clientCertificateName,
   isWildcardHost,
@@ -87,7 +87,6 @@ export function createMonitoringServer(
         host,
         port: settings.monitoringPort ?? claimed ?? 0,
         isPortFree: claimed !== undefined,
-        loadsOnDemand: defaultFlagsOf(settings.defaults).loadsWebAppOnDemand,
         cors: settings.monitoringEnableCors,
         token: settings.monitoringToken,
         readToken: settings.monitoringReadToken,

@@ -60,7 +60,7 @@ export class Ledger {
     return this.#intervals
   }
 
-  /** An estimate of its memory. */
+  /** Estimates the memory of the ledger. */
   get bytes(): number {
     let bytes = this.#usual.bytes
     for (const { sheet } of this.#latest) bytes += sheet.bytes

@@ -60,7 +60,7 @@ export class Sheet {
     return this.#seconds
   }
 
-  /** An estimate of its memory. The key of a line repeats the line's texts. */
+  /** Estimates the memory of the sheet. The key of a line repeats the line's texts. */
   get bytes(): number {
     let bytes = SHEET_BYTES
     for (const [key, { sums }] of this.#lines)

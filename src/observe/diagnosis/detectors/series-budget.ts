@@ -3,7 +3,7 @@
  * keeps its latest rows, whose number and size depend on the application's labels and errors.
  *
  * As at the limit on their number, the newest series go unjudged. A series with a suspected fault
- * is given up only after all others.
+ * is evicted last.
  */
 import { heldBytes } from '../../../core/base/index.ts'
 import type { Ledger } from '../accounts/ledger.ts'

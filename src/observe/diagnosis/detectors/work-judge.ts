@@ -187,12 +187,12 @@ export class WorkJudge {
       this.#hasBursts ||= watch.hasBursts
     }
     const degradations = this.#withAccounts(found, start)
-    for (const series of this.#budget?.excess(this.#sized()) ?? []) this.forget(series)
+    for (const series of this.#budget?.excess(this.#watchesWithLedgers()) ?? []) this.forget(series)
     return degradations
   }
 
-  /** Returns each watch with its subject's ledger, if it is the first that needs it. */
-  *#sized(): Generator<[SeriesWatch, Ledger | undefined]> {
+  /** A ledger is counted with the first series of its subject. */
+  *#watchesWithLedgers(): Generator<[SeriesWatch, Ledger | undefined]> {
     const ledgers = new Map(this.#ledgers)
     for (const watch of this.#watches.values()) {
       const subject = callerLabel(watch.series)
@@ -418,7 +418,9 @@ export class WorkJudge {
   }
 
   #prune(now: number): void {
-    const hasNoRoom = this.#isFull
+    // A fault enlarges its series for a while, which must not cost rare work its baselines.
+    const hasFault = () => this.#watches.values().some(({ isSuspicious }) => isSuspicious)
+    const hasNoRoom = this.#watches.size >= SERIES_MAX || (this.#isFull && !hasFault())
     for (const [key, watch] of this.#watches) {
       const isFull = hasNoRoom || this.#isOverQuota(watch.series)
       const kept = watch.series.kind === 'connection' ? CONNECTIONS_KEPT_SECONDS : KEPT_SECONDS
