@@ -3,7 +3,7 @@
  * their addresses to the dialler.
  */
 import { type Cancel, isSameNodeUrl, type LogScope } from '../../core/base/index.ts'
-import type { PostgresStorage, RegisteredReplica } from '../../core/storage/index.ts'
+import type { PolledStorage, RegisteredReplica } from '../../core/storage/index.ts'
 import type { AccessOptions, Network } from '../../core/transport/index.ts'
 import { errorLine, InvalidOptionError } from '../../core/wire/index.ts'
 import type { FabricHost, FabricPart, SystemHost } from '../contract/index.ts'
@@ -179,9 +179,9 @@ export class Replicas implements Registry {
     return this.#urls.some((own) => isSameNodeUrl(own, url))
   }
 
-  #storage(): PostgresStorage {
+  #storage(): PolledStorage {
     const storage = this.#host.storage()
-    if (storage !== undefined && 'replicas' in storage) return storage
+    if (storage !== undefined && 'replicas' in storage) return storage as PolledStorage
     throw new InvalidOptionError('databaseUrl needs a real database, and this node is simulated')
   }
 }

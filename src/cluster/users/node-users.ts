@@ -14,6 +14,7 @@ import {
   type User,
 } from '../../core/base/index.ts'
 import type { Caller } from '../../core/rpc/index.ts'
+import type { PolledStorage, Storage } from '../../core/storage/index.ts'
 import { logOncePer, type OncePer } from '../../core/telemetry/index.ts'
 import type { AccessRefused } from '../../core/transport/index.ts'
 import {
@@ -375,7 +376,7 @@ export class NodeUsers implements Users {
   }
 
   #keepRereading(): Cancel {
-    const storage = this.#storage()
+    const storage = this.#storage() as Storage | PolledStorage | undefined
     if (storage === undefined || !('watches' in storage))
       return this.#env.timers.every(REREAD_MS, () => this.#reread().catch(() => {}))
     const changes = storage.changesOfKeys(REVOCATIONS)

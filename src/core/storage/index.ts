@@ -45,6 +45,7 @@ export type {
   Journal,
   NodeStorage,
   Outcome,
+  PolledStorage,
   PostgresStorage,
   Promised,
   StateStorage,

@@ -93,10 +93,6 @@ export interface Storage extends StateStorage {
 export interface PostgresStorage extends StateStorage {
   /** The tables of the queues, which no other system uses. */
   readonly shared: object
-  /** The periodic questions that the node's poll asks along with its own. */
-  readonly watches: PollWatches
-  /** Asks whether a namespace of the cluster's keys has changed. */
-  changesOfKeys(namespace: string): Question
   /** Only nodes with `database_url` use the registry, the leases and the settings. */
   readonly replicas: ReplicaTable
   readonly leases: LeaseTable
@@ -126,6 +122,14 @@ export interface PostgresStorage extends StateStorage {
   lastingLock(): DatabaseLock | undefined
   /** Notices for the operator. The list is complete once the storage is open. */
   readonly remarks: readonly StorageRemark[]
+}
+
+/** The storage that a node opens on PostgreSQL. Custom systems do not see these members. */
+export interface PolledStorage extends PostgresStorage {
+  /** The periodic questions that the node's poll asks along with its own. */
+  readonly watches: PollWatches
+  /** Asks whether a namespace of the cluster's keys has changed. */
+  changesOfKeys(namespace: string): Question
 }
 
 export type NodeStorage = Storage | PostgresStorage

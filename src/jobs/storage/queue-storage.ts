@@ -3,7 +3,7 @@
 import type { KeyValueStore } from '../../core/storage/key-value-store.ts'
 import type { LogStore } from '../../core/storage/log-store.ts'
 import type { RecentRecords } from '../../core/storage/postgres/recent-records.ts'
-import type { Outcome, PostgresStorage, Promised, Storage } from '../../core/storage/storage.ts'
+import type { Outcome, PolledStorage, Promised, Storage } from '../../core/storage/storage.ts'
 import type { JobTable } from './job-table.ts'
 import type { PostgresQueueState } from './postgres/queue-store-types.ts'
 import type { PostgresQueueStore } from './postgres/queues.ts'
@@ -37,8 +37,8 @@ export interface LocalQueueStorage extends Storage {
   readonly now: Stores
 }
 
-export interface PostgresQueueStorage extends PostgresStorage {
-  readonly workerHistory: NonNullable<PostgresStorage['workerHistory']>
+export interface PostgresQueueStorage extends PolledStorage {
+  readonly workerHistory: NonNullable<PolledStorage['workerHistory']>
   /** The records of the latest calls of those workers. */
   readonly workerCalls: RecentRecords
   /** What those workers have told the channels of alerts. */

@@ -5,7 +5,7 @@
 
 import type { System, SystemHost, SystemTableRow } from '../../../cluster/contract/index.ts'
 import { type Cancel, type Coordination, createCoordination } from '../../../core/base/index.ts'
-import type { PostgresStorage } from '../../../core/storage/index.ts'
+import type { PolledStorage } from '../../../core/storage/index.ts'
 import { CoordinationInputError } from '../../../core/wire/index.ts'
 import { explainLock } from '../explain.ts'
 import { declare, FunctionContext, optional } from '../functions/function-context.ts'
@@ -24,7 +24,7 @@ const LEASES_SHOWN_MAX = 2_000
 
 export function createDatabaseCoordination(host: SystemHost): System<Coordination, undefined> {
   const { env, settings, work } = host
-  const tables = () => host.storage() as PostgresStorage
+  const tables = () => host.storage() as PolledStorage
   const meters = work && new LeaseMeters(env.clock, work, () => host.ownOrigin?.().text)
   const requests = new DatabaseRequests(env, tables, meters)
   const { coordinationRights: rules } = settings
@@ -98,7 +98,7 @@ class PageRows {
   #isOutdated = true
 
   /** @param hasChanged Whether a lock or a setting may have changed since the last call. */
-  async refresh(storage: PostgresStorage, nodeId: string, hasChanged: boolean): Promise<void> {
+  async refresh(storage: PolledStorage, nodeId: string, hasChanged: boolean): Promise<void> {
     const { leases, replicas, settings } = storage
     this.#isOutdated ||= hasChanged
     if (this.#isRefreshing) return
