@@ -2,11 +2,16 @@
  * Chooses the trace of one delivery of a run. Every generation of a run is the same message, and
  * only its history says which one this is. So the span begins when the worker has read that.
  */
-import { type Tracer, type TraceSpan, traceKeyOfGeneration } from '../../core/base/index.ts'
+import {
+  hiddenField,
+  type Tracer,
+  type TraceSpan,
+  traceKeyOfGeneration,
+} from '../../core/base/index.ts'
 import { endedWith, processSpan } from '../../core/client/traced-call.ts'
 import type { QueuedMessage } from './queued-message.ts'
 
-const traces = new WeakMap<object, RunTrace>()
+const traces = /* @__PURE__ */ hiddenField<object, RunTrace>()
 
 export class RunTrace {
   /** It is set once the run has turned out to have continued as a new one. */

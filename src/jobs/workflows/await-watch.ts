@@ -7,7 +7,9 @@
  * that it has won.
  */
 
-const watchers = new WeakMap<object, () => void>()
+import { hiddenField } from '../../core/base/index.ts'
+
+const watchers = /* @__PURE__ */ hiddenField<object, () => void>()
 
 const WATCHED: object = Object.create(Promise.prototype, {
   constructor: {
@@ -20,7 +22,7 @@ const WATCHED: object = Object.create(Promise.prototype, {
   catch: {
     value(this: Promise<unknown>, onRejected: (error: unknown) => unknown) {
       const onAwait = watchers.get(this) as () => void
-      watchers.delete(this)
+      watchers.set(this, undefined)
       const caught = this.then(undefined, onRejected)
       watchers.set(this, onAwait)
       return watchAwaits(caught, onAwait)

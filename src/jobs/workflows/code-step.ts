@@ -47,6 +47,7 @@ import { OuterAttempt } from './outer-attempt.ts'
 import type { Permit } from './permit.ts'
 import { attributesOfAttempt } from './run-attributes.ts'
 import type { RunningAttempt } from './running-attempts.ts'
+import { withSignal } from './step-argument.ts'
 import {
   type FailedAttempt,
   isLastAttempt,
@@ -259,15 +260,10 @@ export class CodeStep extends OpenStep {
     const idempotencyKey = this.#key
     const attempt = deps.attempts.begin(idempotencyKey, store.history.retryKey)
     this.#attempt = attempt
-    const step: Step = {
-      idempotencyKey,
-      attempt: number,
-      output: output.writer,
-      get signal() {
-        host.watchRun()
-        return attempt.signal
-      },
-    }
+    const step = withSignal({ idempotencyKey, attempt: number, output: output.writer }, () => {
+      host.watchRun()
+      return attempt.signal
+    })
     const owner = new OuterAttempt(host, {
       step: this,
       running: attempt,

@@ -18,7 +18,7 @@ const TRIAL_MS = 5_000
 export class PoisonRunDetector {
   readonly #env: Pick<Env, 'clock' | 'timers'>
   /** When each of the running deliveries began, in monotonic milliseconds, oldest first. */
-  readonly #begunMs = new Map<RunStore, number>()
+  readonly #running = new Set<{ readonly begunMs: number }>()
   /** Resolves when the latest of the runs that are tried alone has had its turn. */
   #lastAlone: Promise<void> | undefined
   #onEmpty: (() => void) | undefined
@@ -38,7 +38,8 @@ export class PoisonRunDetector {
     if (trials >= TRIALS_MAX) throw new WorkflowCrashError(message.messageId, trials + 1)
     const endTurn = trials >= TRIALS_IN_COMPANY ? await this.#turnAlone() : undefined
     if (endTurn === undefined && this.#lastAlone !== undefined) await this.#lastAlone
-    this.#begunMs.set(store, this.#env.clock.monotonic())
+    const running = { begunMs: this.#env.clock.monotonic() }
+    this.#running.add(running)
     const survived = (): void => {
       endTurn?.()
       if (history.trials > 0) store.note('survived')
@@ -60,8 +61,8 @@ export class PoisonRunDetector {
     } finally {
       cancelTimer?.()
       endTurn?.()
-      this.#begunMs.delete(store)
-      if (this.#begunMs.size === 0) this.#onEmpty?.()
+      this.#running.delete(running)
+      if (this.#running.size === 0) this.#onEmpty?.()
     }
   }
 
@@ -74,7 +75,7 @@ export class PoisonRunDetector {
     await before
     // The runs that have waited for the previous turn begin now.
     await new Promise<void>((resolve) => timers.after(0, resolve))
-    const newestMs = [...this.#begunMs.values()].at(-1)
+    const newestMs = [...this.#running].at(-1)?.begunMs
     if (newestMs !== undefined) {
       const { promise, resolve } = Promise.withResolvers<void>()
       const cancel = timers.after(Math.max(0, newestMs + TRIAL_MS - clock.monotonic()), resolve)

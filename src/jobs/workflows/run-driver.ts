@@ -1,6 +1,6 @@
 /** Gives each delivery of one worker to an {@link Execution}, and stores how it has ended. */
 
-import { currentScope, onceResolved } from '../../core/base/index.ts'
+import { currentScope, hiddenField, onceResolved } from '../../core/base/index.ts'
 import { DeliveryEndedError } from '../../core/client/errors.ts'
 import { copyValue, InvalidOptionError, SchemaError } from '../../core/wire/browser.ts'
 import type { HandlerScope } from '../client/handler-reports.ts'
@@ -57,14 +57,16 @@ const KEPT_RUNS_MAX = 100
 /** Another delivery would end with the same error. */
 const FINAL_ERRORS = [SchemaError, WorkflowCrashError, WorkflowDefinitionError]
 
+/** Maps an execution to the list of its latest delivery, which identifies that delivery. */
+const usedBy = /* @__PURE__ */ hiddenField<Execution, readonly Execution[]>()
+const scopes: RunDeps['scopes'] = /* @__PURE__ */ hiddenField()
+
 export class RunDriver {
   readonly #deps: RunDeps & DriverDeps
   readonly #define: Definition
   readonly #options: WorkflowOptions
   /** The suspended executions by the id of their run, oldest first. */
   readonly #kept = new Map<string, Execution>()
-  /** Maps an execution to the list of its latest delivery, which identifies that delivery. */
-  readonly #usedBy = new WeakMap<Execution, readonly Execution[]>()
 
   constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {
     this.#deps = {
@@ -75,7 +77,7 @@ export class RunDriver {
       hasExactTypes: Boolean(options.exactTypes),
       hasStrictTurns: options.queue?.strictTurns,
       attempts: new RunningStepAttempts(deps.env.timers),
-      scopes: new WeakMap(),
+      scopes,
       knownChanges: new Set(),
       missedInside: new Set(),
     }
@@ -97,7 +99,7 @@ export class RunDriver {
   async handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError(problemText('message is not a run'))
-    this.#deps.scopes.set(message, currentScope())
+    scopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#executeAndDrop(message)
@@ -129,14 +131,13 @@ export class RunDriver {
     } finally {
       const kept = this.#kept.get(message.messageId)
       // The next delivery may have taken it already.
-      for (const one of used)
-        if (one !== kept && this.#usedBy.get(one) === used) one.rejections.cutOff()
+      for (const one of used) if (one !== kept && usedBy.get(one) === used) one.rejections.cutOff()
     }
   }
 
   #use(execution: Execution, used: Execution[]): Execution {
     used.push(execution)
-    this.#usedBy.set(execution, used)
+    usedBy.set(execution, used)
     return execution
   }
 
@@ -238,7 +239,7 @@ export class RunDriver {
   }
 }
 
-function describeRun({ client, scopes }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
+function describeRun({ client }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
   const scope = scopes.get(store.message) as HandlerScope | undefined
   if (scope === undefined || end === 'suspended') return
   const hasEnded = 'error' in end || ('result' in end && !(end.result instanceof NextGeneration))

@@ -3,11 +3,11 @@
  * and even its own timeout. The next attempt of that step waits for it, so that a worker never runs
  * a step twice at once.
  */
-import type { Cancel, Env } from '../../core/base/index.ts'
+import { type Cancel, type Env, TransientMap } from '../../core/base/index.ts'
 
 export class RunningStepAttempts {
   readonly #timers: Env['timers']
-  readonly #running = new Map<string, RunningAttempt>()
+  readonly #running = new TransientMap<RunningAttempt>()
 
   constructor(timers: Env['timers']) {
     this.#timers = timers

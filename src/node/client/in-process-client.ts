@@ -13,6 +13,8 @@ import {
   type DeadlineHandle,
   DeadlineQueue,
   type Env,
+  LinkedList,
+  type ListHandle,
   withTraceId,
 } from '../../core/base/index.ts'
 import { outcomeOf, type ResponseFrame } from '../../core/client/answer.ts'
@@ -76,6 +78,8 @@ interface OpenCall {
   /** Abandons the request. It is undefined until the request has started. */
   abandon: (() => void) | undefined
   deadline: DeadlineHandle<OpenCall> | undefined
+  /** Its place among the open calls, until it has ended. */
+  entry: ListHandle | undefined
 }
 
 const RECEIVE = 'queue_receive'
@@ -94,7 +98,7 @@ export class InProcessClient extends QueueClient {
   declare readonly valueWarnings: ValueWarnings
   readonly #env: Env
   readonly #node: OwnNode
-  readonly #open = new Set<OpenCall>()
+  readonly #open = new LinkedList<OpenCall>()
   readonly #deadlines: DeadlineQueue<OpenCall>
   readonly #consumers = new Set<Consumer>()
   /** Consumers do not ask for messages until the node has started. */
@@ -138,7 +142,7 @@ export class InProcessClient extends QueueClient {
   /** Lets the consumers begin receiving. Called when the node has started. */
   start(): void {
     this.#hasStarted = true
-    for (const call of [...this.#open]) if (isConsumerPoll(call.fun)) this.#submit(call)
+    for (const call of this.#open.values()) if (isConsumerPoll(call.fun)) this.#submit(call)
     for (const listener of this.#startListeners.splice(0)) listener()
   }
 
@@ -169,16 +173,16 @@ export class InProcessClient extends QueueClient {
   drain(): void {
     this.flushSends()
     if (this.#state === 'open') this.#state = 'stopping'
-    for (const call of this.#open) if (call.fun === RECEIVE) this.#fail(call, stopped())
+    for (const call of this.#open.values()) if (call.fun === RECEIVE) this.#fail(call, stopped())
     // The node refuses new requests from here on, so those that wait for their turn run now.
     for (const call of this.#turn?.deferred.splice(0) ?? [])
-      if (this.#open.has(call)) this.#execute(call)
+      if (call.entry !== undefined) this.#execute(call)
   }
 
   /** Rejects all open calls and all future ones. */
   close(): void {
     this.#state = 'closed'
-    for (const call of this.#open) this.#fail(call, stopped())
+    for (const call of this.#open.values()) this.#fail(call, stopped())
     this.#deadlines.close()
     this.rejectionLease.close()
   }
@@ -236,10 +240,11 @@ export class InProcessClient extends QueueClient {
       reject,
       abandon: undefined,
       deadline: undefined,
+      entry: undefined,
     }
     const abort = (): void => this.#fail(call, signal?.reason)
     signal?.addEventListener('abort', abort)
-    this.#open.add(call)
+    call.entry = this.#open.add(call)
     if (timeoutMs !== undefined)
       call.deadline = this.#deadlines.add(call, clock.monotonic() + timeoutMs)
     this.#submit(call)
@@ -274,7 +279,7 @@ export class InProcessClient extends QueueClient {
 
   #submit(call: OpenCall): void {
     // Consumers wait until the node has started.
-    if (!this.#open.has(call) || (!this.#hasStarted && isConsumerPoll(call.fun))) return
+    if (call.entry === undefined || (!this.#hasStarted && isConsumerPoll(call.fun))) return
     const { clock, timers } = this.#env
     const nowMs = clock.monotonic()
     if (this.#turn === undefined) {
@@ -308,14 +313,17 @@ export class InProcessClient extends QueueClient {
   }
 
   #fail(call: OpenCall, error: unknown): void {
+    if (call.entry === undefined) return
     this.#unregister(call)
     call.abandon?.()
     call.reject(error)
   }
 
   #unregister(call: OpenCall): void {
-    if (this.#open.delete(call) && call.deadline !== undefined)
-      this.#deadlines.remove(call.deadline)
+    if (call.entry === undefined) return
+    this.#open.remove(call.entry)
+    call.entry = undefined
+    if (call.deadline !== undefined) this.#deadlines.remove(call.deadline)
   }
 }
 
