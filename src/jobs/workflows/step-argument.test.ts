@@ -1,0 +1,14 @@
+import { expect, it, vi } from 'vitest'
+import { withSignal } from './step-argument.ts'
+
+const MEMBERS = { idempotencyKey: 'k', attempt: 1, output: undefined as never }
+
+it('creates the signal only for code that reads it, also through a copy or a wrapper', () => {
+  const { signal } = new AbortController()
+  const signalOf = vi.fn(() => signal)
+  const step = withSignal({ ...MEMBERS }, signalOf)
+  expect(signalOf).not.toHaveBeenCalled()
+  expect({ ...step }).toStrictEqual({ ...MEMBERS, signal })
+  expect(Object.create(step).signal).toBe(signal)
+  expect(new Proxy(step, {}).signal).toBe(signal)
+})
