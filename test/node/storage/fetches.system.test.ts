@@ -223,6 +223,28 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
     expect(acknowledged).toMatchObject({ reason: { code: 'storage_unavailable' } })
   })
 
+  it.each([
+    { max: 15, fetches: 9, statements: 1 },
+    { max: 16, fetches: 7, statements: 1 },
+    { max: 16, fetches: 8, statements: 2 },
+  ])(
+    'settle and fetch $max messages in $statements statements after $fetches full fetches',
+    async ({ fetches, max, statements }) => {
+      let count = 0
+      const { add, claim, queue, store, take } = await open(undefined, (...args) => {
+        count++
+        return query(...args)
+      })
+      await Promise.all(Array.from({ length: 200 }, () => add()))
+      let ids: string[] = []
+      for (let done = 0; done < fetches; done++) ids = await take(max)
+      count = 0
+      const removing = Promise.all(ids.map((id) => store.remove(queue, claim(id))))
+      const [removed, next] = await Promise.all([removing, take(max)])
+      expect([removed.filter(Boolean).length, next.length, count]).toEqual([max, max, statements])
+    },
+  )
+
   it('find a message whose delay has ended while a survey waited for the database', async () => {
     const [survey] = await surveyQueues(async (sql) => [sql] as never, {} as never)
     let beforeSurvey = async () => {}

@@ -43,6 +43,13 @@ const TRIES = 10
 /** After that many tries, a consumer that is still waiting is served again after this pause. */
 const RETRY_SECONDS = 0.01
 
+/**
+ * Behind a backlog, a fetch of this many messages does not take the acknowledgements along. They
+ * run beside it on another connection, so the consumer need not wait for their deletes. For fewer
+ * messages, that would save less than the second commit costs.
+ */
+const OVERLAPPED_MIN = 16
+
 interface Batch {
   readonly found: readonly Fetched[]
   readonly token: string
@@ -183,7 +190,8 @@ export class Fetches {
       const found = await this.#fetchAndInsert(parameters, offers, taken, { isFair })
       if (found !== undefined) return found
     }
-    const found = await (isFair ? fetch(query, parameters) : this.#fetchPlainly(parameters))
+    const isAlone = isFair || (offers?.hasBacklog === true && parameters.max >= OVERLAPPED_MIN)
+    const found = await (isAlone ? fetch(query, parameters) : this.#fetchPlainly(parameters))
     // The fair fetch of events sees only those with a flow, so a short one proves nothing.
     const isOfFlows = isFair && offers?.areFair !== true
     if (!isOfFlows) offers?.fetched(countOf(found), parameters.max)

@@ -22,6 +22,12 @@ export interface MessageOffer {
  * After this many fetches in a row that were filled with waiting messages, a backlog is assumed.
  */
 const FULL_FETCHES_MAX = 8
+/**
+ * For this long, messages are offered even behind a backlog. That slows their senders, so that the
+ * consumers can work off what a short stall has left. Otherwise busy senders would keep the backlog
+ * alive, and each message would cost about twice as much for as long as they send.
+ */
+const CATCH_UP_MS = 2_000
 /** Messages wait no longer than this for a statement that is stuck, for example on a lock. */
 const WAIT_MS_MAX = 100
 /** After that, and after a call of {@link Offers.pause}, no message is offered for this long. */
@@ -46,6 +52,8 @@ export class Offers {
   /** The messages that this node has left waiting since it last found the queue empty. */
   #left = 0
   #fullFetches = 0
+  /** When the first message was offered behind the present backlog. */
+  #catchingUpSinceMs: number | undefined
   /** Whether a fetch has already gone ahead of the waiting offers. */
   #wasPassed = false
   #isReviewDue = false
@@ -59,9 +67,14 @@ export class Offers {
     this.#insert = insert
   }
 
-  /** Whether an offer has a chance. Behind a backlog, it would only delay its sender. */
+  get hasBacklog(): boolean {
+    return this.#fullFetches >= FULL_FETCHES_MAX
+  }
+
+  /** Whether an offer has a chance. Behind a lasting backlog, it only delays its sender. */
   get isOpen(): boolean {
-    return this.#fullFetches < FULL_FETCHES_MAX && performance.now() >= this.#pausedUntilMs
+    const nowMs = performance.now()
+    return nowMs - (this.#catchingUpSinceMs ?? nowMs) < CATCH_UP_MS && nowMs >= this.#pausedUntilMs
   }
 
   pause(): void {
@@ -70,6 +83,7 @@ export class Offers {
 
   add(message: PostgresMessage, isOffered: boolean): Promise<PostgresAdded> {
     if (isOffered) this.areFair = message.fairKey !== undefined
+    if (isOffered && this.hasBacklog) this.#catchingUpSinceMs ??= performance.now()
     const isAlone = !this.#isTaken && this.#waiting.length === 0
     if (isAlone && (!isOffered || this.#isBurstInserted)) return this.#insertNow(message)
     this.#isMixed ||= !isOffered
@@ -113,6 +127,7 @@ export class Offers {
   fetched(found: number, max: number): void {
     this.#left = found < max ? 0 : Math.max(0, this.#left - found)
     this.#fullFetches = found < max ? 0 : this.#fullFetches + 1
+    if (found < max) this.#catchingUpSinceMs = undefined
   }
 
   /** @param delivered The offers that were inserted as delivered. */
