@@ -1,9 +1,10 @@
 /** A run that survives V8's minor collections costs a busy node a tenth of its time. */
 import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 
-const PROGRAM = `${import.meta.dirname}/promotion-program.ts`
+const PROGRAM = fileURLToPath(new URL('./promotion-program.ts', import.meta.url))
 /** These make the count repeatable, because V8 otherwise adapts to the timing of each process. */
 const V8_FLAGS = [
   '--min-semi-space-size=16',
