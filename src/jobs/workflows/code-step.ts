@@ -34,6 +34,7 @@ import { HandledMessage } from '../client/queued-message.ts'
 import { type HandlerEnv, runHandler } from '../client/run-handler.ts'
 import { firstIdOf, RUN_INSTANCE_HEADER, type StepRecord } from '../wire/browser.ts'
 import type { Cancellation } from './branches.ts'
+import { deliveryScopes } from './delivery-scopes.ts'
 import { type GateOptions, LimitGate } from './limit-gate.ts'
 import {
   OpenStep,
@@ -191,8 +192,8 @@ export class CodeStep extends OpenStep {
     postponed: StepRecord['postponed'],
     permits: readonly Permit[] | undefined,
   ): Promise<StepChange | undefined> {
-    const { deps, store } = this.host
-    const delivery = deps.scopes.get(store.message)
+    const { store } = this.host
+    const delivery = deliveryScopes.get(store.message)
     const scope = delivery && new StepScope(delivery)
     const started_at = store.now()
     this.#firstPlace = store.history.length

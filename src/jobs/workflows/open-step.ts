@@ -1,6 +1,6 @@
 /** What all kinds of step have in common while the function waits for them. */
 
-import type { DefaultFlags, Env, HiddenField, WorkScope } from '../../core/base/index.ts'
+import type { DefaultFlags, Env } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions } from '../../core/client/options.ts'
 import type { ValueWarnings } from '../../core/client/value-warnings.ts'
@@ -58,8 +58,6 @@ export interface RunDeps {
   readonly attempts: RunningStepAttempts
   readonly lateRejections: LateRejections
   readonly rejectionLease: RejectionLease
-  /** The scope of each delivery, by its message. It is empty if the call graph is off. */
-  readonly scopes: HiddenField<object, WorkScope | undefined>
   /** The changes for which the code of this worker has asked in any run. */
   readonly knownChanges: Set<string>
   /** The runs and inner steps that its code has passed by. It does not repeat their outer steps. */

@@ -12,6 +12,7 @@ import { problemText } from '../client/problem-texts.ts'
 import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
 import { RunTrace } from '../client/run-traces.ts'
 import { conclude } from './conclusion.ts'
+import { deliveryScopes } from './delivery-scopes.ts'
 import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
@@ -59,7 +60,6 @@ const FINAL_ERRORS = [SchemaError, WorkflowCrashError, WorkflowDefinitionError]
 
 /** Maps an execution to the list of its latest delivery, which identifies that delivery. */
 const usedBy = /* @__PURE__ */ hiddenField<Execution, readonly Execution[]>()
-const scopes: RunDeps['scopes'] = /* @__PURE__ */ hiddenField()
 
 export class RunDriver {
   readonly #deps: RunDeps & DriverDeps
@@ -77,7 +77,6 @@ export class RunDriver {
       hasExactTypes: Boolean(options.exactTypes),
       hasStrictTurns: options.queue?.strictTurns,
       attempts: new RunningStepAttempts(deps.env.timers),
-      scopes,
       knownChanges: new Set(),
       missedInside: new Set(),
     }
@@ -99,7 +98,7 @@ export class RunDriver {
   async handle(message: QueuedMessage): Promise<unknown> {
     if (!(message instanceof JobMessage))
       throw new InvalidOptionError(problemText('message is not a run'))
-    scopes.set(message, currentScope())
+    deliveryScopes.set(message, currentScope())
     let verdict: Verdict
     try {
       verdict = await this.#executeAndDrop(message)
@@ -240,7 +239,7 @@ export class RunDriver {
 }
 
 function describeRun({ client }: RunDeps, store: RunStore, end: Verdict | HandBack): void {
-  const scope = scopes.get(store.message) as HandlerScope | undefined
+  const scope = deliveryScopes.get(store.message) as HandlerScope | undefined
   if (scope === undefined || end === 'suspended') return
   const hasEnded = 'error' in end || ('result' in end && !(end.result instanceof NextGeneration))
   const describe = () => attributesOfRun(store, client.release, scope)

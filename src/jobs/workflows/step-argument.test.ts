@@ -10,5 +10,11 @@ it('creates the signal only for code that reads it, also through a copy or a wra
   expect(signalOf).not.toHaveBeenCalled()
   expect({ ...step }).toStrictEqual({ ...MEMBERS, signal })
   expect(Object.create(step).signal).toBe(signal)
-  expect(new Proxy(step, {}).signal).toBe(signal)
+  const binding = new Proxy(step, {
+    get(target, key, receiver) {
+      const value = Reflect.get(target, key, receiver)
+      return typeof value === 'function' ? value.bind(target) : value
+    },
+  })
+  expect(binding.signal).toBe(signal)
 })

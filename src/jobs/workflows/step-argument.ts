@@ -18,6 +18,7 @@ const SIGNAL: PropertyDescriptor = {
 }
 
 export function withSignal(step: Omit<Step, 'signal'>, signalOf: () => AbortSignal): Step {
-  Object.defineProperty(step, SIGNAL_OF, { value: signalOf })
+  // A proxy may return another value, such as a bound function, only for a configurable member.
+  Object.defineProperty(step, SIGNAL_OF, { configurable: true, value: signalOf })
   return Object.defineProperty(step, 'signal', SIGNAL) as Step
 }

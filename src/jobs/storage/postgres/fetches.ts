@@ -44,9 +44,9 @@ const TRIES = 10
 const RETRY_SECONDS = 0.01
 
 /**
- * Behind a backlog, a fetch of this many messages does not take the acknowledgements along. They
- * run beside it on another connection, so the consumer need not wait for their deletes. For fewer
- * messages, that would save less than the second commit costs.
+ * Behind a backlog, a fetch of this many messages takes the acknowledgements along only if it also
+ * inserts. Otherwise they run beside it on another connection, so the consumer need not wait for
+ * their deletes. For fewer messages, that would save less than the second commit costs.
  */
 const OVERLAPPED_MIN = 16
 
