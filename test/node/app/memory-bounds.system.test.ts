@@ -125,6 +125,12 @@ it('limits its kept traces and its list of calls, even if every span is large', 
   expect(await growthOf(record)).toBeLessThan(28 * MB)
   expect(examples.listed().length).toBeGreaterThan(10)
   expect(examples.pinned.has(traceIdOf(text(199, 40)))).toBe(true)
+
+  const fresh = { ...largeSpan(0, 1), name: 'fresh', subject: undefined, trace: text(200, 40) }
+  for (let at = 0; at < 6; at++) examples.add({ ...fresh, id: text(at, 40) } as never, true)
+  const offered = traces.offer({ kind: 'call', name: 'fresh', since: 0, symptom: 'failed' })
+  expect(offered?.bad).toBe(traceIdOf(fresh.trace))
+  expect(examples.pinned.has(traceIdOf(fresh.trace))).toBe(true)
 })
 
 it('lists 1,000 calls of any size without the defaults of 0.8', () => {

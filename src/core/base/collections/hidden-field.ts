@@ -1,5 +1,5 @@
 /** The part of a WeakMap that {@link hiddenField} offers. */
-export interface HiddenField<Key extends object, Value> {
+interface HiddenField<Key extends object, Value> {
   get(key: Key): Value | undefined
   set(key: Key, value: Value | undefined): void
 }

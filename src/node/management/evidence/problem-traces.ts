@@ -20,8 +20,9 @@ export interface ProblemTracesDeps {
 const NAMED_MAX = 200
 const OFFERED_MAX = 40
 const TRACE_SPANS_MAX = 20
-/** Beyond this size, offered traces are dropped, and then those that were named longest ago. */
-const PINNED_BYTES_MAX = 8_000_000
+/** Each list has its own size, so that ended problems leave room for the traces of a new one. */
+const NAMED_BYTES_MAX = 6_000_000
+const OFFERED_BYTES_MAX = 2_000_000
 /** A lasting problem has its traces stored again after this long. */
 const RENEW_SECONDS = 86_400
 
@@ -63,17 +64,16 @@ export class ProblemTraces {
       if (isDue && spans?.length)
         keeper.keepProblemTrace(id, spans, now + PROBLEMS_KEPT_SECONDS + RENEW_SECONDS)
     }
-    this.#trim(this.#named, NAMED_MAX)
-    this.#limitBytes()
+    this.#trim(this.#named, NAMED_MAX, NAMED_BYTES_MAX)
   }
 
   #hold({ trace }: KeptSpan, all: readonly KeptSpan[]): string {
     const id = traceIdOf(trace)
     if (this.#named.has(id)) return id
     this.#pin(id, all)
+    this.#offered.delete(id)
     this.#offered.add(id)
-    this.#trim(this.#offered, OFFERED_MAX)
-    this.#limitBytes()
+    this.#trim(this.#offered, OFFERED_MAX, OFFERED_BYTES_MAX)
     return id
   }
 
@@ -87,20 +87,18 @@ export class ProblemTraces {
     return spans
   }
 
-  #limitBytes(): void {
-    if (!this.#deps.boundsMemory) return
+  /** Drops the oldest traces. */
+  #trim(ids: Map<string, number> | Set<string>, max: number, bytesMax: number): void {
     const { pinned } = this.#deps.examples
-    let bytes = 0
-    for (const id of [...this.#offered, ...this.#named.keys()].reverse()) {
-      bytes += heldBytes(pinned.get(id))
-      if (bytes > PINNED_BYTES_MAX) pinned.delete(id)
-    }
-  }
-
-  #trim(ids: Map<string, number> | Set<string>, max: number): void {
     for (const id of [...ids.keys()].slice(0, -max)) {
       ids.delete(id)
-      this.#deps.examples.pinned.delete(id)
+      pinned.delete(id)
+    }
+    if (!this.#deps.boundsMemory) return
+    let bytes = 0
+    for (const id of [...ids.keys()].reverse()) {
+      bytes += heldBytes(pinned.get(id))
+      if (bytes > bytesMax) pinned.delete(id)
     }
   }
 }

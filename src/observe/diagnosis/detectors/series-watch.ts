@@ -236,9 +236,13 @@ export class SeriesWatch {
     }
   }
 
+  get isDegraded(): boolean {
+    return this.#open.size > 0
+  }
+
   get isSuspicious(): boolean {
     return (
-      this.#open.size > 0 ||
+      this.isDegraded ||
       this.#sliced.slices.some(({ detectors }) => detectors.some((one) => one.isSuspicious))
     )
   }

@@ -419,7 +419,7 @@ export class WorkJudge {
 
   #prune(now: number): void {
     // A fault enlarges its series for a while, which must not cost rare work its baselines.
-    const hasFault = () => this.#watches.values().some(({ isSuspicious }) => isSuspicious)
+    const hasFault = () => this.#watches.values().some(({ isDegraded }) => isDegraded)
     const hasNoRoom = this.#watches.size >= SERIES_MAX || (this.#isFull && !hasFault())
     for (const [key, watch] of this.#watches) {
       const isFull = hasNoRoom || this.#isOverQuota(watch.series)
@@ -428,7 +428,8 @@ export class WorkJudge {
       const isUnused =
         watch.series.reason !== undefined && now - watch.lastOpenAt > KEPT_WHEN_FULL_SECONDS
       // Names that came once and never again must not keep out those that matter.
-      if (isOld || isUnused || (isFull && watch.intervals < 3)) this.#watches.delete(key)
+      const isStray = (isFull || this.#isFull) && watch.intervals < 3
+      if (isOld || isUnused || isStray) this.#watches.delete(key)
       else watch.prune(now)
     }
     this.#changes = this.#changes.filter(({ at }) => now - at < CHANGES_KEPT_SECONDS)
