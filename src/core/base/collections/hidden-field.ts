@@ -1,5 +1,5 @@
 /** The part of a WeakMap that {@link hiddenField} offers. */
-interface HiddenField<Key extends object, Value> {
+export interface HiddenField<Key extends object, Value> {
   get(key: Key): Value | undefined
   set(key: Key, value: Value | undefined): void
 }
