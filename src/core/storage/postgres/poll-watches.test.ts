@@ -78,10 +78,10 @@ it('adds nothing to polls that a backlog makes slow', async () => {
   expect(dues()).toEqual([true, true])
 })
 
-it('repeats a poll that a question holds up, and ignores the late answer', async () => {
+it('repeats a poll that a question holds up, and omits the questions meanwhile', async () => {
   const { dues, poll, polls, state } = setUp('flag')
   await poll(2)
-  state.questionMs = 1_000
+  state.questionMs = 60_000
   await poll(1)
   state.questionMs = 0
   await poll(3)
@@ -89,6 +89,20 @@ it('repeats a poll that a question holds up, and ignores the late answer', async
   expect(dues()).toEqual([true])
   await poll(60)
   expect(dues().at(-1)).toBe(false)
+})
+
+it('ignores a late answer, but asks again once it has come', async () => {
+  const { looks, poll, polls, state } = setUp('flag')
+  await poll(2)
+  state.questionMs = 1_000
+  await poll(1)
+  state.questionMs = 0
+  await poll(3)
+  expect(polls.slice(2)).toEqual(['together', 'alone', 'alone', 'alone', 'together'])
+  expect(looks).toEqual([
+    [2_000, true],
+    [3_500, false],
+  ])
 })
 
 it("keeps a look out of the context of the poll's caller", async () => {

@@ -30,7 +30,7 @@ export type Look = (isDue: boolean) => unknown
 const LEAD_MS = 750
 /** A poll that takes this long may be waiting for a lock on a table that only a question reads. */
 const LATE_MS = 500
-/** Polls then omit the questions until the statement that waits for that lock has timed out. */
+/** Polls then omit the questions until that poll has been answered, or must have timed out. */
 const OMITTED_MS = 30_000
 /** The SQLSTATEs that a question can cause, such as those for a missing table and for a standby. */
 const REFUSALS = /^(?:0A|22|3F|42)/
@@ -87,11 +87,17 @@ export class PollWatches {
       this.#omittedUntilMs = performance.now() + OMITTED_MS
       return query<Row>(poll.text, poll.values)
     })
-    const together = this.#ask<Row>(query, poll).catch((error: unknown) => {
-      if (!REFUSALS.test(String(sqlStateOf(error)))) throw error
-      trouble.resolve()
-      return alone
-    })
+    const together = this.#ask<Row>(query, poll).then(
+      (rows) => {
+        this.#omittedUntilMs = Number.NEGATIVE_INFINITY
+        return rows
+      },
+      (error: unknown) => {
+        if (!REFUSALS.test(String(sqlStateOf(error)))) throw error
+        trouble.resolve()
+        return alone
+      },
+    )
     // With one connection, the repetition may time out while it waits behind the first try.
     return Promise.race([together, alone.catch(() => together)]).finally(() => clearTimeout(timer))
   }
