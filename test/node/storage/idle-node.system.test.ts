@@ -2,6 +2,7 @@
  * The budget of an idle node, as PostgreSQL's server counts its statements. A busy machine can only
  * add statements, so each case takes the lowest count of several tries.
  */
+import { constants, setPriority } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, it } from 'vitest'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
@@ -22,6 +23,14 @@ interface Setup {
   readonly workflows: number
   readonly replicas: number
   readonly defaults?: SettingsInput['defaults']
+}
+
+// Whenever a poll is late, the features ask their questions themselves. So this process and the
+// server that it starts should not wait for the processor behind other tests.
+try {
+  setPriority(constants.priority.PRIORITY_HIGH)
+} catch {
+  // Without that privilege, only the further tries help.
 }
 
 describe.runIf(isPostgresNeeded)('an idle node', { timeout: 280_000 }, () => {

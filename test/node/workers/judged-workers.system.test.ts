@@ -306,9 +306,11 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     const clusterId = await clusterWithFailures()
     const oldest = await watch(clusterId, '0.8', { alerting: undefined })
     const younger = await watch(clusterId)
-    await vi.waitFor(() => expect(younger.sent()).toBe(true), PATIENTLY)
+    // The younger replica leaves the alert to the oldest for a minute.
+    const afterItsMinute = { ...PATIENTLY, timeout: PATIENTLY.timeout + 60_000 }
+    await vi.waitFor(() => expect(younger.sent()).toBe(true), afterItsMinute)
     expect(await oldest.problems()).toMatchObject([{ code: 'work_failing' }])
-  })
+  }, 210_000)
 
   it('get no second alert from a replica that starts', async () => {
     const clusterId = await clusterWithFailures()
