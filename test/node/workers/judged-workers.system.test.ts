@@ -309,7 +309,10 @@ describe.runIf(isPostgresNeeded)('workers without a node', { timeout: 150_000 },
     // The younger replica leaves the alert to the oldest for a minute.
     const afterItsMinute = { ...PATIENTLY, timeout: PATIENTLY.timeout + 60_000 }
     await vi.waitFor(() => expect(younger.sent()).toBe(true), afterItsMinute)
-    expect(await oldest.problems()).toMatchObject([{ code: 'work_failing' }])
+    // The problem may reach the other replica later than its alert reaches the channel.
+    await vi.waitFor(async () => {
+      expect(await oldest.problems()).toMatchObject([{ code: 'work_failing' }])
+    }, PATIENTLY)
   }, 210_000)
 
   it('get no second alert from a replica that starts', async () => {
