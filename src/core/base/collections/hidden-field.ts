@@ -17,8 +17,8 @@ class Adopted {
  * minor collections keep all values of a WeakMap, so each such entry would be copied to the old
  * generation with all that it refers to. Here the value is a private field of its key instead.
  *
- * The keys must be extensible. Each call changes the shape of its keys in another way, so call it
- * once for each purpose.
+ * The keys must be extensible. Each call defines a new class, so keep its result in a constant of
+ * the module.
  */
 export function hiddenField<Key extends object, Value>(): HiddenField<Key, Value> {
   return class Field extends Adopted {

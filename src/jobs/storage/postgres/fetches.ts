@@ -46,7 +46,7 @@ const RETRY_SECONDS = 0.01
 /**
  * Behind a backlog, a fetch of this many messages takes the acknowledgements along only if it also
  * inserts. Otherwise they run beside it on another connection, so the consumer need not wait for
- * their deletes. For fewer messages, that would save less than the second commit costs.
+ * their deletes. That costs a second commit. The threshold is an estimate of when it pays off.
  */
 const OVERLAPPED_MIN = 16
 
