@@ -100,6 +100,7 @@ export class WorkerSession implements OwnNode {
       node: name,
       connectionsMax: options.databaseConnectionsMax ?? CONNECTIONS,
       worker: this,
+      log: env.log,
       isDormant: options.isDormant,
       beforeMigration: (query) => this.#guard.beforeMigration(query),
     })

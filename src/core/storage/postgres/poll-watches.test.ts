@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { StorageError } from '../errors.ts'
 import { PollWatches, type Question } from './poll-watches.ts'
 import type { Query } from './query.ts'
 
@@ -57,6 +58,22 @@ it('reports each change of a fingerprint once, and again if the look has failed'
   state.isLookFailing = false
   await poll(6)
   expect(dues()).toEqual([true, false, true, true, false])
+})
+
+it('logs an error that is not of the storage, once until the feature has worked again', async () => {
+  const error = vi.fn()
+  const watches = new PollWatches({ scope: () => ({ error }) } as never)
+  const outage = new StorageError('storage_unavailable', 'down')
+  const [first, second] = [new TypeError('first'), new TypeError('second')]
+  const outcomes = [outage, first, first, undefined, outage, second]
+  const cancel = watches.add(2_000, { kind: 'flag', ask() {} }, async () => {
+    const outcome = outcomes.shift()
+    if (outcome !== undefined) throw outcome
+  })
+  await vi.advanceTimersByTimeAsync(14_000)
+  cancel()
+  expect(outcomes).toEqual([])
+  expect(error.mock.calls.map(([, logged]) => logged)).toEqual([first, second])
 })
 
 it('lets a feature look at its own interval without a poll, until it cancels', async () => {

@@ -3,7 +3,8 @@
  * else. A feature runs its own statements only if the answer says so, or if no answer has come in
  * time. It therefore works just as well while the poll is slow, is broken, or does not run at all.
  */
-import { type Cancel, currentContext, withoutSpans } from '../../base/index.ts'
+import { type Cancel, currentContext, type LogScope, withoutSpans } from '../../base/index.ts'
+import { StorageError } from '../errors.ts'
 import { sqlStateOf } from './postgres-error.ts'
 import type { Query } from './query.ts'
 
@@ -21,7 +22,7 @@ export interface Question {
 
 /**
  * The periodic work of a feature. If it rejects, its next call has `isDue` set. The doctor reports
- * a database that fails.
+ * a database that fails, and any other error is logged.
  * @param isDue False if the poll has shown that the feature's own statements would find nothing.
  */
 export type Look = (isDue: boolean) => unknown
@@ -46,18 +47,22 @@ interface Carried {
 }
 
 export class PollWatches {
+  readonly #log: LogScope | undefined
   readonly #watches = new Set<Watch>()
   #omittedUntilMs = Number.NEGATIVE_INFINITY
   /** A long backlog makes each poll slow. Its answers would be late, and repeating it is costly. */
   #isSlow = false
 
+  constructor(log?: LogScope) {
+    this.#log = log
+  }
+
   /** Calls `look` once in each interval, unless it is still running. Two calls never overlap. */
   add(everyMs: number, question: Question, look: Look): Cancel {
     // A call of the application can cause a poll, and must not get the look into its trace.
     const inContext = currentContext()
-    const watch = new Watch(everyMs, question, (isDue) =>
-      inContext(() => withoutSpans(() => look(isDue))),
-    )
+    const lookUntraced: Look = (isDue) => inContext(() => withoutSpans(() => look(isDue)))
+    const watch = new Watch(everyMs, question, lookUntraced, this.#log)
     this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
@@ -126,16 +131,20 @@ class Watch {
   readonly question: Question
   readonly #everyMs: number
   readonly #look: Look
+  readonly #log: LogScope | undefined
   /** The wait for an answer. There is none while the feature works, or after a stop. */
   #wait: { readonly untilMs: number; readonly timer: NodeJS.Timeout } | undefined
   #fingerprint: string | null | undefined
   #hasFailed = false
+  /** An error is logged once, until the feature has worked again. */
+  #hasLogged = false
   #isStopped = false
 
-  constructor(everyMs: number, question: Question, look: Look) {
+  constructor(everyMs: number, question: Question, look: Look, log: LogScope | undefined) {
     this.question = question
     this.#everyMs = everyMs
     this.#look = look
+    this.#log = log
     this.#waitFrom(performance.now())
   }
 
@@ -162,10 +171,18 @@ class Watch {
     try {
       await this.#look(isDue || this.#hasFailed)
       this.#hasFailed = false
-    } catch {
+      this.#hasLogged = false
+    } catch (error) {
       this.#hasFailed = true
+      this.#report(error)
     }
     if (!this.#isStopped) this.#waitFrom(sinceMs)
+  }
+
+  #report(error: unknown): void {
+    if (error instanceof StorageError || this.#hasLogged || this.#isStopped) return
+    this.#hasLogged = true
+    this.#log?.scope('tasks').error('A periodic check failed, and will be repeated', error)
   }
 
   #waitFrom(sinceMs: number): void {

@@ -38,7 +38,8 @@ export function createNodeStorage(
 
   function opened(): QueueStorage | undefined {
     beforeOpen()
-    if (machine === undefined) return loaded?.openStorage(settings, wait, contents)
+    if (machine === undefined)
+      return loaded?.openStorage(settings, wait, { ...contents, log: env.log })
     return settings.persistenceConfig === null ? undefined : machine.openStorage(settings)
   }
 

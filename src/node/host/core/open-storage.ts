@@ -4,6 +4,7 @@
  */
 
 import { type StorageSettings, storageDirectory } from '../../../cluster/persistence/index.ts'
+import type { LogScope } from '../../../core/base/index.ts'
 import { hasLastingName, type Settings } from '../../../core/settings/index.ts'
 import { openMemoryStorage, type QueueStorage } from '../../../jobs/storage/index.ts'
 import type { DatabaseWait } from './database-wait.ts'
@@ -20,7 +21,7 @@ export async function loadDatabase({ persistenceConfig: config }: StorageSetting
 export function openStorage(
   settings: Settings,
   wait: DatabaseWait,
-  { isEncrypted = false } = {},
+  { isEncrypted = false, log }: { readonly isEncrypted?: boolean; readonly log?: LogScope } = {},
 ): QueueStorage | undefined {
   const { clusterId, databaseUrl, name, persistenceConfig: config } = settings
   if (config === null) return undefined
@@ -29,6 +30,7 @@ export function openStorage(
     return postgres.openPostgresStorage({
       ...place,
       wait,
+      log,
       isReplica: databaseUrl !== null,
       isEphemeral: !hasLastingName(settings),
       connectionsMax: settings.databaseConnectionsMax ?? undefined,

@@ -4,6 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
+import type { LogScope } from '../../../core/base/index.ts'
 import { Blockers } from '../../../core/storage/postgres/blockers.ts'
 import type { PostgresConnection } from '../../../core/storage/postgres/connection.ts'
 import type { Urgency } from '../../../core/storage/postgres/connection-pool.ts'
@@ -50,6 +51,8 @@ export interface PostgresOptions {
   readonly worker?: { watch<T>(statement: Promise<T>): Promise<T> }
   /** If true, it has one connection, no notifications and no heartbeat until `activate`. */
   readonly isDormant?: boolean | undefined
+  /** Gets the unexpected errors of periodic checks. */
+  readonly log?: LogScope | undefined
   /** It can refuse the database, by rejecting, before anything is written. */
   readonly beforeMigration?: (query: Query) => Promise<void>
   /** Decides whether to try again if the database is down at the start. */
@@ -100,7 +103,8 @@ export function openPostgresStorage(options: PostgresOptions): OpenedPostgresSto
   const wakes = new Wakes(owner, ask)
   const heartbeats = heartbeatsOf(database, wakes, askIn, () => nodeId)
   const migrateAgain = () => database.withConnection(({ client }) => migrate(client, place))
-  const tables = { query, cluster, owner, wakes, watches: new PollWatches(), node: () => nodeId }
+  const watches = new PollWatches(options.log)
+  const tables = { query, cluster, owner, wakes, watches, node: () => nodeId }
   const epochs = new Epochs({ ...tables, query: ask, migrations: NUMBERS, migrate: migrateAgain })
   const presence = new Presence(database, epochs, heartbeats)
   const shared = new PostgresQueueTables({ ...tables, revokesLeases: worker !== undefined })
@@ -115,7 +119,7 @@ export function openPostgresStorage(options: PostgresOptions): OpenedPostgresSto
     ...stateIn(isEphemeral ? replicaHome(cluster, owner) : namedHome(options), query),
     isDurable: !isEphemeral,
     shared,
-    watches: tables.watches,
+    watches,
     clusterKeys: shared.clusterKeys,
     replicas: new ReplicaTable(tables),
     leases: new LeaseTable(whenOpen(askIn('lease')), cluster, epochs),
