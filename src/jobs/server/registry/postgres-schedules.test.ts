@@ -1,8 +1,11 @@
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import type { PostgresQueueState, PostgresQueueStore } from '../../storage/index.ts'
+import { TAGS_HEADER } from '../../wire/index.ts'
 import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
+import { configFrom } from '../front/config.ts'
 import { sendResult } from '../front/send-result.ts'
+import { scheduledMsOf } from '../front/ticks.ts'
 import { PostgresSchedules } from './postgres-schedules.ts'
 
 it.each([
@@ -28,4 +31,36 @@ it.each([
   schedules.polled({ name: 'q', isPaused: false, nowMs, schedules: stored } as PostgresQueueState)
   await env.advance(5_000)
   expect(events).toEqual(order)
+})
+
+it('does not date a schedule with tags before its call, even after a slow poll', async () => {
+  const env = createVirtualEnv({ seed: 1 })
+  const stateNow = () =>
+    ({ name: 'q', nowMs: env.clock.wall() * 1000, schedules: '[]' }) as PostgresQueueState
+  const bodies: string[] = []
+  const store = {
+    list: async () => [stateNow()],
+    schedule: async (_: number, { body }: { body: string }) => bodies.push(body),
+  }
+  const queue = {
+    number: 1,
+    config: configFrom(undefined),
+    encryption: { cipher: { choose: () => undefined } },
+  }
+  const schedules = new PostgresSchedules({
+    env,
+    queues: new Map([['q', queue as unknown as PostgresQueue]]),
+    store: () => store as unknown as PostgresQueueStore,
+  })
+  const answer = stateNow()
+  await env.advance(400)
+  schedules.polled(answer)
+  const calledMs = Math.floor(env.clock.wall() * 1000)
+  await schedules.add('q', {
+    ...{ name: 'yearly', cron: '0 0 1 6 *', time_zone: 'UTC', topic: 'q', payload: 'null' },
+    delivery_guarantee: 'at_least_once',
+    options: { headers: { [TAGS_HEADER]: '{"customer":"ada"}' } },
+  })
+  schedules.close()
+  expect(bodies.map((body) => scheduledMsOf(JSON.parse(body).options))).toEqual([calledMs])
 })

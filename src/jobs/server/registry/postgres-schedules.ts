@@ -10,7 +10,7 @@ import type {
   PostgresQueueStore,
   PostgresSchedule,
 } from '../../storage/index.ts'
-import type { QueueSchedule, QueueSendResult } from '../../wire/index.ts'
+import { type QueueSchedule, type QueueSendResult, TAGS_HEADER } from '../../wire/index.ts'
 import { checkPostgresGuarantee } from '../engines/postgres/postgres-intake.ts'
 import type { PostgresQueue } from '../engines/postgres/postgres-queue.ts'
 import { checkGuarantee, defaultOptions, sendOptions } from '../front/config.ts'
@@ -73,6 +73,10 @@ export class PostgresSchedules {
     if (queue === undefined) return false
     sendOptions(name, init.options, defaultOptions(queue.config))
     checkFairKey(name, queue.config, init.options)
+    // An erasure judges a schedule by the time at which it is set. A slow poll leaves the estimate
+    // of that time behind, and so possibly before an erasure that has preceded this call.
+    if (init.options.headers?.[TAGS_HEADER] !== undefined)
+      for (const { nowMs } of await this.#deps.store().list(queue.number)) this.#setClock(nowMs)
     const stored = () => this.#schedules.find(name, init.name)
     const before = stored()
     this.#schedules.add(name, encryptSchedule(queue.encryption.cipher, init))
@@ -113,7 +117,7 @@ export class PostgresSchedules {
 
   /** Takes over the schedules of a queue, and the server's time, from a poll. */
   polled({ isPaused, name, nowMs, schedules }: PostgresQueueState): void {
-    this.#serverOffsetMs = nowMs - this.#deps.env.clock.monotonic()
+    this.#setClock(nowMs)
     // A copied queue skips its ticks while it is paused, so resuming it reads them again.
     if (this.#applied.get(name) === isPaused + schedules) return
     const known = JSON.parse(schedules) as readonly PostgresSchedule[]
@@ -136,6 +140,10 @@ export class PostgresSchedules {
 
   close(): void {
     this.#schedules.close()
+  }
+
+  #setClock(serverMs: number): void {
+    this.#serverOffsetMs = serverMs - this.#deps.env.clock.monotonic()
   }
 
   /**
