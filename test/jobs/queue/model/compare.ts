@@ -165,22 +165,26 @@ class Comparison {
     // message, so the consumer may come in between.
     const ids = sends.flatMap(({ id }) => id ?? [])
     const gaps = new Set(ids).size < ids.length || ids.includes('a') ? [...sends.keys()] : []
-    const orders = [
+    // A fair fetch in PostgreSQL lists its keys first, and then reads each turn anew. An insert may
+    // commit between two turns, and a new key then waits for the next fetch.
+    const waiting = before.copy().receive(max, taken).length
+    const turns = before.isFair && actual.length >= waiting ? taken.slice(0, waiting) : []
+    const orders: { at: number; first: number; room?: number }[] = [
       { at: 0, first: max },
-      { at: 0, first: 0 },
+      { at: 0, first: 0, room: max },
+      ...gaps.map((at) => ({ at, first: max })),
+      ...turns.map((_, first) => ({ at: 0, first })),
     ]
-    const explained = [...orders, ...gaps.map((at) => ({ at, first: max }))].some(
-      ({ at, first }) => {
-        this.#model = before.copy()
-        this.#compareAnswers(sends.slice(0, at), results.slice(0, at))
-        const early = this.#model.receive(first, taken)
-        this.#compareAnswers(sends.slice(at), results.slice(at))
-        const room = first === 0 ? max : actual.length - early.length
-        const late = this.#model.receive(room, taken.slice(early.length))
-        const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
-        return isDeepStrictEqual(received, expected)
-      },
-    )
+    const explained = orders.some(({ at, first, room }) => {
+      this.#model = before.copy()
+      this.#compareAnswers(sends.slice(0, at), results.slice(0, at))
+      const early = this.#model.receive(first, taken)
+      this.#compareAnswers(sends.slice(at), results.slice(at))
+      const rest = taken.slice(early.length)
+      const late = this.#model.receive(room ?? rest.length, rest)
+      const expected = [...early, ...late].map(({ attempts, id }) => [id, attempts])
+      return isDeepStrictEqual(received, expected)
+    })
     ok(explained, `no order of the receive and the sends explains ${received.join(' ')}`)
     for (const { attempt, message_id: id } of actual) this.#deliveries.unshift([id, attempt])
   }
