@@ -73,8 +73,8 @@ export class PostgresSchedules {
     if (queue === undefined) return false
     sendOptions(name, init.options, defaultOptions(queue.config))
     checkFairKey(name, queue.config, init.options)
-    // An erasure judges a schedule by the time at which it is set. A slow poll leaves the estimate
-    // of that time behind, and so possibly before an erasure that has preceded this call.
+    // An erasure spares a schedule that was set after it. The estimate of the server's time lags
+    // after a slow poll, and could make this schedule look older, so the time is read again.
     if (init.options.headers?.[TAGS_HEADER] !== undefined)
       for (const { nowMs } of await this.#deps.store().list(queue.number)) this.#setClock(nowMs)
     const stored = () => this.#schedules.find(name, init.name)
