@@ -29,6 +29,8 @@ export const ALWAYS_IN_CI: readonly string[] = [
   'test/integrations/ai/chat.system.test.ts',
   'test/node/worker/worker.system.test.ts',
   'test/observe/dashboard/browser.system.test.ts',
+  // Any new feature can add a poll, or work that an idle call overlooks.
+  'test/node/{storage/idle-node,worker/due-work}.system.test.ts',
 ]
 
 /** @internal All tests of these files need a release before the last one. */
