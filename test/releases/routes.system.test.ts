@@ -20,6 +20,8 @@ it('serves routes only to those who ask for them, beside a node of release 0.5.0
     async () => {
       for (const id of [7, 8, 9]) await fetch(`${url}/orders/${id}`)
       expect(await ask(older, '/work?all=true')).toContain('"name":"price"')
+      // A time step can end among the first requests, before their path has become a name.
+      expect(await ask(newer, '/work?kind=route')).toContain('GET /orders/:id')
     },
     { timeout: 60_000, interval: 500 },
   )
