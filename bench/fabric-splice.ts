@@ -76,7 +76,7 @@ function passedOn(headers: FabricHeaders): FabricHeaders {
  */
 function callFrame(): string {
   const rows: unknown[] = []
-  for (let size = 0; size < PAYLOAD_BYTES; ) {
+  for (let size = 0; size < PAYLOAD_BYTES;) {
     const n = rows.length
     const row = {
       id: n,

@@ -38,7 +38,7 @@ export function promiseLoad(call: () => Promise<unknown>): LoadOperations {
     async latency({ seconds }) {
       const durations: number[] = []
       const end = performance.now() + seconds * 1000
-      for (let now = performance.now(); now < end; ) {
+      for (let now = performance.now(); now < end;) {
         const began = now
         await call()
         now = performance.now()

@@ -2,29 +2,17 @@
  * Installs the dependencies when they do not match the lockfile, so that a fresh clone needs no
  * separate setup step.
  *
- * This file and run.mjs are the only code that must run on whatever Node.js is on the PATH (18 or
- * newer), before anything is installed. Everything else runs on the pinned Node.js that is
- * installed with the dependencies.
+ * This file runs before anything is installed, and an older Node.js must get as far as the check of
+ * its version.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import nodeModule from 'node:module'
 import path from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 export const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..')
-
-/**
- * The path of the Node.js binary that runs this project. It is a devDependency, so the lockfile
- * pins its version.
- */
-export const pinnedNode = path.join(
-  root,
-  'node_modules',
-  'node',
-  'bin',
-  process.platform === 'win32' ? 'node.exe' : 'node',
-)
 
 /**
  * The path of the single-file bundle of TypeBox, the schema library. It is kept in the library's
@@ -43,22 +31,50 @@ const lockFile = path.join(root, '.install.lock')
 /** How long to wait for another process to release a lock before giving up. */
 const LOCK_TIMEOUT_MS = 10 * 60_000
 const PROGRESS_INTERVAL_MS = 3000
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP']
 
 /**
- * Brings node_modules into the state the lockfile describes; returns at once (a few milliseconds)
- * when it already is. Safe to run from several processes at the same time: one installs, the others
- * wait for it.
+ * Installs what is missing, and then runs a file of the checkout as the program of this process.
  *
+ * @param {string} file
+ * @param {string[]} args
  * @param {object} [options]
  * @param {boolean} [options.runtimeOnly] Leaves out the tools for tests, checks and benchmarks.
- * @param {(child: import('node:child_process').ChildProcess) => void} [options.onChild] Receives
- *   the npm process, so that the caller can pass signals on.
+ */
+export async function runSource(file, args, { runtimeOnly = false } = {}) {
+  try {
+    checkNodeVersion()
+    await ensureInstalled(runtimeOnly)
+  } catch (error) {
+    console.error(`mpreg: ${error.message}`)
+    process.exit(1)
+  }
+  nodeModule.enableCompileCache(compileCache)
+  await import('./load-sources.mjs')
+  process.argv = [process.execPath, path.resolve(file), ...args]
+  await import(pathToFileURL(file).href)
+}
+
+/** The package's own check is TypeScript, which an older Node.js may be unable to load. */
+function checkNodeVersion() {
+  const required = Number(readManifest().engines.node.replace('>=', ''))
+  if (Number.parseInt(process.versions.node, 10) < required)
+    throw new Error(
+      `needs Node.js ${required} or later, but this is ${process.version}: install it from nodejs.org`,
+    )
+}
+
+/**
+ * Brings node_modules into the state that the lockfile describes, which takes a few milliseconds if
+ * it is in that state already. If several processes call this, one installs and the others wait.
+ *
+ * @param {boolean} runtimeOnly
  * @throws {Error} with a sentence for the user when the installation fails
  */
-export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} } = {}) {
+async function ensureInstalled(runtimeOnly) {
   if (!isCurrent(runtimeOnly)) {
     await withLock(lockFile, async () => {
-      if (!isCurrent(runtimeOnly)) await install(runtimeOnly, onChild)
+      if (!isCurrent(runtimeOnly)) await install(runtimeOnly)
     })
   }
   // An update of the checkout may have added or moved entry points.
@@ -66,7 +82,9 @@ export async function ensureInstalled({ runtimeOnly = false, onChild = () => {} 
     importSources()
   // A failure is ignored: without the bundle, the library is loaded module by module.
   if (!existsSync(typeboxFile))
-    spawnSync(pinnedNode, [path.join(root, 'scripts', 'bundle-typebox.ts')], { stdio: 'ignore' })
+    spawnSync(process.execPath, [path.join(root, 'scripts', 'bundle-typebox.ts')], {
+      stdio: 'ignore',
+    })
 }
 
 /**
@@ -89,9 +107,13 @@ export function importSources() {
   }
 }
 
+function readManifest() {
+  return JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
+}
+
 /** Returns the package's entry points, as paths in dist/ without their extension. */
 function entryPoints() {
-  const { exports } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'))
+  const { exports } = readManifest()
   return [...JSON.stringify(exports).matchAll(/"\.\/dist\/([^"]+)\.js"/g)].map(([, name]) => name)
 }
 
@@ -102,7 +124,6 @@ function entryPoints() {
  * platforms.
  */
 function isCurrent(runtimeOnly) {
-  if (!existsSync(pinnedNode)) return false
   const wanted = wantedPackages(runtimeOnly)
   const present = readPackages(path.join(root, 'node_modules', '.package-lock.json'))
   if (wanted.length === 0 || !present) return false
@@ -128,8 +149,7 @@ function showProgress(runtimeOnly) {
   const required = wantedPackages(runtimeOnly).filter(([, { optional }]) => !optional)
   const timer = setInterval(() => {
     const arrived = required.filter(([place]) => existsSync(path.join(root, place, 'package.json')))
-    const step = arrived.length < required.length ? '' : ', setting up Node.js'
-    console.error(`mpreg: ${arrived.length} of ${required.length} packages${step}`)
+    console.error(`mpreg: ${arrived.length} of ${required.length} packages`)
   }, PROGRESS_INTERVAL_MS)
   return () => clearInterval(timer)
 }
@@ -142,9 +162,9 @@ function readPackages(file) {
   }
 }
 
-async function install(runtimeOnly, onChild) {
+async function install(runtimeOnly) {
   // Write to stderr, because the stdout of `mpreg … --json` must contain nothing but the JSON.
-  const what = runtimeOnly ? 'Node.js and the packages that a node needs' : 'the development tools'
+  const what = runtimeOnly ? 'the packages that a node needs' : 'the development tools'
   console.error(`mpreg: installing ${what} (first run, or the lockfile changed) …`)
   // `npm ci` begins by deleting node_modules, which would break a tour that is still running.
   const onlyAdds = !runtimeOnly && isCurrent(true)
@@ -164,22 +184,23 @@ async function install(runtimeOnly, onChild) {
     env: installEnv(),
     shell: command.endsWith('.cmd'),
   })
-  onChild(child)
+  // An interrupted command must not leave npm running behind its lock.
+  const interrupt = (signal) => {
+    child.once('exit', () => process.kill(process.pid, signal))
+    child.kill(signal)
+  }
+  for (const signal of STOP_SIGNALS) process.once(signal, interrupt)
   const stopProgress = showProgress(runtimeOnly)
   const code = await new Promise((resolve) => {
     child.on('error', () => resolve(-1))
     child.on('exit', resolve)
   })
   stopProgress()
+  for (const signal of STOP_SIGNALS) process.off(signal, interrupt)
   if (code !== 0)
     throw new Error(
       'the installation failed (see above): no network, or package.json and package-lock.json disagree',
     )
-  if (spawnSync(pinnedNode, ['--version']).status !== 0) {
-    throw new Error(
-      `${pinnedNode} does not run. Were install scripts disabled? Try: npm rebuild node`,
-    )
-  }
 }
 
 /**

@@ -23,7 +23,7 @@ import {
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { PluginContext } from 'rolldown'
-import { compileCache, pinnedNode, root, typeboxFile } from './bootstrap.mjs'
+import { compileCache, root, typeboxFile } from './bootstrap.mjs'
 import { inAscii } from './in-ascii.ts'
 import { MONITORING_MODULES, NODE_MODULES } from './load-groups.ts'
 import { loadingFromBundle } from './loaded-now.ts'
@@ -213,7 +213,7 @@ function compile(folder: string): void {
   const program = path.join(folder, 'first-start.js')
   writeFileSync(program, FIRST_START)
   const env = { ...process.env, NODE_COMPILE_CACHE: compileCache }
-  spawnSync(pinnedNode, [program], { env, stdio: 'ignore', timeout: COMPILE_TIMEOUT_MS })
+  spawnSync(process.execPath, [program], { env, stdio: 'ignore', timeout: COMPILE_TIMEOUT_MS })
 }
 
 function removeOld(): void {

@@ -7,7 +7,7 @@
  * is an up-to-date one.
  */
 import { existsSync } from 'node:fs'
-import nodeModule from 'node:module'
+import { registerHooks } from 'node:module'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const root = new URL('..', import.meta.url).href
@@ -20,8 +20,7 @@ const typebox = new URL('../node_modules/typebox/one-file.mjs', import.meta.url)
 const hasTypebox = existsSync(fileURLToPath(typebox))
 const bundle = bundleOfThisProcess()
 
-// The call is optional because one test starts an older Node.js that has no `registerHooks`.
-nodeModule.registerHooks?.({ resolve })
+registerHooks({ resolve })
 
 /** @type {import('node:module').ResolveHookSync} */
 export function resolve(specifier, context, next) {

@@ -9,8 +9,7 @@
  */
 import { appendFileSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { importSources, root } from './bootstrap.mjs'
-import { run } from './run.mjs'
+import { importSources, root, runSource } from './bootstrap.mjs'
 
 const MANIFEST = path.join(root, 'package.json')
 const PREPARE = /^ *"prepare": .*\r?\n/m
@@ -33,8 +32,8 @@ if (event === 'postpack') {
   importSources()
 } else if (packs || !isOwnProject) {
   announceBuild()
-  await run([path.join(root, 'scripts', 'build.ts')])
-  if (packs && process.exitCode === 0) editManifest((text) => text.replace(PREPARE, ''))
+  await runSource(path.join(root, 'scripts', 'build.ts'), [])
+  if (packs && !process.exitCode) editManifest((text) => text.replace(PREPARE, ''))
 } else importSources()
 
 /** @param {(text: string) => string} edit */

@@ -20,7 +20,7 @@ export function pruneDeclarations(dist: string): void {
     const file = path.join(dist, name)
     if (reached.has(file)) continue
     rmSync(file)
-    for (let folder = path.dirname(file); readdirSync(folder).length === 0; ) {
+    for (let folder = path.dirname(file); readdirSync(folder).length === 0;) {
       rmdirSync(folder)
       folder = path.dirname(folder)
     }

@@ -101,7 +101,11 @@ async function runStage(
   }
   const files = items.flatMap(({ check, name }) => (check ? [] : [name]))
   const checks = items.flatMap(({ check }) => check ?? [])
-  if (files.length > 0) heading(title)
+  if (files.length > 0) {
+    heading(title)
+    if (items.some(({ isPartial }) => isPartial))
+      console.log(`To draw the same cases again, set SWEEP_SEED=${sample.SWEEP_SEED}.`)
+  }
   await runFiles(files, { args, onResult, sample, tier })
   await runChecks(checks, onResult)
   return [...results.values()]

@@ -96,7 +96,7 @@ async function follow(project: Project, cause: readonly RegExp[]): Promise<Searc
   const asked: string[] = []
   const suggestions: string[] = []
   let transcript = ''
-  for (let next: string | undefined = 'doctor'; next && asked.length < COMMANDS_MAX; ) {
+  for (let next: string | undefined = 'doctor'; next && asked.length < COMMANDS_MAX;) {
     asked.push(next)
     const words: string[] = next.match(/'[^']*'|\S+/g) ?? []
     const output = await mpreg(

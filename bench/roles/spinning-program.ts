@@ -18,7 +18,7 @@ function usedUs(): number {
 const node = await createBenchNode({ port: Number(process.argv[2]) })
 node.register('bench.spin', (us: number) => {
   let sum = 0
-  for (const endUs = usedUs() + us; usedUs() < endUs; )
+  for (const endUs = usedUs() + us; usedUs() < endUs;)
     for (let step = 0; step < STEPS; step++) sum ^= step
   return sum
 })

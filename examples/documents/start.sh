@@ -5,7 +5,7 @@ export MPREG_NAME=documents MPREG_HOST=127.0.0.1 MPREG_LOG_LEVEL=WARNING
 export LOGIN_SECRET=an-example-key-of-at-least-32-bytes MPREG_NODE_MONITORING_TOKEN=m-5d07
 
 here=$(cd "$(dirname "$0")" && pwd)
-PATH=$here/../../node_modules/node/bin:$here/../../node_modules/.bin:$here/../../bin:$PATH
+PATH=$here/../../node_modules/.bin:$here/../../bin:$PATH
 mkdir -p documents-state/public
 cd documents-state
 cp "$here/web/index.html" public

@@ -14,7 +14,7 @@ export MPREG_PERSISTENCE_CONFIG__MODE=sqlite MPREG_PERSISTENCE_CONFIG__DATA_DIR=
 export MPREG_PEER_AUTH_TOKEN=n-2026 MPREG_PEER_AUTH_TOKENS='{"fabric":"n-2026"}' MPREG_NODE_MONITORING_TOKEN=m-5d07
 
 shop=$(cd "$(dirname "$0")" && pwd)
-PATH=$shop/../../node_modules/node/bin:$shop/../../node_modules/.bin:$PATH
+PATH=$shop/../../node_modules/.bin:$PATH
 mkdir -p "shop-state/$1"
 cd "shop-state/$1"
 rolldown "$shop/page.js" --minify --file live.js >/dev/null

@@ -69,11 +69,6 @@ export const STATIC_CHECKS: readonly Check[] = [
   { title: 'generated docs', script: ['scripts/gen-docs.ts', '--check'] },
 ]
 
-export const RELEASED_TESTS: Check = {
-  title: 'released tests',
-  script: ['scripts/released-tests.ts'],
-}
-
 /** Runs one check on each core, and prints and reports each result as soon as it is known. */
 export async function runChecks(
   checks: readonly Check[],

@@ -7,6 +7,7 @@ import path from 'node:path'
 import type { Reporter, TestModule, Vitest } from 'vitest/node'
 import { root } from '../bootstrap.mjs'
 import type { Result } from './journal.ts'
+import { LEFT_OUT } from './sample.ts'
 import { recordTime } from './times.ts'
 
 /** Quicker tests would only make the record of times long. */
@@ -29,7 +30,10 @@ export default class ResultsReporter implements Reporter {
     recordTime({ kind: 'file', ...times })
     const counts = { passed: 0, failed: 0, skipped: 0 }
     for (const test of module.children.allTests()) {
-      const { state } = test.result()
+      const result = test.result()
+      // Only a missing program counts as a skip, because `--resume` runs such a file again.
+      if (result.state === 'skipped' && result.note === LEFT_OUT) continue
+      const { state } = result
       counts[state === 'pending' ? 'failed' : state]++
       const { processorMs = 0 } = test.meta()
       if (processorMs < RECORDED_TEST_MS) continue

@@ -72,8 +72,6 @@ function runGroup(
   { args, sample, tier, ...options }: FileOptions & VitestOptions,
 ): Promise<string> {
   const isSample = projects.includes('long')
-  if (isSample)
-    console.log(`To repeat this sample: SWEEP_SEED=${sample.SWEEP_SEED} npm run test:sample`)
   const hasWorkers = args.some((word) => word.startsWith('--maxWorkers'))
   return runVitest({
     ...options,
@@ -84,7 +82,7 @@ function runGroup(
       ...args,
     ],
     mayOmitFiles: args.length > 0,
-    variables: { MPREG_TEST_TIER: tier, ...(isSample && sample) },
+    variables: { MPREG_TEST_TIER: tier, ...(isSample ? sample : { SWEEP_SEED: sample.SWEEP_SEED }) },
   })
 }
 

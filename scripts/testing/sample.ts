@@ -17,6 +17,9 @@ export const SAMPLED_TESTS: readonly string[] = [
 
 export type SampleVariables = Readonly<Record<'SWEEP_SEED' | 'SWEEP_SHARE', string>>
 
+/** The note of a test that was skipped because the seed did not choose it. */
+export const LEFT_OUT = 'not in this sample'
+
 const SHARE = 0.01
 const SEED_MAX = 1_000_000
 

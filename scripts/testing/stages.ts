@@ -2,12 +2,12 @@
 import path from 'node:path'
 import { root } from '../bootstrap.mjs'
 import { features } from '../modules.ts'
-import { type Check, RELEASED_TESTS, STATIC_CHECKS } from './checks.ts'
+import { type Check, STATIC_CHECKS } from './checks.ts'
 import { type Suite, UsageError } from './command-line.ts'
 import type { RecordedTimes } from './recorded-times.ts'
 import { SAMPLED_TESTS } from './sample.ts'
 import { featureOf, findTestFiles, isSystemTest, type TestFile } from './test-files.ts'
-import { assignTiers, isPartial, type Tier } from './tiers.ts'
+import { assignTiers, type Tier } from './tiers.ts'
 
 export interface Item {
   /** The path of a test file, or the title of a check. */
@@ -37,14 +37,14 @@ export function stagesOf(
   const tiers = assignTiers(files, times)
   const checks = { ...stage('checks', 'quick', [], STATIC_CHECKS.map(itemOf)), isGate: true }
   const quick = stage('quick tests', 'quick', tiers.quick)
-  const more = stage('further tests', 'ci', tiers.ci, [...SAMPLE, itemOf(RELEASED_TESTS)])
-  const release = stage('tests for a release', 'release', tiers.release)
+  const more = stage('further tests', 'ci', tiers.ci, SAMPLE)
+  const release = stage('all tests, with all their cases', 'release', files, SAMPLE)
   const systemTests = files.filter(({ name }) => isSystemTest(name))
   const stages = {
     default: [patterns.length === 0 ? quick : stage('tests', 'release', files)],
     checks: [checks],
     more: [more],
-    release: [checks, quick, more, release],
+    release: [checks, release],
     system: [stage('system tests', 'release', systemTests)],
     sample: [stage('sample', 'ci', [], SAMPLE)],
   }[suite]
@@ -71,7 +71,7 @@ function stage(
   files: readonly TestFile[],
   others: readonly Item[] = [],
 ): Stage {
-  const items = files.map((file) => ({ name: file.name, isPartial: isPartial(file, tier) }))
+  const items = files.map((file) => ({ name: file.name, isPartial: tier !== 'release' }))
   return { title, tier, items: [...items, ...others] }
 }
 

@@ -1,15 +1,11 @@
 /** Finds the test files that the tiers divide among themselves. */
-import { globSync, readFileSync } from 'node:fs'
+import { globSync } from 'node:fs'
 import path from 'node:path'
 import { root } from '../bootstrap.mjs'
 
 export interface TestFile {
   /** The path from the root of the checkout, with forward slashes. */
   readonly name: string
-  /** True if `npm test` runs only a quarter of its generated cases. */
-  readonly hasSamples: boolean
-  /** True if it has further cases that only `npm run test:release` runs. */
-  readonly hasMatrix: boolean
 }
 
 export function findFiles(patterns: readonly string[]): string[] {
@@ -22,14 +18,7 @@ export function findFiles(patterns: readonly string[]): string[] {
 export function findTestFiles(): TestFile[] {
   return findFiles(['{src,test}/**/*.test.ts'])
     .filter((name) => !name.endsWith('.long.test.ts'))
-    .map((name) => {
-      const text = readFileSync(path.join(root, name), 'utf8')
-      return {
-        name,
-        hasSamples: /\/support\/sampled\.ts'$/m.test(text),
-        hasMatrix: /\/support\/matrix\.ts'$/m.test(text),
-      }
-    })
+    .map((name) => ({ name }))
 }
 
 export function isSystemTest(name: string): boolean {

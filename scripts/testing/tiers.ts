@@ -33,35 +33,20 @@ export const ALWAYS_IN_CI: readonly string[] = [
   'test/node/{storage/idle-node,worker/due-work}.system.test.ts',
 ]
 
-/** @internal All tests of these files need a release before the last one. */
-export const OLDER_RELEASES: readonly string[] = [
-  'cluster/users/privacy-beside-release',
-  'jobs/encryption/older-nodes',
-  'releases/{chats,erasure,events,http-polls,investigate,job-rows,jobs,late-cancellation,mcp}',
-  'releases/{older-answers,paused-schedules,rights,routes,self-report,set-aside,tags,workflows}',
-  'releases/{cases,older-workers,route-walk}',
-].map((name) => `test/${name}.system.test.ts`)
-
-/** Returns the files of each tier. A file that has run only in part is in the next tier too. */
+/** Returns the files of each tier. Each file is in exactly one. */
 export function assignTiers(
   files: readonly TestFile[],
   times: RecordedTimes,
 ): Readonly<Record<Tier, readonly TestFile[]>> {
-  const older = new Set(findFiles(OLDER_RELEASES))
   const kept = new Set(findFiles(ALWAYS_IN_CI))
   const isForRelease = ({ name }: TestFile): boolean =>
-    older.has(name) || (!kept.has(name) && (times.get(name)?.processorMs ?? 0) > CI_FILE_MAX_MS)
+    !kept.has(name) && (times.get(name)?.processorMs ?? 0) > CI_FILE_MAX_MS
   const quick = quickFiles(files, times)
   return {
     quick: files.filter((file) => quick.has(file)),
-    ci: files.filter((file) => (quick.has(file) ? isPartial(file, 'quick') : !isForRelease(file))),
-    release: files.filter((file) => isForRelease(file) || isPartial(file, 'ci')),
+    ci: files.filter((file) => !quick.has(file) && !isForRelease(file)),
+    release: files.filter((file) => !quick.has(file) && isForRelease(file)),
   }
-}
-
-/** Returns whether a tier leaves out some of the file's cases. */
-export function isPartial({ hasMatrix, hasSamples }: TestFile, tier: Tier): boolean {
-  return (hasSamples && tier === 'quick') || (hasMatrix && tier !== 'release')
 }
 
 /** Takes the cheapest file of each feature, and then the cheapest others that fit the budget. */

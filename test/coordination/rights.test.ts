@@ -64,7 +64,7 @@ it('a client that may read a prefix does not see what a longer prefix hides, not
   }
   expect(changes.map(({ key }) => key)).toEqual(['shop/a'])
   const pages: unknown[] = []
-  for (let next: string | null = ''; next !== null; ) {
+  for (let next: string | null = ''; next !== null;) {
     const page: ListPage = (await web.call('kv_list', 'shop/', next)) as ListPage
     next = page.next
     pages.push([page.values.map(({ key }) => key), next])

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, expect, it } from 'vitest'
 import { readEnvFiles } from '../../src/core/env-files/index.ts'
 
@@ -58,7 +58,7 @@ const line = fc
     return [start, name, sign, quote, ...acyclic, quote, end].join('')
   })
 
-it('agrees with Next.js on generated files, and leaves the environment alone', () => {
+it('agrees with Next.js on generated files, and leaves the environment alone', async () => {
   const names = oneOf('|.local|.development|.development.local|.production|.test|.test.local')
   const texts = fc.array(line, { maxLength: 4 }).map((lines) => lines.join(''))
   const folders = fc.dictionary(
@@ -70,7 +70,7 @@ it('agrees with Next.js on generated files, and leaves the environment alone', (
     { requiredKeys: [] },
   )
   const before = { ...process.env }
-  fc.assert(
+  await fc.assert(
     fc.property(folders, environments, (files, environment) => {
       const folder = folderWith({ ...files, ...WITH_NEXT })
       const expected = readByNext(folder, environment)

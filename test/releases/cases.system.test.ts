@@ -1,7 +1,7 @@
 /** Earlier releases refuse the argument `frame` of a rejection, so they must never be sent it. */
 import { expect, it, vi } from 'vitest'
 import * as present from '../../src/index.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 it.each(['0.4.0', '0.5.0'])(

@@ -7,7 +7,7 @@ import { queueSystem } from '../../src/jobs/server/system.ts'
 import { jobWaiterHeaders } from '../../src/jobs/wire/index.ts'
 import { stateOf, WAIT } from '../jobs/erasure/promises.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { inPostgres, startNode } from './nodes.ts'
+import { inPostgres, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.6.0').module('index.js'))

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
 import { freePorts } from '../../src/tools/testing/index.ts'
-import { inSqlite, STORAGES, startNode } from './nodes.ts'
+import { inSqlite, STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.6.0').module('index.js'))

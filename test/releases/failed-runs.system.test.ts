@@ -5,7 +5,7 @@ import { History } from '../../src/jobs/workflows/history.ts'
 import { startWithKeys } from '../jobs/encryption/encrypted-node.ts'
 import { withKeys } from '../jobs/encryption/keys.ts'
 import { tested } from '../support/matrix.ts'
-import { STORAGES, startNode } from './nodes.ts'
+import { STORAGES, startNode } from '../support/nodes.ts'
 import type { EventNode } from './open-events.ts'
 import { buildRelease, releasesSince } from './releases.ts'
 

@@ -8,7 +8,7 @@ import { QUIET } from '../integrations/ai/chat-site.ts'
 import { next, rest } from '../jobs/output/events.ts'
 import { OWN_GLOBALS } from '../node/web/web-world.ts'
 import { serve } from '../support/http-server.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const released: typeof current = await import(buildRelease('0.6.0').module('index.js'))

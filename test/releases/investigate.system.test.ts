@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type * as present from '../../src/index.ts'
+import { startNode } from '../support/nodes.ts'
 import { mpreg } from '../support/run-mpreg.ts'
-import { startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 it('says what to do when a node of release 0.5.0 is asked to investigate', async () => {

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { QUEUES_PRESETS, queueConfig } from '../../src/jobs/server/front/config.ts'
 import {
@@ -85,7 +85,7 @@ it.runIf(isPostgresNeeded)(
       JSON.stringify((await pool.query(ROWS)).rows, null, 1).replace(/\d{10}(\.\d+)?/g, clockOf)
     const seen = new Set<string>()
 
-    const property = fc.asyncProperty(steps, fc.nat(1), async (all, max_retries) => {
+    const property = fc.property(steps, fc.nat(1), async (all, max_retries) => {
       const options = { max_retries, message_ttl_seconds: TTL_SECONDS, report_cancelled_jobs: true }
       const config = queueConfig('q', options, QUEUES_PRESETS.standard.queue)
       const subjects = [

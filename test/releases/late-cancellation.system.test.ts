@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
-import { STORAGES, startNode } from './nodes.ts'
+import { STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof Mpreg = await import(buildRelease('0.6.0').module('index.js'))

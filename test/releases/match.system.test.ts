@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import * as current from '../../src/index.ts'
-import { inSqlite, startNode } from './nodes.ts'
+import { inSqlite, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.7.0').module('index.js'))

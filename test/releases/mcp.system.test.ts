@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import type * as present from '../../src/index.ts'
 import { connectAgent } from '../support/mcp-client.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 it('lets an agent read from a node of release 0.5.0, which cannot investigate', async () => {

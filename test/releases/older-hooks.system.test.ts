@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import * as present from '../../src/index.ts'
 import { ACME, failing, QUIET, record } from '../jobs/hooks/hooked-world.ts'
-import { clientOf, STORAGES, startNode } from './nodes.ts'
+import { clientOf, STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof present = await import(buildRelease('0.7.0').module('index.js'))

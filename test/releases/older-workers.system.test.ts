@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
 import { suspended } from '../jobs/workflows/flows.ts'
-import { clientOf, STORAGES, startNode } from './nodes.ts'
+import { clientOf, STORAGES, startNode } from '../support/nodes.ts'
 import { leaveWorkOpen, workOn } from './open-work.ts'
 import { buildRelease } from './releases.ts'
 

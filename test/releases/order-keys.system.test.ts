@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { inPostgres, startNode } from './nodes.ts'
+import { inPostgres, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof present = await import(buildRelease('0.7.0').module('index.js'))

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import * as current from '../../src/index.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { inPostgres, STORAGES, startNode } from './nodes.ts'
+import { inPostgres, STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.5.0').module('index.js'))

@@ -5,7 +5,7 @@ import { inTransaction, poolOf } from '../jobs/database-client/database.ts'
 import { withKeys } from '../jobs/encryption/keys.ts'
 import { nodesOn, serve, startWaiting } from '../jobs/encryption/nodes.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { inPostgres, STORAGES, startNode } from './nodes.ts'
+import { inPostgres, STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.7.0').module('index.js'))

@@ -7,13 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { root } from '../../scripts/bootstrap.mjs'
 
 const COMMITS: Readonly<Record<string, string>> = {
-  '0.1.0': '988a5b63e6556c7444930d3721629e5631ba14ae',
-  '0.2.0': 'f74a0643d4d24466c5aa3ce83a7865d624600f4b',
-  '0.3.0': '963e9f59fe6ef3c6f39ec2c62a96a19fc33ae405',
-  '0.4.0': 'af2f30ba35d7586786b82e389861e6cff9f908c9',
-  '0.5.0': 'e407c6bde9e8c72c5c3842f0c9852ac99d793866',
-  '0.6.0': 'f17809fcc1ee849d6e9b7b266b971d9ee6a86969',
-  '0.7.0': '617e6ec932803ca0e7a71b5ce31df34573f6843d',
+  '0.8.0': '08637dd7e3a133c65a227e3f894eca36de4d3ff1',
 }
 
 /** The versions, oldest first. */
@@ -22,13 +16,6 @@ export const LAST_RELEASE = RELEASES.at(-1) ?? ''
 
 export function releasesSince(version: string): string[] {
   return RELEASES.slice(RELEASES.indexOf(version))
-}
-
-/** False in CI, which leaves older releases, frameworks and runtimes to `npm run test:release`. */
-export const hasWholeMatrices: boolean = (process.env.MPREG_TEST_TIER ?? 'release') === 'release'
-
-export function isTested(version: string): boolean {
-  return hasWholeMatrices || version === LAST_RELEASE
 }
 
 export interface Release {
@@ -44,10 +31,6 @@ export interface Release {
  * this checkout, so it needs no network and is kept for the next run.
  */
 export function buildRelease(version: string): Release {
-  if (!isTested(version))
-    throw new Error(
-      `CI builds only release ${LAST_RELEASE}, and not ${version}. Choose this case with test/support/matrix.ts, or list its file in scripts/testing/tiers.ts.`,
-    )
   const commit = commitOf(version)
   const folder = path.join(root, 'node_modules', '.cache', `release-${commit.slice(0, 12)}`)
   if (!existsSync(folder)) {
@@ -68,7 +51,7 @@ export function buildRelease(version: string): Release {
 /** Lets timers run between the builds, because a worker that stays silent is taken to hang. */
 export async function buildAllReleases(): Promise<Release[]> {
   const releases: Release[] = []
-  for (const version of RELEASES.filter(isTested)) {
+  for (const version of RELEASES) {
     releases.push(buildRelease(version))
     await sleep(1)
   }

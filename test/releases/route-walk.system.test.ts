@@ -1,7 +1,7 @@
 /** A node of an earlier release relays calls, but cannot say what it would do with one. */
 import { expect, it, vi } from 'vitest'
 import * as present from '../../src/index.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 100_000, interval: 500 }

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { serve } from '../support/http-server.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 it('serves routes only to those who ask for them, beside a node of release 0.5.0', async () => {

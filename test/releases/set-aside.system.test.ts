@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import * as present from '../../src/index.ts'
 import type { SetAsideRequest } from '../../src/jobs/server/remote/merging/set-aside-jobs.ts'
-import { inSqlite, startNode } from './nodes.ts'
+import { inSqlite, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof present = await import(buildRelease('0.6.0').module('index.js'))

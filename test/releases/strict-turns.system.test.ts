@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import * as present from '../../src/index.ts'
 import { ACCOUNT, payments, STRICT, waitForVeto } from '../jobs/workflows/slots/payments.ts'
-import { startNode } from './nodes.ts'
+import { startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof present = await import(buildRelease('0.7.0').module('index.js'))

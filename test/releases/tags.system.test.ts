@@ -5,7 +5,7 @@ import * as current from '../../src/index.ts'
 import { fail, suspended } from '../jobs/workflows/flows.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { OPERATOR, startManaged, WAIT } from '../observe/monitoring/job-browser.ts'
-import { inPostgres, inSqlite, STORAGES, startNode } from './nodes.ts'
+import { inPostgres, inSqlite, STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const release: typeof current = await import(buildRelease('0.6.0').module('index.js'))

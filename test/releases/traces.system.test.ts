@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import * as present from '../../src/index.ts'
 import { connectAgent } from '../support/mcp-client.ts'
+import { STORAGES, startNode } from '../support/nodes.ts'
 import { mpreg } from '../support/run-mpreg.ts'
-import { STORAGES, startNode } from './nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const WAIT = { timeout: 60_000, interval: 200 }

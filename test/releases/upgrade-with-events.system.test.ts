@@ -2,7 +2,7 @@
 import { describe, it } from 'vitest'
 import * as present from '../../src/index.ts'
 import { tested } from '../support/matrix.ts'
-import { STORAGES, startNode } from './nodes.ts'
+import { STORAGES, startNode } from '../support/nodes.ts'
 import { type EventNode, OpenEvents } from './open-events.ts'
 import { buildRelease, releasesSince } from './releases.ts'
 

@@ -5,7 +5,7 @@ import * as present from '../../src/index.ts'
 import { freePorts } from '../../src/tools/testing/index.ts'
 import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
 import { tested } from '../support/matrix.ts'
-import { clientOf, inPostgres, inSqlite, startNode } from './nodes.ts'
+import { clientOf, inPostgres, inSqlite, startNode } from '../support/nodes.ts'
 import { leaveWorkOpen, type Scene, workOn } from './open-work.ts'
 import { buildRelease, releasesSince } from './releases.ts'
 

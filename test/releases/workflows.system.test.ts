@@ -6,7 +6,7 @@ import { createRealEnv, silentLog } from '../../src/core/base/index.ts'
 import type * as Mpreg from '../../src/index.ts'
 import * as present from '../../src/index.ts'
 import { suspended } from '../jobs/workflows/flows.ts'
-import { STORAGES, startNode } from './nodes.ts'
+import { STORAGES, startNode } from '../support/nodes.ts'
 import { buildRelease } from './releases.ts'
 
 const old: typeof Mpreg = await import(buildRelease('0.4.0').module('index.js'))

@@ -109,7 +109,7 @@ export function simulateClusters(): SimulatedClusters {
 
   function travel(from: string, destination: string): string[] {
     const way = [from]
-    for (let at = from; clusterOf(at) !== destination; ) {
+    for (let at = from; clusterOf(at) !== destination;) {
       const route = node(at).control.table.select(destination, [], way)
       if (route === undefined) return [...way, '!no_route']
       const next =

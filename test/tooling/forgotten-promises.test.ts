@@ -3,20 +3,20 @@ import { lintEverywhere } from './linted.ts'
 
 /** One statement per line, so that a line number identifies the statement. */
 const forgotten = [
-  'fc.assert(fc.asyncProperty(fc.nat(), async () => {}))',
+  'fc.assert(fc.property(fc.nat(), async () => {}))',
+  'fc.assert(fc.property(fc.nat(), () => {}), { numRuns: 1 })',
   'expect(work()).rejects.toThrow()',
   'expect(work()).resolves.toBe(1)',
   'expect.poll(() => 1).resolves.toBe(1)',
 ]
 const harmless = [
-  'await fc.assert(fc.asyncProperty(fc.nat(), async () => {}))',
-  'fc.assert(fc.property(fc.nat(), () => {}))',
+  'await fc.assert(fc.property(fc.nat(), async () => {}))',
   'await expect(work()).rejects.toThrow()',
   'export const later = expect(work()).resolves.toBe(1)',
   'expect(1).toBe(1)',
 ]
 const head = [
-  "import fc from 'fast-check'",
+  "import * as fc from 'fast-check'",
   "import { expect } from 'vitest'",
   'const work = async () => 1',
 ]

@@ -1,6 +1,6 @@
 import { globSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
 import { LikelyTests } from '../../scripts/mutation/likely-tests.ts'
@@ -56,7 +56,7 @@ it.for([
 it('counts a time-out as noticed only if the tests are quick without the fault', async () => {
   const slowdowns = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 4, maxLength: 4 })
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 200 }), slowdowns, async (usual, loads) => {
+    fc.property(fc.integer({ min: 1, max: 200 }), slowdowns, async (usual, loads) => {
       const machine =
         (isHanging: boolean, load: number[]): Trial =>
         async (sources, limit) => {

@@ -18,7 +18,7 @@ import { startProvider } from '../integrations/ai/mock-provider.ts'
 import { visit } from '../observe/dashboard/visitor.ts'
 import { skipBrowser, startChromium } from '../support/chromium.ts'
 import { PAGES, samplesOf } from '../support/guide-samples.ts'
-import { hasWholeMatrices } from '../support/matrix.ts'
+import { isWholeRun } from '../support/sampled.ts'
 import { connectAgent } from '../support/mcp-client.ts'
 import { startProgram } from '../support/run-mpreg.ts'
 import { commonJsProject } from './commonjs-types.ts'
@@ -310,7 +310,7 @@ describe('the packed package', () => {
 
   describeFirstJob(() => project.folder)
   describeCheckoutTools(() => project.folder)
-  if (hasWholeMatrices) describeRuntimes(() => project.folder)
+  if (isWholeRun) describeRuntimes(() => project.folder)
 
   it('gives browsers the same workflow engine as Node.js', () => {
     const dist = path.join(project.folder, 'node_modules', 'mpreg', 'dist')

@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readCommand, UsageError } from '../../scripts/testing/command-line.ts'
 import { namesOfShard } from '../../scripts/testing/shards.ts'
 
-it('gives each file to one shard, and the shards differ by at most their longest file', () => {
+it('gives each file to one shard, and the shards differ by at most their longest file', async () => {
   const durations = fc.array(fc.integer({ min: 0, max: 100_000 }), { minLength: 1, maxLength: 60 })
-  fc.assert(
+  await fc.assert(
     fc.property(durations, fc.integer({ min: 1, max: 9 }), (all, count) => {
       const times = new Map(all.map((clockMs, at) => [`f${at}`, { clockMs, processorMs: 0 }]))
       const names = [...times.keys()]

@@ -9,13 +9,7 @@ import type * as testing from '../../src/testing.ts'
  * Data types and platform objects. They contain none of our options, so the search stops at them.
  */
 type Leaf =
-  | Error
-  | AbortSignal
-  | ArrayBufferView
-  | URL
-  | Date
-  | NodeJS.EventEmitter
-  | main.StandardSchema
+  Error | AbortSignal | ArrayBufferView | URL | Date | NodeJS.EventEmitter | main.StandardSchema
 type Callback = (...args: never) => unknown
 
 /** The paths of the optional members of an argument that do not accept `undefined`. */

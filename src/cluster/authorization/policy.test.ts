@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type NamespaceRule, namespaceMatches, namespaceRule } from '../../core/wire/index.ts'
 import { NamespacePolicy, PolicyRulesError, type PolicySettings, ruleProblems } from './policy.ts'
@@ -30,11 +30,11 @@ describe('the namespace policy', () => {
     ).toEqual(['svc', 'svc', 'svc.alpha', 'svc.alpha', 'svc.alpha', undefined, 'svc', undefined])
   })
 
-  it('finds the same rule as a scan of all rules', () => {
+  it('finds the same rule as a scan of all rules', async () => {
     const name = fc
       .array(fc.constantFrom('a', 'b', 'ab'), { minLength: 1, maxLength: 5 })
       .map((words) => words.join('.'))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(name, { maxLength: 8 }), name, (namespaces, asked) => {
         const longest = namespaces
           .filter((known) => namespaceMatches(known, asked))

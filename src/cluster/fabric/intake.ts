@@ -14,8 +14,7 @@ const PEERS_MAX = 10_000
 const COMPLAINT_INTERVAL_MS = 60_000
 
 type DecodeResult<M> =
-  | { readonly message: M; readonly dropped: readonly FrameError[] }
-  | { readonly rejected: string }
+  { readonly message: M; readonly dropped: readonly FrameError[] } | { readonly rejected: string }
 
 export interface IntakeDeps<M> {
   readonly env: Pick<Env, 'clock'>

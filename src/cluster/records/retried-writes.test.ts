@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { logLines } from '../../../test/support/log-lines.ts'
 import { createVirtualEnv } from '../../core/base/index.ts'
@@ -24,7 +24,7 @@ describe('a retried write', () => {
   it('resolves only when it is stored, which is within five seconds of the end of any outage', async () => {
     const steps = fc.array(fc.oneof(fc.constantFrom('put', 'down', 'up'), fc.nat(20_000)))
     await fc.assert(
-      fc.asyncProperty(steps, async (given) => {
+      fc.property(steps, async (given) => {
         const { env, storage, writes } = start()
         const wasStored: Promise<boolean>[] = []
         for (const step of given) {
@@ -48,7 +48,7 @@ describe('a retried write', () => {
     const attempts = fc.array(fc.record({ ms: fc.nat(3_000), fails: fc.boolean() }))
     const pauses = fc.array(fc.nat(3_000), { minLength: 1 })
     await fc.assert(
-      fc.asyncProperty(attempts, pauses, async (given, pausesMs) => {
+      fc.property(attempts, pauses, async (given, pausesMs) => {
         const env = createVirtualEnv({ seed: 1, startWall: NOW_MS / 1000 })
         const left = [...given]
         let stored: string | undefined

@@ -87,7 +87,7 @@ export class RetriedWrites {
     const { log, namespace, subject } = this.#options
     this.#failed.delete(write)
     try {
-      for (let written: Write['record'] | undefined; written !== write.record; ) {
+      for (let written: Write['record'] | undefined; written !== write.record;) {
         written = write.record
         await this.#keys.put(namespace, write.key, written.value, written.expiresMs)
       }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   createVirtualTime,
@@ -181,7 +181,7 @@ describe('the filter of errors', () => {
       expect(errors.text(`${name}: secret`)).toMatch(/^(StorageError: )?the server could not/)
   })
 
-  it("keeps a client's decision to try again", () => {
+  it("keeps a client's decision to try again", async () => {
     const names = fc.constantFrom('Error', 'StorageError', 'NestedCallError', 'NodeLostError')
     const phrases = fc.subarray([NODE_STOPPED_TEXT, 'fabric_route_not_found', 'NestedCallError: '])
     const decisionOn = (frame: string) => {
@@ -189,7 +189,7 @@ describe('the filter of errors', () => {
       const thrown: RpcError = answeredError(error ?? remoteFailure(r.call))
       return [isTransientError(thrown, true), thrownClassOf(thrown)]
     }
-    fc.assert(
+    await fc.assert(
       fc.property(names, phrases, fc.constantFrom(...SECRETS), (name, said, secret) => {
         const text = [secret, ...said].join(', ')
         for (const frame of [

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { UserOrder } from '../../core/wire/index.ts'
 import type { AdmittedLogin } from './logins.ts'
@@ -9,7 +9,7 @@ function kept(id: string, givenMs: number, more: Partial<UserOrder> = {}): KeptO
 }
 
 describe('the orders about users', () => {
-  it('refuse exactly the logins that an order in force ends', () => {
+  it('refuse exactly the logins that an order in force ends', async () => {
     const user = fc.constantFrom('ada', 'bob')
     const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined, freq: 2 })
     const order = fc.record({
@@ -19,7 +19,7 @@ describe('the orders about users', () => {
       kind: fc.oneof(fc.constantFrom('disconnect', 'pattern'), fc.nat(3)),
     })
     const login = fc.record({ id: user, startedMs: fc.nat(6), issuedAt: maybe(fc.nat(4)) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(order), login, fc.integer({ min: 5, max: 9 }), (given, asked, nowMs) => {
         const orders = new UserOrders({ monotonic: () => nowMs })
         for (const [at, { givenMs, kind, ...more }] of given.entries()) {

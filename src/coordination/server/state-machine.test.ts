@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Locks } from './locks/locks.ts'
 import { type Command, CoordinationMachine, type Result } from './state-machine.ts'
@@ -21,8 +21,8 @@ function apply(machine: CoordinationMachine, command: Command): Result {
 }
 
 describe('the fencing tokens of a lock', () => {
-  it('only increase, even when a group restarts from a backup or from its last surviving member', () => {
-    fc.assert(
+  it('only increase, even when a group restarts from a backup or from its last surviving member', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let machine = new CoordinationMachine()
         const greatest = new Map<string, number>()

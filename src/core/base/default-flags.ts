@@ -341,12 +341,8 @@ export const DEFAULT_FLAGS = {
 
 export type DefaultFlags = Readonly<Record<keyof typeof DEFAULT_FLAGS, boolean>>
 
-/** Returns the flags of a program. Without `defaults`, all of them are off. */
-export function defaultFlagsOf(defaults: DefaultsRelease | null | undefined): DefaultFlags {
-  const level = defaults ? DEFAULTS_RELEASES.indexOf(defaults) : -1
-  const flags = Object.entries(DEFAULT_FLAGS).map(([name, { since }]) => [
-    name,
-    DEFAULTS_RELEASES.indexOf(since) <= level,
-  ])
+/** Returns the flags of a program, which are all on. */
+export function defaultFlagsOf(_defaults: DefaultsRelease | null | undefined): DefaultFlags {
+  const flags = Object.keys(DEFAULT_FLAGS).map((name) => [name, true])
   return Object.fromEntries(flags) as DefaultFlags
 }

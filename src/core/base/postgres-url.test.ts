@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { PostgresUrlError, parsePostgresUrl, postgresAddresses } from './postgres-url.ts'
 
@@ -69,9 +69,9 @@ it.each([
   expect(() => parsePostgresUrl(url)).not.toThrow('hush')
 })
 
-it('either reads a text or refuses it with its own error', () => {
+it('either reads a text or refuses it with its own error', async () => {
   const piece = fc.constantFrom(..."@:/?#&=%+,[] '\\a1é\ud800", 'host=', 'port=', 'ssl=', '%2')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('postgres://', 'user='), fc.string({ unit: piece }), (a, b) => {
       try {
         expect(postgresAddresses(parsePostgresUrl(a + b).parameters)).not.toEqual([])

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createSeededRandom } from './random.ts'
 import { createSystemRandom } from './real-env.ts'
@@ -64,8 +64,8 @@ describe('random', () => {
     })
   }
 
-  it('samples distinct elements, and returns all of them when asked for more than exist', () => {
-    fc.assert(
+  it('samples distinct elements, and returns all of them when asked for more than exist', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 50 }),
         fc.integer({ min: -1, max: 60 }),

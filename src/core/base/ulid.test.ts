@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createUlidFactory, decodeUlidTime, encodeUlidTime, isUlid } from './ulid.ts'
 
@@ -12,8 +12,8 @@ describe('ULID', () => {
     expect(encodeUlidTime(TIME_MS_MAX)).toBe('7ZZZZZZZZZ')
   })
 
-  it('decodes to the time it was created with', () => {
-    fc.assert(
+  it('decodes to the time it was created with', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: TIME_MS_MAX }), (ms) => {
         const ulid = createUlidFactory(always(12345))(ms)
         expect(isUlid(ulid)).toBe(true)
@@ -23,8 +23,8 @@ describe('ULID', () => {
     )
   })
 
-  it('increases strictly, whatever the clock does', () => {
-    fc.assert(
+  it('increases strictly, whatever the clock does', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 2 }),
         fc.integer(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   compareClocks,
@@ -52,9 +52,9 @@ describe('vector clock', () => {
     ]).toEqual([false, false, false])
   })
 
-  it('gives consistent results when the operands are swapped', () => {
+  it('gives consistent results when the operands are swapped', async () => {
     const mirrored = { equal: 'equal', before: 'after', after: 'before', concurrent: 'concurrent' }
-    fc.assert(
+    await fc.assert(
       fc.property(clock, clock, (a, b) => {
         expect(compareClocks(b, a)).toBe(mirrored[compareClocks(a, b)])
         expect(happensBefore(a, b) && happensBefore(b, a)).toBe(false)
@@ -63,8 +63,8 @@ describe('vector clock', () => {
     )
   })
 
-  it('is later after every increment', () => {
-    fc.assert(
+  it('is later after every increment', async () => {
+    await fc.assert(
       fc.property(clock, id, (a, node) => {
         const next = incrementClock(a, node)
         expect(compareClocks(next, a)).toBe('after')
@@ -74,9 +74,9 @@ describe('vector clock', () => {
     )
   })
 
-  it('merges to the maximum, associatively, commutatively and idempotently, with the empty clock as identity', () => {
+  it('merges to the maximum, associatively, commutatively and idempotently, with the empty clock as identity', async () => {
     const entries = sortedClockEntries
-    fc.assert(
+    await fc.assert(
       fc.property(clock, clock, clock, (a, b, c) => {
         const ab = mergeClocks(a, b)
         expect(entries(ab)).toEqual(entries(mergeClocks(b, a)))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import semver from 'semver'
 import { describe, expect, it } from 'vitest'
 import {
@@ -45,8 +45,8 @@ describe('version', () => {
     expect(() => parseVersion(text)).toThrow(`Invalid semantic version: ${text}`)
   })
 
-  it('sorts in the same order as semver', () => {
-    fc.assert(
+  it('sorts in the same order as semver', async () => {
+    await fc.assert(
       fc.property(version, version, (a, b) => {
         expect(Math.sign(compareVersions(a, b))).toBe(
           semver.compare(formatVersion(a), formatVersion(b)),
@@ -110,9 +110,9 @@ describe('version constraint', () => {
     expect(() => parseConstraint(text)).toThrow(message)
   })
 
-  it('agrees with semver on ranges both can express', () => {
+  it('agrees with semver on ranges both can express', async () => {
     const bound = fc.tuple(fc.constantFrom('>=', '>', '<=', '<'), version)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(bound, { maxLength: 3 }), version, (bounds, candidate) => {
         const parts = bounds.map(([operator, at]) => operator + formatVersion(at))
         let constraint: ReturnType<typeof parseConstraint>

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../wire/browser.ts'
 import { encodeCall } from './call-frame.ts'
@@ -41,7 +41,7 @@ describe('the label of a call', () => {
     expect(commandOf(encodeCall(U, 'f', [], { kwargs: { arg } })).name).toBe(U)
   })
 
-  it('never matches a string in the arguments, whatever they contain', () => {
+  it('never matches a string in the arguments, whatever they contain', async () => {
     const piece = fc.constantFrom('@call', '@', '.', '"', '\\', '\\u0040call', '\u0000', 'x')
     const string = fc.array(piece, { maxLength: 4 }).map((pieces) => pieces.join(''))
     const value = fc.letrec<{ value: unknown }>((tie) => ({
@@ -53,7 +53,7 @@ describe('the label of a call', () => {
         fc.dictionary(string, tie('value')),
       ),
     })).value
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value), fc.dictionary(string, value), (args, kwargs) => {
         const command = commandOf(encodeCall(U, 'f', args, { kwargs }))
         const references = stringsIn([command.args, command.kwargs]).filter(

@@ -181,7 +181,7 @@ export class NodeCalls {
   ): Promise<T> {
     const { clock } = this.#env
     const startedMs = clock.monotonic()
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const waitedMs = clock.monotonic() - startedMs
       try {
         return await send(Math.max(1, timeoutMs - waitedMs), waitedMs / 1000)

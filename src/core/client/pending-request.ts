@@ -10,15 +10,7 @@ import { isOrderlyStop } from './not-begun.ts'
  * acknowledgement of several publications.
  */
 export type ResponseKind =
-  | 'value'
-  | 'raw'
-  | 'traced'
-  | 'results'
-  | 'full'
-  | 'ack'
-  | 'batch'
-  | 'upkeep'
-  | CacheKind
+  'value' | 'raw' | 'traced' | 'results' | 'full' | 'ack' | 'batch' | 'upkeep' | CacheKind
 
 /**
  * How a cache response is returned: as the bare value, as a list of values, as the parsed frame, or

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { isJson } from '../base/index.ts'
 import { findJsonMistake } from './json-syntax.ts'
@@ -56,7 +56,7 @@ describe('JSON syntax errors', () => {
     expect(findJsonMistake(JSON.stringify({ a: 'x\n'.repeat(1_000_000) }))).toBeUndefined()
   })
 
-  it('are found in exactly the texts that the parser refuses', () => {
+  it('are found in exactly the texts that the parser refuses', async () => {
     const piece = fc.constantFrom(
       ...'{}[],:" \n\\u00e1-.eE+',
       '"a"',
@@ -80,7 +80,7 @@ describe('JSON syntax errors', () => {
             json.slice(0, at % (json.length + 1)) + extra + json.slice(at % (json.length + 1)),
         ),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(text, (given) => {
         const mistake = findJsonMistake(given)
         if (mistake?.isDuplicate !== true) expect(mistake === undefined).toBe(isJson(given))

@@ -110,7 +110,7 @@ class JsonSyntax {
   #takeString(): boolean {
     const start = this.#at
     if (this.#text[start] !== '"') return false
-    for (this.#at++; this.#text[this.#at] !== '"'; ) {
+    for (this.#at++; this.#text[this.#at] !== '"';) {
       if (this.#take(PLAIN_CHARACTERS) || this.#take(ESCAPE)) continue
       this.#at = start
       return false

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../base/index.ts'
 import type { Message, Subscription } from '../wire/index.ts'
@@ -337,8 +337,8 @@ describe('backlog', () => {
     )
   })
 
-  it('counts exactly what it holds, whatever is published', () => {
-    fc.assert(
+  it('counts exactly what it holds, whatever is published', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ topic: fc.constantFrom('a', 'b', 'c.d'), size: fc.nat(300) }), {
           maxLength: 200,
@@ -398,7 +398,7 @@ describe('backlog', () => {
       wait: fc.constantFrom(0, 0, 0, 800),
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
         const limits = { bytesMax: 8000, messagesPerTopicMax: 9, retentionSeconds: 10 }
         const { env, backlog, message, ids } = kept(limits)
         const cost = (m: Message) => m.text.length + 160

@@ -22,8 +22,7 @@ export interface Subscriber {
 }
 
 export type SubscribeOutcome =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly isLimit?: true; readonly error: string }
+  { readonly ok: true } | { readonly ok: false; readonly isLimit?: true; readonly error: string }
 
 export interface ExchangeSnapshot {
   readonly active_subscriptions: number

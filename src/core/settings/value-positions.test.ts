@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parse, stringify } from 'smol-toml'
 import { describe, expect, it } from 'vitest'
 import type { Path } from './report.ts'
@@ -21,9 +21,9 @@ describe('line numbers in a JSON document', () => {
     expect(locateInJson('{\n"a": 1,\n"a": 2}')(['a'])).toBe(3)
   })
 
-  it('agree with how the document was printed', () => {
+  it('agree with how the document was printed', async () => {
     const document = fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 3 }), { minKeys: 1 })
-    fc.assert(
+    await fc.assert(
       fc.property(document, (value) => {
         const text = JSON.stringify(value, null, 1)
         const line = locateInJson(text)
@@ -83,7 +83,7 @@ z = 3`
     expect(locateInToml(text)(path)).toBe(expected)
   })
 
-  it('agree with how the document was printed', () => {
+  it('agree with how the document was printed', async () => {
     const scalar = fc.oneof(fc.string(), fc.integer(), fc.boolean())
     const table = fc.dictionary(
       fc.string(),
@@ -94,7 +94,7 @@ z = 3`
       fc.oneof(scalar, table, fc.array(table, { minLength: 1 })),
       { minKeys: 1 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(document, (value) => {
         const text = stringify(value)
         const line = locateInToml(text)
@@ -110,7 +110,7 @@ z = 3`
     )
   })
 
-  it('are computed in finite time for any text', () => {
+  it('are computed in finite time for any text', async () => {
     const piece = fc.constantFrom(
       '[',
       ']',
@@ -129,7 +129,7 @@ z = 3`
       ' ',
       '\\',
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(piece, { maxLength: 40 }),
         (pieces) => void locateInToml(pieces.join(''))(['a']),

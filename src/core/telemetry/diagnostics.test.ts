@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../test/support/any-text.ts'
 import {
@@ -146,8 +146,8 @@ describe('values in a diagnostic line', () => {
     ]).toEqual(['0.33', '2.00', '1.667s', '0.0000s', 'true', 'false'])
   })
 
-  it('never break their field apart, whatever a name holds', () => {
-    fc.assert(
+  it('never break their field apart, whatever a name holds', async () => {
+    await fc.assert(
       fc.property(anyText(), (text) => {
         expect(word(text)).toMatch(/^\S+$/)
         expect(restOfLine(text)).not.toMatch(/[\r\n\u2028\u2029]/)

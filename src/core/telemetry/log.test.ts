@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../test/support/any-text.ts'
 import { createLog, type LogOptions } from './log.ts'
@@ -35,8 +35,8 @@ describe('a text line', () => {
     ])
   })
 
-  it('can be taken apart by the pattern that tools use, whatever the message', () => {
-    fc.assert(
+  it('can be taken apart by the pattern that tools use, whatever the message', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...logLevels), anyText(), (level, message) => {
         const { log, records } = captured({ level: 'TRACE' })
         const scope = log.root.scope('core.transport.factory')

@@ -344,7 +344,7 @@ const causesMax = 5
 function describeCause(cause: unknown): string {
   const parts: string[] = []
   try {
-    for (let current = cause; current !== undefined && parts.length < causesMax; ) {
+    for (let current = cause; current !== undefined && parts.length < causesMax;) {
       parts.push(current instanceof Error ? String(current.stack ?? current) : textOf(current))
       current = causeOf(current)
     }

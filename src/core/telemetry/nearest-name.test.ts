@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { editDistance, nearestName } from './nearest-name.ts'
 
@@ -9,9 +9,9 @@ describe('edit distance', () => {
     expect(editDistance('abc', 'abc')).toBe(0)
   })
 
-  it('is a metric', () => {
+  it('is a metric', async () => {
     const word = fc.string({ maxLength: 8 })
-    fc.assert(
+    await fc.assert(
       fc.property(word, word, word, (a, b, c) => {
         expect(editDistance(a, b)).toBe(editDistance(b, a))
         expect(editDistance(a, b) === 0).toBe(a === b)
@@ -20,9 +20,9 @@ describe('edit distance', () => {
     )
   })
 
-  it('is that of the whole matrix, and above a limit anything above it', () => {
+  it('is that of the whole matrix, and above a limit anything above it', async () => {
     const word = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 9 })
-    fc.assert(
+    await fc.assert(
       fc.property(word, word, fc.nat(9), (a, b, limit) => {
         const distance = byDefinition(a, b)
         expect(editDistance(a, b)).toBe(distance)
@@ -73,9 +73,9 @@ describe('the nearest name', () => {
     expect(nearestName('banana', ['host', 'port'])).toBeUndefined()
   })
 
-  it('is found among names of any length that a third of the longer one tolerates', () => {
+  it('is found among names of any length that a third of the longer one tolerates', async () => {
     const word = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(word, fc.array(word, { maxLength: 6 }), (name, known) => {
         const tolerable = known.filter(
           (other) =>

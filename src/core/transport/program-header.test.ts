@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { dialingProgram, programHeader } from './program-header.ts'
 
 describe('the application name that a client sends when it connects', () => {
-  it('arrives unchanged, whatever characters it contains', () => {
+  it('arrives unchanged, whatever characters it contains', async () => {
     const name = fc.string({ minLength: 1, maxLength: 30, unit: 'grapheme' })
-    fc.assert(
+    await fc.assert(
       fc.property(name, fc.nat(), name, (program, pid, host) => {
         const headers = programHeader({ program, pid, host, release: host }, 7.5)
         fc.pre(Object.keys(headers).length > 0)

@@ -156,10 +156,7 @@ export interface Connection {
 
 /** The content of a streamed message: a whole string or byte array, or its chunks in order. */
 export type StreamSource =
-  | string
-  | Uint8Array
-  | AsyncIterable<string | Uint8Array>
-  | Iterable<string | Uint8Array>
+  string | Uint8Array | AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>
 
 /**
  * The refusal of a connection attempt. A WebSocket listener answers with this HTTP status, and a

@@ -25,7 +25,7 @@ class Sink implements ByteSink {
   texts(): string[] {
     const bytes = Buffer.concat(this.writes)
     const texts: string[] = []
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = bytes.readUInt32BE(at)
       texts.push(bytes.toString('utf8', at + 4, at + 4 + length))
       at += 4 + length

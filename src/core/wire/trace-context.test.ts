@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from './codec/json.ts'
 import { decodePublish } from './pubsub/pubsub.ts'
@@ -35,8 +35,8 @@ describe('a traceparent', () => {
     expect(context !== undefined).toBe(isOne)
   })
 
-  it('can be embedded in JSON without escaping, whatever the input was', () => {
-    fc.assert(
+  it('can be embedded in JSON without escaping, whatever the input was', async () => {
+    await fc.assert(
       fc.property(fc.string(), (more) => {
         const context = traceContextOf({ traceparent: `${PARENT.replace('00', '01')}-${more}` })
         if (context !== undefined)
@@ -88,8 +88,8 @@ describe('the trace context of a publication', () => {
 describe('the trace context in metadata', () => {
   const others = fc.dictionary(fc.string(), fc.jsonValue(), { maxKeys: 5 })
 
-  it('survives a round trip, and leaves all other members unchanged', () => {
-    fc.assert(
+  it('survives a round trip, and leaves all other members unchanged', async () => {
+    await fc.assert(
       fc.property(others, fc.boolean(), (members, hasHops) => {
         const context = {
           ...CONTEXT,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   CONFLICT_POLICIES,
@@ -97,12 +97,12 @@ describe('all nodes', () => {
     value: fc.nat(9),
   })
 
-  it('resolve the same values to the same result, in whatever order they arrived', () => {
+  it('resolve the same values to the same result, in whatever order they arrived', async () => {
     const rule = fc.record({
       policy: fc.constantFrom(...CONFLICT_POLICIES),
       type: fc.constantFrom(...STATE_TYPES),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uniqueArray(written, { minLength: 1, maxLength: 6, selector: keyOf }),
         fc.nat(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { OutputEvent } from '../../client.ts'
 import { encodeChunk, readAnswer } from './answer-output.ts'
@@ -14,7 +14,7 @@ const texts = fc
 it('restores any chunk from pieces that fit the output, also after an incomplete one', async () => {
   const incomplete = encodeChunk({ type: 'error', errorText: 'x'.repeat(150_000) }).slice(0, -1)
   await fc.assert(
-    fc.asyncProperty(texts, async (delta) => {
+    fc.property(texts, async (delta) => {
       const chunk = { type: 'text-delta', id: 'a', delta } as const
       const pieces = [...incomplete, ...encodeChunk(chunk)]
       expect(

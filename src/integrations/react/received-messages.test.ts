@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Message } from '../../client.ts'
 import type { Clock } from '../../core/base/index.ts'
@@ -7,14 +7,14 @@ import { ReceivedMessages } from './received-messages.ts'
 const WANTED_SECONDS = 60
 
 describe('a subscription that is interrupted', () => {
-  it('gets each message since its backlog began, once, however far each replay has come', () => {
+  it('gets each message since its backlog began, once, however far each replay has come', async () => {
     const visit = fc.record({
       /** Messages are published after each of these pauses, while the component is hidden. */
       pauses: fc.array(fc.integer({ min: 1, max: 100 }), { maxLength: 700, size: 'max' }),
       /** The component is hidden again after this many messages. */
       taken: fc.nat(700),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(visit, { minLength: 1, maxLength: 5 }), (visits) => {
         let now = 1_000
         const clock = { wall: () => now } as Clock

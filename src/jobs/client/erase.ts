@@ -50,7 +50,7 @@ export async function erase(
   const { by = null, cleanupMs = null, dryRun = false } = options
   const request = { ...argumentsOf(target), cleanup_ms: cleanupMs, dry_run: dryRun, by }
   try {
-    for (let id: string | null = null; ; ) {
+    for (let id: string | null = null; ;) {
       const answer = (await client.callWith(
         { kwargs: { ...request, erasure_id: id } },
         'queue_erase',

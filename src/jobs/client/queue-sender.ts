@@ -184,7 +184,7 @@ export class QueueSender {
       return this.#probe(queue, outbox)
     this.#outboxes.delete(queue)
     const unprobedMax = messages.length > UNPROBED_MESSAGES_MAX ? CHARACTERS_MAX : PROBE_CHARACTERS
-    for (let start = 0; start < messages.length; ) {
+    for (let start = 0; start < messages.length;) {
       const batch = batchAt(messages, start, this.#charactersMax ?? unprobedMax)
       start += batch.length
       if (batch.length > 1) void this.#sendTogether(queue, batch)

@@ -102,7 +102,7 @@ export class PostgresClient extends SendingClient {
     const { clock } = this.#env
     const waitSeconds = Math.min(Number(kwargs.wait_seconds ?? 0), QUEUE_WAIT_SECONDS_MAX)
     if (!(waitSeconds > 0)) return this.callWith(options, fun)
-    for (const endMs = clock.monotonic() + 1000 * waitSeconds; ; ) {
+    for (const endMs = clock.monotonic() + 1000 * waitSeconds; ;) {
       const answer = await this.#poll(options, fun)
       if (clock.monotonic() >= endMs || hasNews(answer, kwargs.after)) return answer
     }

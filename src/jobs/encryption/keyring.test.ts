@@ -1,5 +1,5 @@
 import { createDecipheriv, hkdfSync } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createRealEnv, silentLog } from '../../core/base/index.ts'
 import { DataKey } from './data-key.ts'
@@ -12,9 +12,9 @@ const keyOf = (secret: Buffer) => new DataKey('k', secret, env.random)
 const anyText = fc.string({ unit: 'binary' })
 const withFault = (fault: string) => expect.objectContaining({ code: 'encryption_failed', fault })
 
-it('another process reads a value for its place, and for no other', () => {
+it('another process reads a value for its place, and for no other', async () => {
   const [writer, reader] = [keyOf(SECRET), keyOf(SECRET)]
-  fc.assert(
+  await fc.assert(
     fc.property(anyText, anyText, (text, place) => {
       const ciphertext = writer.encrypt(text, place)
       expect(ciphertext).not.toBe(writer.encrypt(text, place))

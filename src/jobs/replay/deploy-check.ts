@@ -102,7 +102,7 @@ class WorkflowCheck {
 
   async #replayAll(query: JobQuery, max: number): Promise<void> {
     let cursor: string | null | undefined
-    for (let left = max; left > 0 && cursor !== null; ) {
+    for (let left = max; left > 0 && cursor !== null;) {
       const page = await this.#list({ ...query, limit: Math.min(left, PAGE_SIZE), cursor })
       await mapConcurrently(page.jobs, RUNS_AT_ONCE, ({ job_id }) => this.#replay(job_id))
       left -= page.jobs.length

@@ -27,12 +27,7 @@ export const ENCRYPTED_PART = `!${CIPHERTEXT_START}`
 export const KNOWS_ENCRYPTION_TAG = 'knows-encryption'
 
 export type EncryptionFault =
-  | 'key_missing'
-  | 'key_unavailable'
-  | 'key_wrong'
-  | 'value_changed'
-  | 'key_required'
-  | 'value_plain'
+  'key_missing' | 'key_unavailable' | 'key_wrong' | 'value_changed' | 'key_required' | 'value_plain'
 
 export const ENCRYPTION_REMEDIES: Readonly<Record<EncryptionFault, string>> = {
   key_missing:

@@ -221,11 +221,7 @@ export interface QueueProgress {
  * and the strategy does.
  */
 export type RouteStrategy =
-  | 'fanout_all'
-  | 'round_robin'
-  | 'priority_weighted'
-  | 'load_balanced'
-  | 'random_selection'
+  'fanout_all' | 'round_robin' | 'priority_weighted' | 'load_balanced' | 'random_selection'
 
 /** How a queue shares a topic pattern with other queues. */
 export interface RouteShare {

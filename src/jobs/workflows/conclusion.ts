@@ -41,7 +41,7 @@ export async function conclude(execution: Execution, end: RunEnd): Promise<Verdi
  */
 async function close(execution: Execution, end: RunEnd): Promise<Verdict> {
   const { deps, lastWaits, store } = execution
-  for (let tries = 1; ; ) {
+  for (let tries = 1; ;) {
     if (lastWaits.reopen()) return replayAt(store, 0)
     const start = lastWaits.startingSignal()?.start
     if (start !== undefined) return restart(execution, { json: start.input })

@@ -56,7 +56,7 @@ export async function handleEndedRun(
 async function readHistory(ask: Ask, { id, queue }: FailedJob): Promise<History> {
   const history = new History(undefined)
   const kwargs = { queue_name: queue, job_id: id, signals: JOB_PLACE_MAX }
-  for (let [steps, isComplete] = [0, false]; !isComplete; ) {
+  for (let [steps, isComplete] = [0, false]; !isComplete;) {
     const page = (await ask('queue_job_history', { ...kwargs, steps })) as JobHistoryPage
     for (const text of page.steps) history.addStored(text)
     steps += page.steps.length

@@ -240,7 +240,7 @@ export class Invocation implements TimeLimit {
     await this.#begin()
     if (!session.isStarted) return true
     this.#openingMs = clock.monotonic() - beganMs
-    for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs); ) {
+    for (let pauseMs = CHECK_MS; Number.isFinite(this.#budget.forMs);) {
       await session.pause(pauseMs)
       if (this.#state !== 'working') return true
       pauseMs = CHECK_MS

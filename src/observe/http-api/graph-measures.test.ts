@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { measureGraph } from './graph-measures.ts'
 
@@ -44,8 +44,8 @@ function componentsOf(ids: readonly string[], pairs: readonly Pair[]): number {
 }
 
 describe('graph measures', () => {
-  it('agree with the all-pairs distances', () => {
-    fc.assert(
+  it('agree with the all-pairs distances', async () => {
+    await fc.assert(
       fc.property(anyGraph, ({ ids, pairs }) => {
         const measures = measureGraph(ids, pairs)
         const finite = allDistances(ids, pairs)
@@ -63,8 +63,8 @@ describe('graph measures', () => {
     )
   })
 
-  it('name exactly the nodes whose removal increases the number of components', () => {
-    fc.assert(
+  it('name exactly the nodes whose removal increases the number of components', async () => {
+    await fc.assert(
       fc.property(anyGraph, ({ ids, pairs }) => {
         const before = componentsOf(ids, pairs)
         const splitting = ids.filter((lost) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { FabricPart } from '../../cluster/contract/index.ts'
 import { createVirtualEnv, type Env } from '../../core/base/index.ts'
@@ -111,7 +111,7 @@ describe('silences', () => {
     expect(restarted.running()).toMatchObject([{ id: 'ws://web-2' }])
   })
 
-  it('converge on all nodes, in whatever order they arrive', () => {
+  it('converge on all nodes, in whatever order they arrive', async () => {
     const silence = fc.record({
       subject: fc.constant('kind' as const),
       id: fc.constantFrom('clock_skewed', 'peer_vanished'),
@@ -126,7 +126,7 @@ describe('silences', () => {
       { ...one, id: 'peer_vanished', at: 2 },
       { ...one, id: 'clock_skewed', at: 3 },
     ]
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uniqueArray(silence, { selector: ({ at }) => at, maxLength: 6 }),
         fc.nat(),

@@ -513,7 +513,7 @@ async function receive(
 ): Promise<string> {
   const env = createRealEnv({ log: silentLog })
   const endMs = performance.now() + kwargs.wait_seconds * 1000
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     const leftMs = Math.max(0, endMs - performance.now())
     const wait_seconds = failures === 0 ? kwargs.wait_seconds : leftMs / 1000
     try {

@@ -91,7 +91,7 @@ function parseScenario(text: string): Piece[] {
   const pieces: Piece[] = []
   // Ignore trailing whitespace, which editors may add or remove.
   const lines = text.split('\n').map((line) => line.trimEnd())
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     const line = lines[at] as string
     if (line.trim() === '' || line.startsWith('#')) {
       pieces.push({ kept: line })

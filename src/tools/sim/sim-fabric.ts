@@ -402,7 +402,7 @@ class RunningFabric<C extends SimClient> implements Fabric<C> {
       const { time } = this.#world
       const endAt = time.clock.wall() + ms / 1000
       const stops = new SkipStops()
-      for (let isOver = false; !isOver; ) {
+      for (let isOver = false; !isOver;) {
         await time.advance(SKIP_STOP_MS)
         const queues = this.live.flatMap((index) => this.node(index).queues ?? [])
         const seconds = Math.max(0, Math.min(endAt, stops.nextAt(queues)) - time.clock.wall())

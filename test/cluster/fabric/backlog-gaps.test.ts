@@ -1,5 +1,5 @@
 /** Tests, in virtual time, that a subscriber with a backlog gets each message once or is told. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Gap } from '../../../src/client.ts'
 import type { SettingsInput } from '../../../src/core/settings/index.ts'
@@ -126,7 +126,7 @@ async function check(
   limits: SettingsInput[],
   judge: (missing: number[], gaps: string[]) => void,
 ) {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     rounds(event),
     fc.constantFrom(...limits),
     fc.nat(),
@@ -182,7 +182,7 @@ describe('a subscriber with a backlog', () => {
       heals: fc.constantFrom(false, false, true),
       node: fc.constantFrom(2, 2, 2, 1, 0),
     })
-    const property = fc.asyncProperty(cuts, async (cut) => {
+    const property = fc.property(cuts, async (cut) => {
       const { fabric, gaps, published, received, ...world } = await setUp(3, {}, cut.seed)
       await world.subscribe()
       await fabric.advance(cut.afterSeconds * 1000)

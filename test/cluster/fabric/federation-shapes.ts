@@ -189,7 +189,7 @@ function messages(federation: Federation): number {
 
 function isConnected(clusters: readonly string[], bridges: readonly Bridge[]): boolean {
   const reached = new Set([clusters[0] as string])
-  for (let before = 0; before < reached.size; ) {
+  for (let before = 0; before < reached.size;) {
     before = reached.size
     for (const [a, b] of bridges) {
       if (reached.has(a)) reached.add(b)

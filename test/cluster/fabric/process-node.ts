@@ -23,7 +23,7 @@ node.register(`own.${node.settings.name}`, () => node.settings.name)
 node.register('shared', () => node.settings.name)
 node.register(`links.${node.settings.name}`, () => node.snapshot().fabric?.peers.links.peers)
 node.register('compute', (ms: number) => {
-  for (const endMs = performance.now() + ms; performance.now() < endMs; );
+  for (const endMs = performance.now() + ms; performance.now() < endMs;);
 })
 await node.start()
 // Flush now. A process that is killed would otherwise write nothing to the compile cache, and the

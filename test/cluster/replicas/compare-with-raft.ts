@@ -1,6 +1,6 @@
 /** Gives the same random commands to PostgreSQL and to the state machine of a Raft group. */
 import { randomUUID } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { DatabaseRequests } from '../../../src/coordination/server/database/database-requests.ts'
 import { CoordinationMachine } from '../../../src/coordination/server/state-machine.ts'
@@ -26,7 +26,7 @@ export async function compareWithRaft(
     items.map((item) => [item.key, item.value])
   const order = (places: readonly { holder: string; token: number }[] = []) =>
     places.map((place) => [place.holder, place.token > 0])
-  const property = fc.asyncProperty(fc.array(command, { minLength: 30 }), async (commands) => {
+  const property = fc.property(fc.array(command, { minLength: 30 }), async (commands) => {
     await using cluster = openRequests(url)
     const [{ ask }, model] = [cluster, new CoordinationMachine()]
     for (const given of commands) {

@@ -156,7 +156,7 @@ class Work {
 }
 
 async function until(holds: () => boolean): Promise<void> {
-  for (const endMs = performance.now() + LIMIT_MS; !holds() && performance.now() < endMs; )
+  for (const endMs = performance.now() + LIMIT_MS; !holds() && performance.now() < endMs;)
     await sleep(10)
 }
 

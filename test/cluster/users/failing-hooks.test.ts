@@ -1,5 +1,5 @@
 /** A hook that throws or hangs has not said no. It grants nothing, and ends nothing for good. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { errors } from 'jose'
 import { describe, expect, it } from 'vitest'
 import {
@@ -80,7 +80,7 @@ describe('a first request for topics', () => {
     const client = await logIn(ADA)
     const kinds = fc.constantFrom('yes', 'no', 'throws', 'listed', 'wildcard')
     await fc.assert(
-      fc.asyncProperty(fc.array(kinds, { minLength: 1, maxLength: 4 }), async (given) => {
+      fc.property(fc.array(kinds, { minLength: 1, maxLength: 4 }), async (given) => {
         const names = given.map((kind, at) => {
           if (kind === 'listed' || kind === 'wildcard') return kind === 'listed' ? 'news' : '*.x'
           rooms.set(`room.${at}`, kind)

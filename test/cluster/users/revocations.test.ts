@@ -1,5 +1,5 @@
 /** Which tokens a revocation refuses, given that issuers write `iat` in whole seconds. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, createNode } from '../../../src/index.ts'
 import { connected, QUIET } from '../../node/web/web-world.ts'
@@ -19,25 +19,20 @@ describe('an awaited revocation', () => {
     const { node, url } = await startSite()
     let users = 0
     await fc.assert(
-      fc.asyncProperty(
-        fc.nat(999),
-        fc.nat(3),
-        fc.nat(100),
-        async (ms, clockSkewSeconds, percent) => {
-          const id = `user-${users++}`
-          const sign = () => Math.floor(time.clock.wall() + (clockSkewSeconds * percent) / 100)
-          await time.advance(ms)
-          const [before, startMs] = [sign(), time.clock.monotonic()]
-          const done = node.users
-            .revoke(id, { clockSkewSeconds })
-            .then(() => [sign(), time.clock.monotonic() - startMs] as const)
-          await time.advance(clockSkewSeconds * 1000 + 1_050)
-          const [after, waitedMs] = await done
-          expect(await outcomeOf(url, id, before)).toBe(REVOKED)
-          expect(await outcomeOf(url, id, after)).toBe('admitted')
-          expect(waitedMs).toBeLessThan(clockSkewSeconds * 1000 + 1_050)
-        },
-      ),
+      fc.property(fc.nat(999), fc.nat(3), fc.nat(100), async (ms, clockSkewSeconds, percent) => {
+        const id = `user-${users++}`
+        const sign = () => Math.floor(time.clock.wall() + (clockSkewSeconds * percent) / 100)
+        await time.advance(ms)
+        const [before, startMs] = [sign(), time.clock.monotonic()]
+        const done = node.users
+          .revoke(id, { clockSkewSeconds })
+          .then(() => [sign(), time.clock.monotonic() - startMs] as const)
+        await time.advance(clockSkewSeconds * 1000 + 1_050)
+        const [after, waitedMs] = await done
+        expect(await outcomeOf(url, id, before)).toBe(REVOKED)
+        expect(await outcomeOf(url, id, after)).toBe('admitted')
+        expect(waitedMs).toBeLessThan(clockSkewSeconds * 1000 + 1_050)
+      }),
       { numRuns: 30 },
     )
   })

@@ -1,7 +1,7 @@
 /** The keys of a real provider on the loopback address, in virtual time. */
 import { generateKeyPairSync } from 'node:crypto'
 import { createServer } from 'node:http'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SignJWT } from 'jose'
 import { describe, expect, it } from 'vitest'
 import { Logins } from '../../../src/cluster/users/logins.ts'
@@ -65,7 +65,7 @@ describe('the keys of a provider', () => {
       kid: fc.constantFrom(...KIDS),
     })
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 6 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 6 }), async (steps) => {
         const { statusOf, time } = startLogins(provider.url)
         let known: readonly string[] = []
         let ageMs = Number.POSITIVE_INFINITY

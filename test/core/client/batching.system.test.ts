@@ -2,7 +2,7 @@
  * Batching never changes the outcome. A program that hands over many messages in one turn gets the
  * same answers, and its messages arrive in the same order, as one that awaits each of them.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import {
@@ -131,7 +131,7 @@ describe.each([
 
   it('have the answers and the order of single requests, also before close()', async () => {
     const { url } = nodes[at]
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step.filter(isAnswered), { minLength: 2, maxLength: 45, size: 'max' }),
       async (steps) => {
         const single = await outcomeOf(url, steps, 'single')

@@ -1,5 +1,5 @@
 /** A contract with `richValues` delivers the same value on every path. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
 import {
@@ -173,7 +173,7 @@ describe('a contract with rich values', () => {
 })
 
 describe('the JSON form of rich values', () => {
-  it('restores any value', () => {
+  it('restores any value', async () => {
     const values = fc.anything({
       key: fc.constantFrom('a', '$mpreg', '__proto__', '0'),
       withBigInt: true,
@@ -181,7 +181,9 @@ describe('the JSON form of rich values', () => {
       withMap: true,
       withSet: true,
     })
-    fc.assert(fc.property(values, (value) => void expect(afterRoundTrip(value)).toEqual(value)))
+    await fc.assert(
+      fc.property(values, (value) => void expect(afterRoundTrip(value)).toEqual(value)),
+    )
   })
 
   it('is ordinary JSON for ordinary values', () => {

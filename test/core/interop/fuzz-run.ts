@@ -62,7 +62,7 @@ export async function fuzz(
   let expectedCloses = 0
   let attacker = await attack(url)
   let heapAfterWarmUp = 0
-  for (let sent = 0; sent < frames; ) {
+  for (let sent = 0; sent < frames;) {
     let fatal = false
     const kinds: string[] = []
     for (let n = 0; n < BATCH && sent < frames && !fatal; n++, sent++) {

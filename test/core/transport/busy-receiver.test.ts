@@ -36,7 +36,7 @@ async function startReceiver(
       connection.attach({
         message(text) {
           messages.push(text)
-          for (const endMs = performance.now() + busyMs; performance.now() < endMs; );
+          for (const endMs = performance.now() + busyMs; performance.now() < endMs;);
           if (messages.length === closesAfter) connection.close()
         },
         malformed: ended.reject,

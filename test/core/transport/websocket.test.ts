@@ -371,7 +371,7 @@ describe('a client that sends without a pause', () => {
 
   it('does not make other clients wait until everything from one read is handled', async () => {
     const busy = () => {
-      for (const endMs = performance.now() + 0.5; performance.now() < endMs; );
+      for (const endMs = performance.now() + 0.5; performance.now() < endMs;);
     }
     expect(await handledBeforeAnother(400, 'a'.repeat(100), busy)).toBeLessThan(40)
   })

@@ -2,7 +2,7 @@
  * Stores a sealed chain in a file, and checks that no byte of it can be changed without detection.
  */
 import { DatabaseSync } from 'node:sqlite'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import type { BlockRow, ChainRow, ChainRows } from '../../../src/core/storage/index.ts'
 import {
@@ -60,7 +60,7 @@ export async function expectChangedBytesRefused(file: string): Promise<void> {
   for (const index of [0, 1, blocks.length - 1]) {
     const block = blocks[index] as BlockRow
     const { block_json: text } = block
-    const printable = fc.sample(fc.integer({ min: 32, max: 126 }), text.length)
+    const printable = await fc.sample(fc.integer({ min: 32, max: 126 }), text.length)
     const changes = printable.map((code, at) => [at, code] as const)
     // Also try backslashes, because a backslash changes the meaning of the next character.
     for (let at = 0; at < text.length; at += 10) changes.push([at, 92])

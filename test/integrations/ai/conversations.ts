@@ -20,7 +20,7 @@ import {
   toUIMessageStream,
   type UIMessage,
 } from 'ai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { z } from 'zod'
 import type { AnswerOptions } from '../../../src/ai.ts'
@@ -308,7 +308,9 @@ export async function compareConversations(
   }
 
   for (const seed of seeds) {
-    const [plan] = fc.sample(conversation, { seed, numRuns: 1, unbiased: true }) as [Conversation]
+    const [plan] = (await fc.sample(conversation, { seed, numRuns: 1, unbiased: true })) as [
+      Conversation,
+    ]
     const api = APIS[seed % APIS.length] ?? 'chat'
     const last: Reply = { blocks: [{ text: 'That is all.' }] }
     const faulty = plan.replies.flatMap(({ faults, reply }) => [...faults, reply])

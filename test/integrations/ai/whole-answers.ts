@@ -16,7 +16,7 @@ import {
   toUIMessageStream,
   type UIMessage,
 } from 'ai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { z } from 'zod'
 import type { AnswerOptions, ChatWriter } from '../../../src/ai.ts'
@@ -223,7 +223,7 @@ export async function compareAnswers(seeds: readonly number[]): Promise<Set<stri
   const covered = new Set<string>()
 
   async function compare(seed: number, limitMs: number): Promise<void> {
-    const [{ faults = [], isUsed = [], rounds = [] } = {}] = fc.sample(plans, {
+    const [{ faults = [], isUsed = [], rounds = [] } = {}] = await fc.sample(plans, {
       // Neighbouring seeds would choose similar options.
       seed: Math.imul(seed + 1, 0x9e3779b1),
       numRuns: 1,

@@ -4,7 +4,7 @@
  * for starts exactly one run, and no preview works on it.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { expect } from 'vitest'
 import { connect } from '../../../src/postgres.ts'
@@ -66,7 +66,7 @@ class Scene {
   }
 
   draw<T>(values: fc.Arbitrary<T>): T {
-    return fc.sample(values, { seed: this.#seed++, numRuns: 1 })[0] as T
+    return (await fc.sample(values, { seed: this.#seed++, numRuns: 1 }))[0] as T
   }
 
   async beginWithRelease(): Promise<void> {

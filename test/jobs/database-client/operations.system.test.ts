@@ -1,6 +1,6 @@
 /** What the client of `mpreg/postgres` does, from a URL, from a pool and through PgBouncer. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Client } from 'pg'
 import { describe, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
@@ -128,7 +128,7 @@ describe.runIf(isPostgresNeeded)('the database client', () => {
       { requiredKeys: [] },
     )
     const sends = fc.array(send, { minLength: 4, maxLength: 10 })
-    const property = fc.asyncProperty(config, sends, async (queueOptions, all) => {
+    const property = fc.property(config, sends, async (queueOptions, all) => {
       const trial = async (sender: Pick<DatabaseClient, 'send'>) => {
         const queue = newName()
         await database.node.declareQueue(queue, queueOptions)

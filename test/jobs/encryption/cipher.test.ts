@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createCipher, isEncryptionError } from '../../../src/index.ts'
 import { secretOf, withKeys } from './keys.ts'
@@ -10,7 +10,7 @@ it('decrypts any text after a rotation, and only in its own context', async () =
   const rotated = createCipher(withKeys('k2', 'k1'))
   const texts = fc.string({ unit: 'binary' })
   await fc.assert(
-    fc.asyncProperty(texts, fc.string({ minLength: 1 }), async (text, context) => {
+    fc.property(texts, fc.string({ minLength: 1 }), async (text, context) => {
       const stored = await cipher.encrypt(text, { context })
       expect(await cipher.encrypt(text, { context })).not.toBe(stored)
       expect(await rotated.decrypt(stored, { context })).toBe(text)

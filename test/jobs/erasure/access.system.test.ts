@@ -4,7 +4,7 @@ import * as current from '../../../src/index.ts'
 import { erase } from '../../../src/jobs/client/erase.ts'
 import { startSite } from '../../cluster/users/users-world.ts'
 import { OPERATOR, startManaged } from '../../observe/monitoring/job-browser.ts'
-import { startNode } from '../../releases/nodes.ts'
+import { startNode } from '../../support/nodes.ts'
 import { mpreg } from '../../support/run-mpreg.ts'
 import { stateOf, WAIT } from './promises.ts'
 

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inPostgres, startNode } from '../../releases/nodes.ts'
+import { inPostgres, startNode } from '../../support/nodes.ts'
 import { WAIT } from './promises.ts'
 
 it.runIf(isPostgresNeeded)(

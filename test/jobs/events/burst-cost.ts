@@ -2,7 +2,7 @@
 import { expect, vi } from 'vitest'
 import { PostgresConnection } from '../../../src/core/storage/postgres/connection.ts'
 import * as mpreg from '../../../src/index.ts'
-import { startNode } from '../../releases/nodes.ts'
+import { startNode } from '../../support/nodes.ts'
 import { DAY } from './model.ts'
 
 const TRIGGERS = {

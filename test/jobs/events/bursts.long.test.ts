@@ -1,6 +1,6 @@
 import { it } from 'vitest'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inPostgres } from '../../releases/nodes.ts'
+import { inPostgres } from '../../support/nodes.ts'
 import { checkBurstCost } from './burst-cost.ts'
 
 it.runIf(isPostgresNeeded)(

@@ -1,5 +1,5 @@
 import { it } from 'vitest'
-import { STORAGES } from '../../releases/nodes.ts'
+import { STORAGES } from '../../support/nodes.ts'
 import { seeds } from '../../support/sweeps.ts'
 import { checkStream } from './generated.ts'
 import { checkMerge } from './merges.ts'

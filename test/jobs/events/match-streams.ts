@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
 import type { EventRunContext, SentEvent } from '../../../src/index.ts'
-import type { startNode } from '../../releases/nodes.ts'
+import type { startNode } from '../../support/nodes.ts'
 
 export type EventNode = Pick<
   Awaited<ReturnType<typeof startNode>>,

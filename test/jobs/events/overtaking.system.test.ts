@@ -7,7 +7,7 @@ import {
   UndeliverableEventError,
 } from '../../../src/jobs/server/events/triggered-runs.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inSqlite, startNode } from '../../releases/nodes.ts'
+import { inSqlite, startNode } from '../../support/nodes.ts'
 import { newName, useDatabase } from '../database-client/database.ts'
 import { DAY } from './model.ts'
 

@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createNode } from '../../../src/index.ts'
 import { TriggeredRuns } from '../../../src/jobs/server/events/triggered-runs.ts'
-import { STORAGES } from '../../releases/nodes.ts'
+import { STORAGES } from '../../support/nodes.ts'
 
 const QUIET = {
   host: '127.0.0.1',

@@ -9,7 +9,7 @@ import { lifecycleOf } from '../../../src/node/app/lifecycle/hosted-node.ts'
 import { connect } from '../../../src/postgres.ts'
 import { startOtlpSink } from '../../cluster/fabric/otlp-sink.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inSqlite as sqliteSettings, startNode } from '../../releases/nodes.ts'
+import { inSqlite as sqliteSettings, startNode } from '../../support/nodes.ts'
 import { inTransaction, newName, poolOf, useDatabase } from '../database-client/database.ts'
 import { inPostgres, inSqlite } from '../workflows/generated/worlds.ts'
 import { checkStream } from './generated.ts'
@@ -137,7 +137,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
     const send = ([first, second]: string) =>
       inTransaction(poolOf(database.url), async (transaction) => {
         await client.events.send('a', 0, { id: first, transaction })
-        for (firsts++; firsts < 2; ) await sleep(5)
+        for (firsts++; firsts < 2;) await sleep(5)
         await client.events.send('a', 0, { id: second, transaction })
       })
     const failed = (await Promise.allSettled(['xy', 'yx'].map(send))).filter(

@@ -1,5 +1,5 @@
 /** A node's own jobs go straight to its job service. A client, which sends frames, is the model. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../../../src/core/wire/index.ts'
 import type { Client, SubmitOptions } from '../../../src/index.ts'
@@ -70,7 +70,7 @@ async function observe(given: Turns, by: 'node' | 'client') {
 
 describe("a node's own jobs", () => {
   it('have the payloads, headers and results that they have for a client', async () => {
-    const property = fc.asyncProperty(turns, async (given) => {
+    const property = fc.property(turns, async (given) => {
       expect(await observe(given, 'node')).toEqual(await observe(given, 'client'))
     })
     await fc.assert(property, { numRuns: 40, seed: 1 })

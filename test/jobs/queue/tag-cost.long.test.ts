@@ -15,7 +15,7 @@ import { scanByTags } from '../../../src/jobs/storage/postgres/job-statements.ts
 import { JOB_TABLES, SqliteJobTables } from '../../../src/jobs/storage/sqlite/job-tables.ts'
 import { termsOf } from '../../../src/jobs/wire/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inPostgres, startNode } from '../../releases/nodes.ts'
+import { inPostgres, startNode } from '../../support/nodes.ts'
 
 const FILTERS: mpreg.Tags[] = [{ customer: 'c' }, { tenant: 'acme', customer: 'c' }]
 const CUSTOMER = "CASE WHEN n <= 100000 AND n % 1000 = 0 THEN 'c' ELSE 'c' || (n / 100) END"

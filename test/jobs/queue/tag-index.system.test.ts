@@ -8,7 +8,7 @@ import { expect, it } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
 import { connect } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { inPostgres, inSqlite, startNode } from '../../releases/nodes.ts'
+import { inPostgres, inSqlite, startNode } from '../../support/nodes.ts'
 
 const tags = { customer: 'c-17', tenant: 'acme' }
 

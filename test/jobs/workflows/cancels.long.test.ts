@@ -71,7 +71,7 @@ it.runIf(isPostgresNeeded)(
     async function runsOf(workflow: string) {
       const first = await persist(() => client.jobs.list(`workflow.${workflow}`, { limit: 500 }))
       const jobs = [...first.jobs]
-      for (let { cursor } = first; cursor !== null; ) {
+      for (let { cursor } = first; cursor !== null;) {
         const page = await client.jobs.list(`workflow.${workflow}`, { limit: 500, cursor })
         jobs.push(...page.jobs)
         cursor = page.cursor

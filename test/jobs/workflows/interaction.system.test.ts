@@ -7,9 +7,9 @@ import { connect } from '../../../src/index.ts'
 import { RunRequestError } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
 import { startActor } from '../../releases/actor.ts'
-import { inPostgres, startNode } from '../../releases/nodes.ts'
 import { buildRelease } from '../../releases/releases.ts'
 import { tested } from '../../support/matrix.ts'
+import { inPostgres, startNode } from '../../support/nodes.ts'
 import {
   clientOf,
   inTransaction,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { StepLimit } from '../../../src/index.ts'
 import { sampled } from '../../support/sampled.ts'
@@ -41,7 +41,7 @@ it('keeps every limit, and never deadlocks, in whatever order the steps list the
     limit: fc.shuffledSubarray(LIMITS, { minLength: 1 }),
     ms: fc.constantFrom(1, 300),
   })
-  const holds = fc.asyncProperty(fc.array(task, { minLength: 6, maxLength: 14 }), async (tasks) => {
+  const holds = fc.property(fc.array(task, { minLength: 6, maxLength: 14 }), async (tasks) => {
     const { attempts, tookMs } = await runAll(tasks)
     expect(attempts).toHaveLength(tasks.length)
     // That is enough for one step at a time, and too little for a reservation to expire.

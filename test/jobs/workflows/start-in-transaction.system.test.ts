@@ -13,10 +13,10 @@ import {
 import { connect as connectToDatabase } from '../../../src/postgres.ts'
 import { freePorts } from '../../../src/tools/testing/index.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { startNode } from '../../releases/nodes.ts'
 import { buildRelease, LAST_RELEASE } from '../../releases/releases.ts'
 import { tested } from '../../support/matrix.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
+import { startNode } from '../../support/nodes.ts'
 import { collectRows } from '../../support/observed-table.ts'
 import {
   clientOf,

@@ -1,5 +1,5 @@
 /** What tags guarantee, for every kind of queue storage. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { ListedRun, Node, RunQuery, Tags } from '../../../src/index.ts'
 import { LATEST } from '../../../src/jobs/server/jobs/job-inspection.ts'
@@ -98,29 +98,27 @@ function runPromises(nodes: () => readonly [Node, Node]): void {
     const anyTags = fc
       .dictionary(fc.constantFrom('a', 'b', 'ab'), value)
       .map((tags): Tags => ({ ...tags, all }))
-    const runs = fc
-      .sample(anyTags, { numRuns: 30, seed: 1 })
-      .map((tags, at) => ({ tags, id: `${at >> 1}`, workflow: names[at % 2] as string }))
+    const runs = (await fc.sample(anyTags, { numRuns: 30, seed: 1 })).map((tags, at) => ({
+      tags,
+      id: `${at >> 1}`,
+      workflow: names[at % 2] as string,
+    }))
     await Promise.all(
       runs.map(({ workflow, ...options }) => sender.workflows.start(workflow, 0, options)),
     )
     const shown = (list: readonly { id: string; workflow: string }[]) =>
       list.map(({ id, workflow }) => `${workflow} ${id}`).sort()
-    const property = fc.asyncProperty(
-      anyTags,
-      fc.integer({ min: 1, max: 7 }),
-      async (tags, limit) => {
-        const wanted = runs.filter((run) =>
-          Object.keys(tags).every((name) => run.tags[name] === tags[name]),
-        )
-        const workflow = names[0] as string
-        const ofOne = shown(wanted.filter((run) => run.workflow === workflow))
-        expect(shown(await allRuns({ tags, limit }))).toEqual(shown(wanted))
-        expect(shown(await allRuns({ tags, limit, workflow }))).toEqual(ofOne)
-        const waiting = await worker.queues.peek(`workflow.${workflow}`, { tags, limit: 99 })
-        expect(shown(idsOf(waiting).map((id) => ({ id, workflow })))).toEqual(ofOne)
-      },
-    )
+    const property = fc.property(anyTags, fc.integer({ min: 1, max: 7 }), async (tags, limit) => {
+      const wanted = runs.filter((run) =>
+        Object.keys(tags).every((name) => run.tags[name] === tags[name]),
+      )
+      const workflow = names[0] as string
+      const ofOne = shown(wanted.filter((run) => run.workflow === workflow))
+      expect(shown(await allRuns({ tags, limit }))).toEqual(shown(wanted))
+      expect(shown(await allRuns({ tags, limit, workflow }))).toEqual(ofOne)
+      const waiting = await worker.queues.peek(`workflow.${workflow}`, { tags, limit: 99 })
+      expect(shown(idsOf(waiting).map((id) => ({ id, workflow })))).toEqual(ofOne)
+    })
     await fc.assert(property, { numRuns: 8, examples: [[{ all }, 7]] })
   })
 }

@@ -1,5 +1,5 @@
 /** Who may use tags, and what happens to them in a fabric. tag-promises.ts has the storages. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, type RunListing } from '../../../src/index.ts'
 import { readTags, tagsProblem, tagsText } from '../../../src/jobs/wire/index.ts'
@@ -102,9 +102,9 @@ it.each([{}, STORED])(
   },
 )
 
-it('operators can write any tags as a text, and an unclear text is refused', () => {
+it('operators can write any tags as a text, and an unclear text is refused', async () => {
   const value = fc.string({ unit: fc.constantFrom(...'a=,%2C é😀\u00a0+'), minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(fc.constantFrom('a', 'b.c'), value, { minKeys: 1 }), (given) => {
       expect(tagsProblem(given)).toBeUndefined()
       expect(readTags(tagsText(given))).toEqual(given)

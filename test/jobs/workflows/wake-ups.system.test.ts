@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import * as mpreg from '../../../src/index.ts'
 import { JobRecords } from '../../../src/jobs/server/engines/local/jobs/job-records.ts'
-import { inSqlite, startNode } from '../../releases/nodes.ts'
+import { inSqlite, startNode } from '../../support/nodes.ts'
 
 const WAIT = { timeout: 60_000 }
 

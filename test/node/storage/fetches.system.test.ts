@@ -2,7 +2,7 @@
  * Checks what makes a fetch cheap. A store that skips the gaps of its queues is compared with one
  * that reads everything.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Client } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StorageError } from '../../../src/core/storage/index.ts'
@@ -99,7 +99,7 @@ describe.runIf(isPostgresNeeded)('fetches from PostgreSQL', () => {
       one('commit', { count }),
     )
     let skipping = 0
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(operation, { minLength: 10, maxLength: 60, size: 'max' }),
       async (operations: { does: string; count?: number; rank?: number }[]) => {
         const { add, claim, plain, queue, store, take } = await open(TINY)

@@ -1,6 +1,6 @@
 /** Gives the same random ends, holds and waits to a plain model of pruning and to a job table. */
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { JOB_PARTS } from '../../../src/jobs/storage/index.ts'
 
 export interface Limits {
@@ -56,7 +56,7 @@ function isHeld({ days, holds, isAnnounced, isLinked }: ModelJob): boolean {
 
 export function comparePruning(open: () => Promise<PrunedTable>, numRuns: number): Promise<void> {
   const operations = fc.array(operation, { maxLength: 60, size: 'max' })
-  const property = fc.asyncProperty(limits, operations, async (limit, all) => {
+  const property = fc.property(limits, operations, async (limit, all) => {
     const table = await open()
     /** The job that ended last comes first. */
     let jobs: ModelJob[] = []

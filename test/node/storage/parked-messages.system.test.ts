@@ -1,5 +1,5 @@
 /** Parking a message behind its order key must change neither what is delivered, nor when. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type KeyedStore, openKeyedStore } from './keyed-store.ts'
 import { createPostgresServer, isPostgresNeeded, type PostgresServer } from './postgres-server.ts'

@@ -1,6 +1,6 @@
 /** The functions and constraints of the schema in PostgreSQL. */
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Pool } from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Node } from '../../../src/index.ts'
@@ -116,7 +116,7 @@ describe.runIf(isPostgresNeeded)('the schema', () => {
       { requiredKeys: [] },
     )
     const options = fc.record({ headers, replaceKey: text, user: text }, { requiredKeys: [] })
-    for (const given of fc.sample(options, { numRuns: 100, seed: 1 }))
+    for (const given of await fc.sample(options, { numRuns: 100, seed: 1 }))
       await node.workflows.start('facts', { [RUN_NESTED_HEADER]: '1' }, given)
     const read = async () =>
       (

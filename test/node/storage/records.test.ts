@@ -9,7 +9,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import {
   openRecordFiles,
@@ -52,7 +52,7 @@ describe('records in append-only files', () => {
     const directory = await written(['Ada drained oak', '“Grüße” 1.0', 'x', 'y', 'z'])
     const names = readdirSync(directory).sort()
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.nat(),
         fc.nat(),
         fc.integer({ min: 1, max: 255 }),

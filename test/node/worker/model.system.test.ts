@@ -3,7 +3,7 @@
  * that a worker does not offer, and the passing of hours, are covered on its engine in
  * test/jobs/queue/model.system.test.ts.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { QUEUES_PRESETS, queueConfig } from '../../../src/jobs/server/front/config.ts'
 import { connect } from '../../../src/postgres.ts'
@@ -77,7 +77,7 @@ describe.runIf(isPostgresNeeded)('a worker accepts and delivers what the model d
     )
     const sides = { first, second }
 
-    const property = fc.asyncProperty(cases, async ({ rounds, ...options }) => {
+    const property = fc.property(cases, async ({ rounds, ...options }) => {
       const queue = newName()
       for (const each of [first, second])
         await each.declareQueue(queue, { ...options, retryBackoffSeconds: 0 })

@@ -286,7 +286,7 @@ describe.runIf(isPostgresNeeded)('a worker that has only the database', () => {
     const worker = await newWorker({ clusterId })
     let late = Promise.withResolvers<void>()
     worker.consume('other', () => sleep(500).then(late.resolve))
-    for (let isDone = false; !isDone && starts.length <= 12; ) {
+    for (let isDone = false; !isDone && starts.length <= 12;) {
       late = Promise.withResolvers()
       await worker.send('other', null)
       // On a busy machine, a brief call may not even connect.

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { createNode, type Node } from '../../../src/index.ts'
 import { OPERATOR } from '../monitoring/job-browser.ts'
 
@@ -14,7 +14,7 @@ export type Load = Record<(typeof MAILS)[number] | (typeof ORDERS)[number], numb
 
 export function randomLoad(seed: number): Load {
   const counts = [...MAILS, ...ORDERS].map((fate) => [fate, fc.integer({ min: 2, max: 6 })])
-  return fc.sample(fc.record(Object.fromEntries(counts)), { seed, numRuns: 1 })[0] as Load
+  return (await fc.sample(fc.record(Object.fromEntries(counts)), { seed, numRuns: 1 }))[0] as Load
 }
 
 /** @param held The work that stays in flight ends when this resolves. */

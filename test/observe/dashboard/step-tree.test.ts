@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type StepNode, stepTree } from '../../../ui/src/parts/step-tree.ts'
 
@@ -16,7 +16,7 @@ it('nests a race in a step, and that step in its own branch', () => {
   expect(drawn(stepTree(steps))).toBe('work(turn(fast(ask()))running(draft()))work()')
 })
 
-it('shows each step once, whatever the records say about each other', () => {
+it('shows each step once, whatever the records say about each other', async () => {
   const name = fc.constantFrom(...'abcde')
   const step = fc.record(
     { name, inside: name, branches: fc.array(name, { maxLength: 3 }) },
@@ -24,7 +24,7 @@ it('shows each step once, whatever the records say about each other', () => {
   )
   const namesIn = (nodes: Nodes): string[] =>
     nodes.flatMap((node) => namesIn(node.children).concat(node.step?.name ?? []))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(step, { selector: (one) => one.name }), (steps) => {
       expect(namesIn(stepTree(steps)).sort()).toEqual(steps.map((one) => one.name).sort())
     }),

@@ -7,8 +7,7 @@ import type { SeedOptions } from './run-seed.ts'
 import type { SeedScore } from './score.ts'
 
 export type Answer =
-  | { readonly score: SeedScore }
-  | { readonly seed: number; readonly error: string }
+  { readonly score: SeedScore } | { readonly seed: number; readonly error: string }
 
 const ROOT = join(import.meta.dirname, '../../..')
 /**

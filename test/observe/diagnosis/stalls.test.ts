@@ -1,5 +1,5 @@
 /** A stall is the cause of bad work only if it has taken the time that the work has lost. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { examine, mergeCells, type Stall } from '../../../src/core/telemetry/index.ts'
 import type { WorkCell } from '../../../src/core/wire/index.ts'
@@ -59,14 +59,14 @@ function requests(
 }
 
 describe('stalls', () => {
-  it('do not explain a service that has become slow by itself', () => {
+  it('do not explain a service that has become slow by itself', async () => {
     const drawn = fc.record({
       stallMs: fc.integer({ min: 1_000, max: 1_800 }),
       slowMs: fc.integer({ min: 300, max: 15_000 }),
       start: fc.constantFrom(3, ONSET + 3),
       isStarved: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(drawn, ({ isStarved, slowMs, stallMs, start }) => {
         const stalls = stallsFrom(start, stallMs)
         const bench = requests(stalls, (at) => (at < ONSET ? 20 : slowMs))
@@ -76,14 +76,14 @@ describe('stalls', () => {
     )
   })
 
-  it('explain the requests that they have held up', () => {
+  it('explain the requests that they have held up', async () => {
     const drawn = fc.record({
       stallMs: fc.integer({ min: 1_500, max: 8_000 }),
       answerMs: fc.integer({ min: 5, max: 200 }),
       timeoutMs: fc.constantFrom(1_000, Number.POSITIVE_INFINITY),
       isStarved: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(drawn, ({ answerMs, isStarved, stallMs, timeoutMs }) => {
         const stalls = stallsFrom(ONSET + 1, stallMs)
         const bench = requests(stalls, () => answerMs, timeoutMs)

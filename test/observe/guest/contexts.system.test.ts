@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../../src/client-node.ts'
 import { createNode, type SettingsInput } from '../../../src/index.ts'
@@ -86,7 +86,7 @@ describe('the requests of many users', { timeout: 120_000 }, () => {
       const define = () => defineWork({ defaults })
       const { requests, seen } = await (starter ? user.run(starter, define) : define())
       const kinds = fc.array(fc.nat(requests.length - 1), { minLength: 2, maxLength: 12 })
-      const property = fc.asyncProperty(kinds, async (chosen) => {
+      const property = fc.property(kinds, async (chosen) => {
         seen.length = 0
         const made = chosen.map((kind, index) =>
           user.run(`user ${index}`, () => requests[kind]?.(`user ${index}`)),

@@ -68,7 +68,7 @@ it('keeps its memory and storage bounded while every call fails', {
   await using client = await connect({ url })
   let count = 0
   async function flood(minutes: number): Promise<number> {
-    for (const endMs = Date.now() + minutes * 60_000; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + minutes * 60_000; Date.now() < endMs;) {
       const calls = Array.from({ length: 30 }, async () => client.call('fail', wordOf(count++)))
       await Promise.allSettled([...calls, sleep(100)])
     }

@@ -130,7 +130,7 @@ it('pages through separate queues of one name as through one list', async () => 
   const all = async () => (await ada.get('/queues/shop/apart/jobs')).jobs
   await expect.poll(all, WAIT).toHaveLength(ids.length)
   const paged: object[] = []
-  for (let cursor: string | null = ''; cursor !== null; ) {
+  for (let cursor: string | null = ''; cursor !== null;) {
     const { jobs, page } = await bob.get(`/queues/shop/apart/jobs?limit=2&cursor=${cursor}`)
     paged.push(...jobs)
     cursor = page.next_cursor

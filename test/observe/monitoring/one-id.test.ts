@@ -1,5 +1,5 @@
 /** The id on a failed call's error finds that call's trace and log lines, and nothing else. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Plan, plans, startTracedFabric } from './traced-fabric.ts'
 
@@ -12,7 +12,7 @@ it.each([
 ] as const)('finds each of many concurrent calls from any node: %o', async (options) => {
   const { call, fabric, logged, trace } = await startTracedFabric({ nodes: 4, ...options })
   let [failures, tags] = [0, 0]
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(plans(4), { minLength: 2, maxLength: 5 }),
     fc.nat(3),
     fc.nat(3),

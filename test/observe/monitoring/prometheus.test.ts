@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Histogram } from '../../../src/core/base/index.ts'
 import {
@@ -100,9 +100,9 @@ describe.each(formats)('exposition as %s', (format) => {
     expect(samples.find(({ name }) => name.endsWith('_count'))?.value).toBe(5)
   })
 
-  it('round-trips every label value, help text and number', () => {
+  it('round-trips every label value, help text and number', async () => {
     const number = fc.oneof(fc.double(), fc.integer())
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyText(),
         fc.uniqueArray(fc.tuple(anyText(), number), {
@@ -122,8 +122,8 @@ describe.each(formats)('exposition as %s', (format) => {
     )
   })
 
-  it('limits the number of series without changing their sum', () => {
-    fc.assert(
+  it('limits the number of series without changing their sum', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 3 * SERIES_MAX }), (size) => {
         const series = Array.from({ length: size }, (_, at) => [`peer-${at}`, at] as const)
         const metric = counterBy('peer', 'things', 'Things.', 'nothing', () => series)

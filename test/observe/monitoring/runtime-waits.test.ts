@@ -241,7 +241,7 @@ describe('garbage collection', () => {
   setFlagsFromString('--expose-gc')
   const collect: () => void = runInNewContext('gc')
   function collectFor(ms: number): void {
-    for (const untilMs = performance.now() + ms; performance.now() < untilMs; ) collect()
+    for (const untilMs = performance.now() + ms; performance.now() < untilMs;) collect()
   }
 
   it('is in the trace of the work that it has paused, and of no later work', async () => {

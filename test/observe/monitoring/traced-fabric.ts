@@ -1,5 +1,5 @@
 /** A simulated fabric whose functions call each other as a plan says. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { onTestFinished, vi } from 'vitest'
 import { type Client, connectWith, type MpregError } from '../../../src/client.ts'
 import type { TraceFilter } from '../../../src/core/wire/index.ts'

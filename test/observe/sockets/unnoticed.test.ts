@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { certificate } from './peers.ts'
 
@@ -24,7 +24,7 @@ const script = fc.record({
 })
 
 it('an application sees the same of its sockets with and without a node, and exits', async () => {
-  const scripts = fc.sample(script, { numRuns: 75, seed: 1 })
+  const scripts = await fc.sample(script, { numRuns: 75, seed: 1 })
   const input = JSON.stringify({ scripts, certificate: certificate() })
   const { stderr, stdout } = await promisify(execFile)(
     process.execPath,

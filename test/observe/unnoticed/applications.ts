@@ -1,5 +1,5 @@
 /** Generates web applications as data, which `frameworks.ts` turns into real ones. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 const ENDINGS = [
   'pass',

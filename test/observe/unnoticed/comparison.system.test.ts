@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { startMonitored } from '../../support/monitored-node.ts'
 import { collectRows } from '../../support/observed-table.ts'
@@ -86,7 +86,7 @@ it.each(Object.entries(FRAMEWORKS))(
   async (_name, create) => {
     const names = new Set<string>()
     const errors = new Set<string>()
-    const comparison = fc.asyncProperty(applications, async (application) => {
+    const comparison = fc.property(applications, async (application) => {
       const run = async () => observe(await create(application, performer(note)), application)
       const alone = await run()
       const { node } = await startMonitored()

@@ -1,7 +1,7 @@
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { parseSync } from 'oxc-parser'
 import { afterAll, describe, expect, it } from 'vitest'
 import { root } from '../../../scripts/bootstrap.mjs'
@@ -176,7 +176,7 @@ describe('mpreg init', () => {
     const existing = fc.uniqueArray(fc.constantFrom(...names), { selector: stemOf })
     const notes = fc.constantFrom('', '# Rules', '# Rules\r\n')
     await fc.assert(
-      fc.asyncProperty(existing, notes, async (own, agents) => {
+      fc.property(existing, notes, async (own, agents) => {
         const before = Object.fromEntries(own.map((name) => [name, '// mine\n']))
         const folder = projectWith({ ...NEXT, ...TYPESCRIPT, ...before, 'AGENTS.md': agents })
         const { files } = await init(folder)

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { flag, restOfLine, word } from '../../../src/core/telemetry/index.ts'
 import { parseDiagnosticLine } from '../../../src/tools/debug/logs/diagnostic-line.ts'
@@ -78,7 +78,7 @@ const contents: Record<string, fc.Arbitrary<string>> = {
 }
 
 describe('lines of the diagnostic channels', () => {
-  it('are parsed without loss in every format, whatever the order of the fields', () => {
+  it('are parsed without loss in every format, whatever the order of the fields', async () => {
     const lines = fc.constantFrom(...formats).chain(([channel, words, fields]) => {
       const kinds = fields.split(' ').map((field) => field.split(':') as [string, string])
       const free = kinds.filter(([, kind]) => kind !== 'text')
@@ -91,7 +91,7 @@ describe('lines of the diagnostic channels', () => {
         order: fc.shuffledSubarray(free, { minLength: free.length }),
       })
     })
-    fc.assert(
+    await fc.assert(
       fc.property(lines, ({ channel, kinds, order, values, words }) => {
         const value = new Map(kinds.map(([name], index) => [name, values[index] as string]))
         // A free-text field comes last on its line. Only on Raft lines is it followed by the term.

@@ -2,7 +2,7 @@
  * Tests the explorer: the same seed gives the same run, invariants hold, plans can be saved, and
  * failing plans are minimised.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { connectWith } from '../../../src/client.ts'
 import { createSeededRandom } from '../../../src/core/base/index.ts'
@@ -55,8 +55,8 @@ describe('the explorer', () => {
 })
 
 describe('a plan', () => {
-  it('survives printing and parsing', () => {
-    fc.assert(
+  it('survives printing and parsing', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 30 }), (seed, nodes) => {
         const plan = drawPlan(
           createSeededRandom(seed, () => 0),
@@ -67,8 +67,8 @@ describe('a plan', () => {
     )
   })
 
-  it('never has more than half of the nodes down', () => {
-    fc.assert(
+  it('never has more than half of the nodes down', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 30 }), (seed, nodes) => {
         let down = 0
         let downMax = 0
@@ -98,7 +98,7 @@ describe('minimise', () => {
 
   it('finds the few actions and nodes that matter', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uniqueArray(fc.nat(39), { minLength: 1, maxLength: 3 }),
         fc.integer({ min: 1, max: 16 }),
         async (culprits, nodesMin) => {

@@ -1,16 +1,16 @@
 import { Buffer } from 'node:buffer'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { JoinedText } from './joined-text.ts'
 
-it('a joined text contains all its parts, however long they are, and is empty after it is taken', () => {
+it('a joined text contains all its parts, however long they are, and is empty after it is taken', async () => {
   const text = new JoinedText()
   const part = fc.record({
     added: fc.string({ unit: 'grapheme' }),
     times: fc.constantFrom(1, 2, 30_000),
     isBytes: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       text.add('left by a request that failed')
       text.clear()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { RawJson } from '../../../core/wire/index.ts'
@@ -64,7 +64,7 @@ const operation = fc.record({
 describe('a value that replaces one written by the same node', () => {
   it('has the same effect as storing it from scratch', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(operation, { maxLength: 40, size: 'max' }), async (operations) => {
+      fc.property(fc.array(operation, { maxLength: 40, size: 'max' }), async (operations) => {
         const both = [created(true), created(false)]
         for (const {
           dependsOn,

@@ -373,7 +373,7 @@ export class StoredCopies implements Copies {
       const bornMs = this.#monotonicOf(stored.bornAt)
       memory.keep({ ...stored.copy, value: undefined, bornMs }, ALL_LEVELS)
     }
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const page = await this.#keys.page(ENTRIES, after, PAGE, this.#nowMs())
       for (const { key: text, value: row } of page)
         if (!this.#restoreRow(text, row)) this.#removeLater(text, true)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LocalCache, type LocalCacheOptions } from './local-cache.ts'
 
@@ -78,7 +78,7 @@ describe('local cache', () => {
 
   it.each(['lru', 'cost_based'] as const)(
     '%s: keeps its limits and its accounting correct under any operations',
-    (policy) => {
+    async (policy) => {
       const key = fc.integer({ min: 0, max: 12 }).map((n) => `k${n}`)
       const operation = fc.oneof(
         { weight: 5, arbitrary: fc.record({ what: fc.constant('get' as const), key }) },
@@ -96,7 +96,7 @@ describe('local cache', () => {
         fc.record({ what: fc.constantFrom('delete' as const, 'invalidate' as const), key }),
         fc.record({ what: fc.constant('wait' as const), seconds: fc.nat(3) }),
       )
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(operation, { maxLength: 60 }), (operations) => {
           /** The entries that were put and that the cache has not reported as removed. */
           const model = new Map<string, { value: number; sizeBytes: number; until: number }>()

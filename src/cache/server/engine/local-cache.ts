@@ -43,11 +43,7 @@ export interface LocalCacheOptions<V> {
 }
 
 export type RemovalReason =
-  | 'expired'
-  | 'evicted_by_count'
-  | 'evicted_by_memory'
-  | 'deleted'
-  | 'invalidated'
+  'expired' | 'evicted_by_count' | 'evicted_by_memory' | 'deleted' | 'invalidated'
 
 export interface EntryDetails {
   /**

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Codec, PackedTable } from './packed-table.ts'
 import { hashOf } from './slot-index.ts'
@@ -39,7 +39,7 @@ it('is not slowed down by keys that were chosen to collide in another table', ()
   expect([collisionsIn(known), collisionsIn(other)]).toEqual([colliding.length, 0])
 })
 
-it('contains exactly what was put in it', () => {
+it('contains exactly what was put in it', async () => {
   const key = fc.oneof(
     fc.integer({ min: 0, max: 300 }).map((n) => `k${n}`),
     fc.constantFrom('', 'é', 'e', '東京', '🚲', 'k\u0000', 'k'.repeat(248), 'k'.repeat(249)),
@@ -48,7 +48,7 @@ it('contains exactly what was put in it', () => {
     .tuple(fc.constantFrom('x', 'ü', '🚲'), fc.nat(900))
     .map(([text, times]) => text.repeat(times))
   const operation = fc.record({ what: fc.constantFrom('put', 'put', 'remove'), key, value })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(operation, { maxLength: 400, size: 'max' }),
       fc.nat(),

@@ -363,7 +363,7 @@ export class Replication implements OtherCopies {
     // records that a load found nothing.
     const takesMany =
       this.#deps.network.peers().find((peer) => peer.nodeId === target)?.listsChanges === true
-    for (let at = 0; at < parcels.length; ) {
+    for (let at = 0; at < parcels.length;) {
       const batch: Outgoing[] = []
       let characters = 0
       do {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   cacheRoleSample,
@@ -558,8 +558,8 @@ describe('any sequence of deltas', () => {
     { weight: 1, arbitrary: node_id },
   )
 
-  it('changes nothing when applied a second time, and leaves indices that agree with a full scan', () => {
-    fc.assert(
+  it('changes nothing when applied a second time, and leaves indices that agree with a full scan', async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 40 }),
         fc.integer({ min: 0, max: 12 }),

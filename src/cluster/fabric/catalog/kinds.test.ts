@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { serviceSample } from '../../../../test/support/catalog-entries.ts'
 import { catalogRecords, type ServiceEntry } from '../../../core/wire/index.ts'
@@ -14,10 +14,10 @@ const service = fc
   })
   .map((more) => serviceSample('feed', more))
 
-it('entries have the same content if they serialise identically apart from their timestamps', () => {
+it('entries have the same content if they serialise identically apart from their timestamps', async () => {
   const printed = (entry: ServiceEntry) =>
     catalogRecords.services.write({ ...entry, advertised_at: 0, ttl_seconds: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(service, service, (a, b) => {
       expect(sameContent('services', a, b)).toBe(printed(a) === printed(b))
     }),

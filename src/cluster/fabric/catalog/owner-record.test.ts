@@ -1,18 +1,18 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { functionSample } from '../../../../test/support/catalog-entries.ts'
 import { keyText } from './kinds.ts'
 import { OwnerRecord } from './owner-record.ts'
 
 describe('a record of many entries', () => {
-  it('finds the same entries as a Map, before and after it builds its own index', () => {
+  it('finds the same entries as a Map, before and after it builds its own index', async () => {
     const command = fc.record({
       name: fc.nat(40),
       isRemoval: fc.nat(2).map((n) => n === 0),
       version: fc.nat(1000),
       hidden: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(0, 10, 30),
         fc.array(command, { maxLength: 60 }),

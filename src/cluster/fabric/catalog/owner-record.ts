@@ -363,7 +363,7 @@ export function splitOwnerUpdate(
   let entries: OwnerChange[] = []
   let removals: OwnerRemoval[] = []
   let size = 0
-  for (let from = 0; from < changes.length; ) {
+  for (let from = 0; from < changes.length;) {
     const { version } = changes[from] as OwnerChange | OwnerRemoval
     let to = from
     let added = 0

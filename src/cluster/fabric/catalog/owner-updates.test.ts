@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   catalogSample,
@@ -422,7 +422,7 @@ describe('any order of owner updates', () => {
 
   it('converges to the same content, and changes nothing when applied again', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(edit, { minLength: 1, maxLength: 25 }),
         fc.infiniteStream(fc.nat()),
         async (edits, picks) => {

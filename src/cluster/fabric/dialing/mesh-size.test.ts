@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { desiredConnections, dialPressure, discoveryRatio, explorationSlots } from './mesh-size.ts'
 
@@ -26,8 +26,8 @@ describe('the number of links a node wants', () => {
     },
   )
 
-  it('covers every node of a small fabric, and never exceeds the number of candidates', () => {
-    fc.assert(
+  it('covers every node of a small fabric, and never exceeds the number of candidates', async () => {
+    await fc.assert(
       fc.property(anyMesh, ratio, (each, d) => {
         const desired = desiredConnections(each, d)
         expect(desired).toBeLessThanOrEqual(each.targets)

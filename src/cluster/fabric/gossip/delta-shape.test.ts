@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { catalogDelta, type FunctionEntry, type NodeEntry } from '../../../core/wire/index.ts'
 import { deltaSize, draftDelta } from '../catalog/delta.ts'
@@ -35,8 +35,8 @@ const names = fc.array(fc.string({ minLength: 1, maxLength: 60, unit: 'grapheme'
 })
 
 describe('deltas', () => {
-  it('are split into parts that fit the size limit and together are equivalent, with removals first', () => {
-    fc.assert(
+  it('are split into parts that fit the size limit and together are equivalent, with removals first', async () => {
+    await fc.assert(
       fc.property(
         names,
         names,

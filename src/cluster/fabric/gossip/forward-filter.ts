@@ -11,12 +11,7 @@ import { FORWARDED_IDS_MAX, RECENT_DIGESTS_MAX } from './constants.ts'
 import { canTravel } from './message.ts'
 
 export type ForwardDecision =
-  | 'forward'
-  | 'expired'
-  | 'forwarded_before'
-  | 'seen_by_self'
-  | 'digest_seen'
-  | 'path_loop'
+  'forward' | 'expired' | 'forwarded_before' | 'seen_by_self' | 'digest_seen' | 'path_loop'
 
 /**
  * The limit on the length of a remembered digest. Real digests have at most 16 digits, so a longer

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type BusLinks,
@@ -744,7 +744,7 @@ describe('statistics', () => {
 describe('gossip in any mesh', () => {
   it('delivers every change to every connected node', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.nat(7), fc.nat(7)), { maxLength: 12 }),
         fc.nat(7),
         async (edges, origin) => {

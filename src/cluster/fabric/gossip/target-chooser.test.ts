@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { TargetChooser } from './target-chooser.ts'
@@ -12,8 +12,8 @@ describe('the choice of peers for a message', () => {
     expect([...chooser.choose(peers, 3), ...chooser.choose(peers, 3)].sort()).toEqual(peers)
   })
 
-  it('picks the requested number of distinct peers, or all of them if there are fewer', () => {
-    fc.assert(
+  it('picks the requested number of distinct peers, or all of them if there are fewer', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.string()),
         fc.integer({ min: -1, max: 20 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createAwareness } from './awareness.ts'
 
@@ -37,14 +37,14 @@ describe('local health', () => {
     expect(awareness.score).toBe(points)
   })
 
-  it('stays between 0 and its maximum, whatever happens', () => {
+  it('stays between 0 and its maximum, whatever happens', async () => {
     const step = fc.oneof(
       fc.constant('answered' as const),
       fc.constant('refuted' as const),
       fc.record({ missing: fc.option(fc.nat(5), { nil: undefined }) }),
       fc.record({ lateMs: fc.nat(100_000) }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(8), fc.array(step), (max, steps) => {
         const awareness = createAwareness({ max, probeTimeoutMs: 500 })
         for (const next of steps) {

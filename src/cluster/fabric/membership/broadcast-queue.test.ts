@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BroadcastQueue, retransmitLimit } from './broadcast-queue.ts'
 
@@ -75,12 +75,12 @@ describe('the broadcast queue', () => {
     expect(queue.snapshot()).toMatchObject({ waiting: 2, dropped_total: 1 })
   })
 
-  it('stays within its capacity and the transmit limit, and sends only the newest event of a member', () => {
+  it('stays within its capacity and the transmit limit, and sends only the newest event of a member', async () => {
     const step = fc.oneof(
       { weight: 2, arbitrary: fc.record({ add: fc.nat(12) }) },
       { weight: 1, arbitrary: fc.record({ take: fc.integer({ min: 0, max: 6 }) }) },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.integer({ min: 1, max: 8 }),

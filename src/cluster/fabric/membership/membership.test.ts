@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import {
@@ -244,7 +244,7 @@ describe('a claim from another node', () => {
     expect(membership.snapshot().membership_info.incarnation).toBe(0)
   })
 
-  it('leads to the same view in whatever order claims arrive, except that consensus declares failures itself', () => {
+  it('leads to the same view in whatever order claims arrive, except that consensus declares failures itself', async () => {
     const about = [B, C]
     const claim = fc.record({
       type: fc.constantFrom<MembershipEventType>(
@@ -263,7 +263,7 @@ describe('a claim from another node', () => {
       for (const one of events) hear(D, [one])
       return about.map((id) => [membership.stateOf(id), membership.explain(id)?.incarnation])
     }
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(claim, { maxLength: 12 }).chain((claims) => {
           const events = claims.map(({ type, about: id, incarnation, source }) =>

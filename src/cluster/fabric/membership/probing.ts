@@ -19,11 +19,7 @@ import type { SwimLinks, SwimMessages } from './messages.ts'
  * asked. `failure` means that the link was lost and no relay could be asked.
  */
 export type ProbeResult =
-  | 'success'
-  | 'failure'
-  | 'timeout'
-  | 'indirect_success'
-  | 'indirect_failure'
+  'success' | 'failure' | 'timeout' | 'indirect_success' | 'indirect_failure'
 
 /**
  * Why a probe was started. `round` means that the target was next in the probe order, and

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { SUSPECTERS_MAX } from './constants.ts'
 import {
@@ -37,8 +37,8 @@ describe('the suspicion timeout', () => {
     expect(suspicionTimeoutMs(confirmations, expected, 2_000, 30_000)).toBeCloseTo(ms, -1)
   })
 
-  it('never rises with confirmations, and stays within its bounds', () => {
-    fc.assert(
+  it('never rises with confirmations, and stays within its bounds', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(50),
         fc.nat(20),

@@ -41,10 +41,7 @@ export const STRICT_ISOLATION: FederationPolicy = {
 }
 
 export type FederationVerdict =
-  | 'authorized'
-  | 'authorized_with_warning'
-  | 'rejected_cluster_mismatch'
-  | 'rejected_not_allowed'
+  'authorized' | 'authorized_with_warning' | 'rejected_cluster_mismatch' | 'rejected_not_allowed'
 
 export type FederationReason =
   | 'same_cluster'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { eventually, fabric, knows, offer } from '../../../../test/support/synced-catalogs.ts'
 import {
@@ -75,8 +75,8 @@ const functions = fc.uniqueArray(
 )
 
 describe('functions that two nodes have in common', () => {
-  it('arrive as their owner announced them, whatever the sender offers itself', () => {
-    fc.assert(
+  it('arrive as their owner announced them, whatever the sender offers itself', async () => {
+    await fc.assert(
       fc.property(functions, functions, (theirs, own) => {
         const record = recordOf('theirs', theirs)
         const model = modelOf(recordOf('own', own))

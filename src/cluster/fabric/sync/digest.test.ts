@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { OwnerStamp } from '../catalog/owner-record.ts'
 import { BUCKETS, Digester } from './digest.ts'
@@ -23,8 +23,8 @@ function digestOf(list: readonly OwnerStamp[], digester = new Digester()) {
 const bucketOf = (nodeId: string) => new Digester().bucketOf(nodeId)
 
 describe('digests', () => {
-  it('are equal regardless of record order and heartbeats', () => {
-    fc.assert(
+  it('are equal regardless of record order and heartbeats', async () => {
+    await fc.assert(
       fc.property(stamps, (list) => {
         const shuffled = list.toReversed().map((stamp) => ({ ...stamp, beat: stamp.beat + 1 }))
         expect(digestOf(shuffled)).toEqual(digestOf(list))
@@ -32,8 +32,8 @@ describe('digests', () => {
     )
   })
 
-  it('differ in the bucket of the record that differs, and in no other', () => {
-    fc.assert(
+  it('differ in the bucket of the record that differs, and in no other', async () => {
+    await fc.assert(
       fc.property(stamps, fc.nat(), (list, pick) => {
         fc.pre(list.length > 0)
         const at = pick % list.length
@@ -51,9 +51,9 @@ describe('digests', () => {
     )
   })
 
-  it('track a changing catalog with the same result as computing them from scratch', () => {
+  it('track a changing catalog with the same result as computing them from scratch', async () => {
     const digester = new Digester()
-    fc.assert(
+    await fc.assert(
       fc.property(stamps, fc.nat({ max: 3 }), (list, gone) => {
         digestOf(list, digester)
         const later = list

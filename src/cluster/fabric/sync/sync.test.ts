@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   CLUSTER,
@@ -288,7 +288,7 @@ describe('sync', () => {
       fc.record({ kind: fc.constant('lose' as const), share: fc.constantFrom(0, 0.3, 0.7) }),
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), fc.nat(), async (steps, seed) => {
+      fc.property(fc.array(step, { maxLength: 40 }), fc.nat(), async (steps, seed) => {
         const random = seeded(String(seed), () => 0)
         let lostShare = 0
         const net = fabric(

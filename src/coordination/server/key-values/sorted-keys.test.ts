@@ -1,17 +1,17 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { SortedKeys } from './sorted-keys.ts'
 
 const sorted = (keys: Iterable<string>) => [...keys].sort((a, b) => (a < b ? -1 : 1))
 
-it('keys stay sorted after any additions and removals', () => {
+it('keys stay sorted after any additions and removals', async () => {
   const key = fc.integer({ min: 0, max: 2_000 }).map((number) => `key/${number}`)
   const step = fc.record({
     first: key,
     count: fc.integer({ min: 1, max: 900 }),
     isAdded: fc.boolean(),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), key, (steps, start) => {
       const keys = new SortedKeys()
       const known = new Set<string>()

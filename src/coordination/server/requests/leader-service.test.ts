@@ -205,7 +205,7 @@ describe('a listing that spans several pages', () => {
       )
     const changes: string[] = []
     const sizes: number[] = []
-    for (let after = 0; changes.length < 16; ) {
+    for (let after = 0; changes.length < 16;) {
       const part = (await answer(
         { ask: 'watch', prefix: '', after, waitMs: 0 },
         5_000,

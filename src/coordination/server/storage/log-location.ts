@@ -107,7 +107,7 @@ async function migrateLog(
   state: LogState,
 ): Promise<void> {
   const { first, next } = await from.logs.bounds(log)
-  for (let position = first; position < next; ) {
+  for (let position = first; position < next;) {
     const entries = await from.logs.read(log, position, PAGE)
     if (entries.length === 0)
       throw new DamagedMemberError(

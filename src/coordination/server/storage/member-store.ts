@@ -218,7 +218,7 @@ export class MemberStore {
 
   async #readEntries({ logs }: LogLocation, first: number, offset: number): Promise<Entry[]> {
     const entries: Entry[] = []
-    for (let position = first; position < this.#next; ) {
+    for (let position = first; position < this.#next;) {
       const texts = await logs.read(this.#log, position, PAGE)
       if (texts.length === 0)
         throw new DamagedMemberError(

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { portableTraceKey, traceIdOf } from './trace-ids.ts'
 
@@ -11,8 +11,8 @@ it('gives consecutive requests ids that differ in their first twelve digits', ()
   expect(new Set(keys.map((key) => traceIdOf(key).slice(0, 12))).size).toBe(keys.length)
 })
 
-it('sends any key in a form that needs no escaping and names the same trace', () => {
-  fc.assert(
+it('sends any key in a form that needs no escaping and names the same trace', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', size: 'medium' }), (key) => {
       expect(portableTraceKey(key)).toMatch(/^\w{26,32}$/)
       expect(traceIdOf(portableTraceKey(key))).toBe(traceIdOf(key))

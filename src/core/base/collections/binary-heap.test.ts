@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { heapPop, heapPush } from './binary-heap.ts'
 
 const before = (a: number, b: number): boolean => a < b
 
 describe('a binary heap', () => {
-  it('always pops the smallest item that it holds', () => {
-    fc.assert(
+  it('always pops the smallest item that it holds', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(fc.integer(), { nil: null })), (steps) => {
         const heap: number[] = []
         let model: number[] = []

@@ -1,15 +1,15 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BoundedQueue } from './bounded-queue.ts'
 
 describe('bounded queue', () => {
-  it('behaves like a list truncated to its capacity', () => {
+  it('behaves like a list truncated to its capacity', async () => {
     const step = fc.oneof(
       { weight: 30, arbitrary: fc.integer().map((item) => ({ item })) },
       { weight: 15, arbitrary: fc.constant('shift' as const) },
       { weight: 1, arbitrary: fc.constant('clear' as const) },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 40 }),
         fc.array(step, { maxLength: 200, size: 'max' }),

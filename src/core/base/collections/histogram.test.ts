@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Histogram } from './histogram.ts'
 
@@ -19,8 +19,8 @@ const of = (list: readonly number[]) => {
 const BOUNDS = Array.from({ length: 60 }, (_, i) => 2 ** (i - 20))
 
 describe('histogram', () => {
-  it('estimates every quantile to within 1.6 %', () => {
-    fc.assert(
+  it('estimates every quantile to within 1.6 %', async () => {
+    await fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (list, q) => {
         const sorted = [...list].sort((a, b) => a - b)
         const exact = sorted[Math.max(0, Math.ceil(q * list.length) - 1)] as number
@@ -52,8 +52,8 @@ describe('histogram', () => {
     expect(histogram.quantile(1)).toBe(1e300)
   })
 
-  it('gives the same result after a merge as recording all values in one histogram', () => {
-    fc.assert(
+  it('gives the same result after a merge as recording all values in one histogram', async () => {
+    await fc.assert(
       fc.property(values, values, (a, b) => {
         const merged = of(a)
         merged.merge(of(b))
@@ -66,8 +66,8 @@ describe('histogram', () => {
     )
   })
 
-  it('counts all values up to a power of two, plus those in the bucket that starts there', () => {
-    fc.assert(
+  it('counts all values up to a power of two, plus those in the bucket that starts there', async () => {
+    await fc.assert(
       fc.property(values, (list) => {
         expect(of(list).cumulative(BOUNDS)).toEqual(
           BOUNDS.map((bound) => list.filter((one) => one < bound * (1 + 1 / 32)).length),
@@ -82,9 +82,9 @@ describe('histogram', () => {
     expect(histogram.cumulative([100])).toEqual([5])
   })
 
-  it('never lowers a cumulative count when more values are recorded', () => {
+  it('never lowers a cumulative count when more values are recorded', async () => {
     const bounds = [0, 1, 5, 10, 100]
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.oneof(fc.constantFrom(...bounds), fc.double({ min: 0, max: 200, noNaN: true })),

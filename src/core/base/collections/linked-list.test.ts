@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LinkedList, type ListHandle } from './linked-list.ts'
 
 describe('a linked list', () => {
-  it('keeps insertion order whichever items are removed', () => {
-    fc.assert(
+  it('keeps insertion order whichever items are removed', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -50, max: 50 })), (steps) => {
         const list = new LinkedList<{ readonly n: number }>()
         const handles: ListHandle[] = []

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { compareClocks, incrementClock, mergeClocks } from '../vector-clock.ts'
 import { MerkleTree, MerkleTreeError, verifyMerkleProof } from './merkle-tree.ts'
@@ -57,7 +57,7 @@ describe('a Merkle tree', () => {
     }
   })
 
-  it('proves each of its leaves, and nothing else', () => {
+  it('proves each of its leaves, and nothing else', async () => {
     expect(treeOf('a', 'b', 'c').proof(2)).toEqual({
       leaf_index: 2,
       leaf_data: '63',
@@ -73,7 +73,7 @@ describe('a Merkle tree', () => {
       ],
       root_hash: '0cf05058a1851f765e76d443acb5eeab2ea4631e80cbdc3c7f69bcd744fef5c2',
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 20 }),
         fc.nat(),
@@ -102,8 +102,8 @@ describe('a Merkle tree', () => {
     expect([tree.indexOf(bytes('c')), tree.indexOf(bytes('d'))]).toEqual([2, -1])
   })
 
-  it('has the same hashes whether built at once or leaf by leaf, and needs only a few hashes to add a leaf', () => {
-    fc.assert(
+  it('has the same hashes whether built at once or leaf by leaf, and needs only a few hashes to add a leaf', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.string({ minLength: 1 }), { maxLength: 20 }),
         fc.nat(),

@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { TransientMap } from './transient-map.ts'
 
 describe('a map of short-lived entries', () => {
-  it('has the same entries in the same order as a Map after any sequence of operations', () => {
+  it('has the same entries in the same order as a Map after any sequence of operations', async () => {
     const step = fc.record({
       key: fc.integer({ min: 0, max: 200 }).map(String),
       remove: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
         const map = new TransientMap<{ readonly n: number }>()
         const model = new Map<string, { readonly n: number }>()

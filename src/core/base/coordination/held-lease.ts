@@ -177,7 +177,7 @@ class Lease {
    */
   async #waitForToken(ended: AbortSignal): Promise<number | undefined> {
     let wasAnswered = false
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         if (failures > 0) await backOff(this.#env, failures, ended)
         const token = await unlessAborted(this.#ask(), ended)

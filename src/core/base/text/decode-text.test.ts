@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decodeText, TextEncodingError } from './decode-text.ts'
 
 const utf16le = (text: string): Uint8Array => Buffer.from(`\ufeff${text}`, 'utf16le')
 
 describe('decodeText', () => {
-  it('decodes UTF-8 with or without a byte-order mark, and UTF-16 with one, to the same text', () => {
-    fc.assert(
+  it('decodes UTF-8 with or without a byte-order mark, and UTF-16 with one, to the same text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), (text) => {
         fc.pre(!text.startsWith('\ufeff') && !text.includes('\0'))
         const expected = text.replace(/\r\n?/g, '\n')

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { nameEntryFault, nameSet } from './name-set.ts'
 
@@ -20,12 +20,12 @@ describe('a list of names', () => {
     expect(nameSet(['other', entry]).has(name)).toBe(expected)
   })
 
-  it('matches the same names as a regular expression built from its entries', () => {
+  it('matches the same names as a regular expression built from its entries', async () => {
     const text = (alphabet: string) =>
       fc
         .array(fc.constantFrom(...alphabet), { minLength: 1, maxLength: 8 })
         .map((list) => list.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(text('ab.*'), { maxLength: 3 }), text('ab.'), (entries, name) => {
         const expected = entries.some((entry) =>
           new RegExp(`^${entry.replaceAll('.', '\\.').replaceAll('*', '.*')}$`).test(name),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyCharacter } from '../../../../test/support/any-character.ts'
 import { printable, printableJson } from './printable.ts'
@@ -21,8 +21,8 @@ describe('printable', () => {
     expect(printable('ab👍'.repeat(2), 3)).toBe('ab… (8 characters)')
   })
 
-  it('returns one line of bounded length for any input', () => {
-    fc.assert(
+  it('returns one line of bounded length for any input', async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: anyCharacter, maxLength: 500 }),
         fc.integer({ min: 1, max: 100 }),
@@ -37,8 +37,8 @@ describe('printable', () => {
 })
 
 describe('printable JSON', () => {
-  it('parses to the same value, and contains only printable characters', () => {
-    fc.assert(
+  it('parses to the same value, and contains only printable characters', async () => {
+    await fc.assert(
       fc.property(
         fc.jsonValue({ stringUnit: anyCharacter }),
         fc.constantFrom(undefined, 2),

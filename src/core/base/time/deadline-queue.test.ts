@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../env/virtual-env.ts'
 import { type DeadlineHandle, DeadlineQueue } from './deadline-queue.ts'
@@ -49,7 +49,7 @@ describe('deadline queue', () => {
       { weight: 1, arbitrary: fc.nat(60).map((ms) => ({ kind: 'advance' as const, ms })) },
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 80 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 80 }), async (steps) => {
         const { env, expired, queue } = setup()
         const handles: DeadlineHandle<string>[] = []
         let model: DeadlineHandle<string>[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { SlidingWindow } from './sliding-window.ts'
 
@@ -35,8 +35,8 @@ describe('sliding window', () => {
     expect(window.total()).toBe(0)
   })
 
-  it('always covers the whole window, or at most one bucket less', () => {
-    fc.assert(
+  it('always covers the whole window, or at most one bucket less', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(300), fc.nat(5))), fc.nat(5000), (steps, startMs) => {
         const { window, pass } = setup(1000, 5, startMs)
         const events: [number, number][] = []

@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { hashStep, SegmentTable } from './segment-table.ts'
 
 const find = (table: SegmentTable, text: string) => table.find(`x.${text}.y`, 2, 2 + text.length)
 
 describe('segment table', () => {
-  it('assigns a unique id to each text in use, and none to other texts', () => {
-    fc.assert(
+  it('assigns a unique id to each text in use, and none to other texts', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.tuple(fc.boolean(), fc.constantFrom(...'abcdefghijklmnopqrst', '', 'ab', 'ba')),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { coversPattern } from './topic-cover.ts'
 import { TopicTrie } from './topic-trie.ts'
@@ -20,7 +20,7 @@ describe('patterns that cover a pattern', () => {
     expect(coversPattern(allowed, pattern)).toBe(expected)
   })
 
-  it('do so if and only if they match every topic that it matches', () => {
+  it('do so if and only if they match every topic that it matches', async () => {
     const segments = fc.constantFrom('a', 'b', '*', '#')
     const pattern = fc.array(segments, { minLength: 1, maxLength: 4 }).map((list) => list.join('.'))
     // `z` represents any segment that no pattern names. Longer topics would reveal nothing more
@@ -33,7 +33,7 @@ describe('patterns that cover a pattern', () => {
       for (const one of patterns) trie.add(one, 1)
       return (topic: string) => trie.match(topic).length > 0
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pattern, { maxLength: 3 }), pattern, (allowed, wanted) => {
         const isAllowed = matcher(allowed)
         const isWanted = matcher([wanted])

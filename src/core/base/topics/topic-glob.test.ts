@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { matchesTopicGlob, validatePattern } from './topic-glob.ts'
 import { TopicTrie } from './topic-trie.ts'
@@ -30,12 +30,12 @@ describe('topic glob', () => {
     expect(matchesTopicGlob(pattern, topic)).toBe(expected)
   })
 
-  it('agrees with the trie if the pattern contains a dot', () => {
+  it('agrees with the trie if the pattern contains a dot', async () => {
     const words = (...list: string[]) =>
       fc
         .array(fc.constantFrom(...list), { minLength: 2, maxLength: 7 })
         .map((parts) => parts.join('.'))
-    fc.assert(
+    await fc.assert(
       fc.property(
         words('a', 'b', '', '*', '#', 'a*'),
         words('a', 'b', '', '*'),
@@ -50,10 +50,10 @@ describe('topic glob', () => {
     )
   })
 
-  it('agrees with a regular expression if the pattern has no dot', () => {
+  it('agrees with a regular expression if the pattern has no dot', async () => {
     const text = (alphabet: string) =>
       fc.array(fc.constantFrom(...alphabet), { maxLength: 8 }).map((list) => list.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(text('ab*#'), text('ab'), (pattern, topic) => {
         const expected =
           pattern !== '' && new RegExp(`^${pattern.replace(/[*#]/g, '.*')}$`).test(topic)

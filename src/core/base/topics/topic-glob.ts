@@ -82,8 +82,7 @@ function matchWithRuns(
 }
 
 export type PatternVerdict =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly message: string }
+  { readonly ok: true } | { readonly ok: false; readonly message: string }
 
 const ALLOWED = /^[a-zA-Z0-9._*#-]+$/
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Qlobber } from 'qlobber'
 import { describe, expect, it } from 'vitest'
 import { TopicTrie } from './topic-trie.ts'
@@ -58,7 +58,7 @@ describe('topic trie', () => {
     expect(trie.match(topic)).toEqual(expected ? [1] : [])
   })
 
-  it('follows the definition through any sequence of additions and removals', () => {
+  it('follows the definition through any sequence of additions and removals', async () => {
     // `take` removes one of the patterns currently in the trie, because a random removal would
     // almost never hit one.
     const command = fc.record({
@@ -67,7 +67,7 @@ describe('topic trie', () => {
       value: fc.nat(3),
       take: fc.nat(40),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(command, { maxLength: 40 }),
         fc.array(topic, { minLength: 1, maxLength: 5 }),
@@ -107,14 +107,14 @@ describe('topic trie', () => {
     )
   })
 
-  it('agrees with qlobber on a large set of patterns', () => {
+  it('agrees with qlobber on a large set of patterns', async () => {
     const words = fc
       .array(fc.constantFrom('*', '#', ...'abcdefgh'), { minLength: 1, maxLength: 5 })
       .filter((list) => list.filter((w) => w === '#').length < 3)
     const texts = fc
       .array(fc.constantFrom(...'abcdefghi'), { minLength: 1, maxLength: 6 })
       .map((list) => list.join('.'))
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(words, { minLength: 200, maxLength: 400 }),
         fc.array(texts, { minLength: 20 }),

@@ -214,7 +214,7 @@ export class TopicTrie<V> {
     const path: number[] = [ROOT]
     const steps: number[] = []
     let node = ROOT
-    for (let start = 0; start <= pattern.length && pattern !== ''; ) {
+    for (let start = 0; start <= pattern.length && pattern !== '';) {
       const end = segmentEnd(pattern, start)
       const wildcard = wildcardAt(pattern, start, end)
       const step = wildcard === 0 ? this.#segments.find(pattern, start, end) : -wildcard
@@ -289,7 +289,7 @@ export class TopicTrie<V> {
     this.#current[0] = ROOT
 
     const length = topic.length
-    for (let start = 0; start <= length && length > 0 && count + this.#stickyCount > 0; ) {
+    for (let start = 0; start <= length && length > 0 && count + this.#stickyCount > 0;) {
       let hashed = hashStart
       let end = start
       for (; end < length; end++) {
@@ -348,7 +348,7 @@ export class TopicTrie<V> {
    */
   #enterHash(node: number): void {
     const nodes = this.#nodes
-    for (let hash = node; hash !== 0; ) {
+    for (let hash = node; hash !== 0;) {
       const at = hash << NODE_SHIFT
       if (nodes[at + ENTERED] === this.#matchNumber) return
       nodes[at + ENTERED] = this.#matchNumber

@@ -1,15 +1,15 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { SeenIds } from './seen-ids.ts'
 
 describe('the ids that a subscription has seen', () => {
-  it('are exactly the most recent ones, in whatever order they arrive', () => {
+  it('are exactly the most recent ones, in whatever order they arrive', async () => {
     // The ids mostly ascend, with steps back to ids that are either still remembered or already
     // evicted.
     const steps = fc.array(fc.oneof(fc.constant(1), fc.integer({ min: -8, max: 8 })), {
       size: 'medium',
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 6 }), steps, (capacity, moves) => {
         const seen = new SeenIds(capacity)
         const accepted: string[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../base/index.ts'
 import { type PresencePayload, presencePayloads, type Subscription } from '../../wire/index.ts'
@@ -62,25 +62,22 @@ describe('a node that watches the members of another', () => {
       fc.constantFrom('join', 'leave', 'deliver', 'repeat', 'lose', 'wait'),
       fc.nat(5),
     )
-    const property = fc.asyncProperty(
-      fc.array(step, { maxLength: 60, size: 'max' }),
-      async (steps) => {
-        const { deliver, deliverAll, env, members, seen, underWay } = twoNodes()
-        for (const [what, n] of steps) {
-          const at = n % Math.max(1, underWay.length)
-          if (what === 'join') members.added(subscription(n, n % 4))
-          else if (what === 'leave') members.removed(subscription(n, n % 4))
-          else if (what === 'deliver') deliver(underWay.splice(at, 1)[0])
-          else if (what === 'repeat') deliver(underWay[at])
-          else if (what === 'lose') underWay.splice(at, 1)
-          else await env.advance(n * 2_000)
-        }
-        deliverAll()
-        await env.advance(ASK_INTERVAL_MS)
-        deliverAll()
-        expect(seen).toEqual(new Set(members.membersOf(TOPIC).map(({ id }) => id)))
-      },
-    )
+    const property = fc.property(fc.array(step, { maxLength: 60, size: 'max' }), async (steps) => {
+      const { deliver, deliverAll, env, members, seen, underWay } = twoNodes()
+      for (const [what, n] of steps) {
+        const at = n % Math.max(1, underWay.length)
+        if (what === 'join') members.added(subscription(n, n % 4))
+        else if (what === 'leave') members.removed(subscription(n, n % 4))
+        else if (what === 'deliver') deliver(underWay.splice(at, 1)[0])
+        else if (what === 'repeat') deliver(underWay[at])
+        else if (what === 'lose') underWay.splice(at, 1)
+        else await env.advance(n * 2_000)
+      }
+      deliverAll()
+      await env.advance(ASK_INTERVAL_MS)
+      deliverAll()
+      expect(seen).toEqual(new Set(members.membersOf(TOPIC).map(({ id }) => id)))
+    })
     await fc.assert(property, { numRuns: 50 })
   })
 

@@ -119,7 +119,7 @@ export class FollowedRun extends RequestRun {
 
   /** Starts every command whose inputs are ready, and repeats until no more can start. */
   #startReady(): void {
-    for (let hasStarted = true; hasStarted && !this.answered; ) {
+    for (let hasStarted = true; hasStarted && !this.answered;) {
       hasStarted = false
       for (const [name, needed] of this.#needed) {
         if (needed.size > 0) continue

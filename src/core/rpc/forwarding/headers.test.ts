@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { nextHeaders, originHeaders } from './headers.ts'
 
@@ -30,8 +30,8 @@ describe('the routing headers of a message in transit', () => {
     })
   })
 
-  it('keep every route within the smallest hop budget on it, and never let it visit a node twice', () => {
-    fc.assert(
+  it('keep every route within the smallest hop budget on it, and never let it visit a node twice', async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RecentIds } from './recent-ids.ts'
 
@@ -16,9 +16,9 @@ describe('recent ids', () => {
     }
   })
 
-  it('recognises exactly the ids that were added, however similar they are', () => {
+  it('recognises exactly the ids that were added, however similar they are', async () => {
     const alike = fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\uffff'), maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(alike, { maxLength: 60, size: 'max' }), (list) => {
         const ids = new RecentIds(200)
         const added = new Set()

@@ -17,11 +17,7 @@ import { parseJson, RawJson } from '../../wire/index.ts'
 import { ANY, accepts, type TypeInit, type TypeSpec, typeSpecOf } from './type-spec.ts'
 
 export type ParameterKind =
-  | 'positional_only'
-  | 'positional_or_keyword'
-  | 'var_positional'
-  | 'keyword_only'
-  | 'var_keyword'
+  'positional_only' | 'positional_or_keyword' | 'var_positional' | 'keyword_only' | 'var_keyword'
 
 /**
  * One declared parameter: a type name (`int`, `list[str]`), a JSON Schema that may have `default`

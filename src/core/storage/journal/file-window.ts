@@ -19,7 +19,7 @@ export class FileWindow {
   bytesAt(place: number, length: number, end: number): Buffer {
     if (place < this.#partAt || place + length > this.#partAt + this.#part.length) {
       const part = Buffer.allocUnsafe(Math.max(length, Math.min(PART_BYTES, end - place)))
-      for (let read = 0; read < part.length; )
+      for (let read = 0; read < part.length;)
         read += readSync(this.#file, part, read, part.length - read, place + read)
       this.#part = part
       this.#partAt = place

@@ -43,7 +43,7 @@ export function scanJournal(
   // Only the last write can be torn. If a synced record follows the unreadable one, then the
   // unreadable one had reached the disk and was damaged later.
   let isTorn = false
-  for (let at = end; at < fileBytes; ) {
+  for (let at = end; at < fileBytes;) {
     const rest = bytesAt(at, PART_BYTES)
     isTorn ||= rest.some((byte) => byte !== 0)
     const marker = rest.indexOf(MARKER)

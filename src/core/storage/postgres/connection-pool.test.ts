@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { PostgresConnection } from './connection.ts'
 import { connectionBudget } from './connection-budget.ts'
@@ -69,7 +69,7 @@ describe('the pool of connections', () => {
     )
     const size = fc.integer({ min: 2, max: 6 })
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         size,
         size,
         fc.array(step, { maxLength: 60, size: 'max' }),

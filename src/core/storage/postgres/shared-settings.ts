@@ -27,9 +27,7 @@ interface SettingsWrite {
 }
 
 type WriteOutcome =
-  | { readonly revision: number }
-  | { readonly refused: Condition }
-  | { readonly full: true }
+  { readonly revision: number } | { readonly refused: Condition } | { readonly full: true }
 
 interface Page<Item> {
   readonly items: readonly Item[]

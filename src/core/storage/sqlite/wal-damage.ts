@@ -69,7 +69,7 @@ function gapIn(log: string): Gap | undefined {
     let offset = isSound ? undefined : 0
     let before = header.readBigUInt64BE(24)
     let transactions = 0
-    for (let at = HEADER_BYTES; readSync(file, frame, 0, frame.length, at) === frame.length; ) {
+    for (let at = HEADER_BYTES; readSync(file, frame, 0, frame.length, at) === frame.length;) {
       salt ??= frame.readBigUInt64BE(8)
       const stored = frame.readBigUInt64BE(16)
       const isIntact =

@@ -9,10 +9,7 @@ import { isObject, listedNames } from '../../base/index.ts'
 import { nearestName } from '../nearest-name.ts'
 
 export type ConfigProblemCode =
-  | 'settings_unknown_key'
-  | 'settings_missing_key'
-  | 'settings_wrong_type'
-  | 'settings_bad_value'
+  'settings_unknown_key' | 'settings_missing_key' | 'settings_wrong_type' | 'settings_bad_value'
 
 export interface ConfigProblem {
   readonly code: ConfigProblemCode

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { consoleChannel, severityRule, slackChannel } from './channels.ts'
 import { DEFAULT_NOTIFIER_CONFIG } from './notification.ts'
@@ -133,7 +133,7 @@ describe('notifier settings', () => {
     }
   })
 
-  it('of any shape are either read or refused with problems, never with anything else', () => {
+  it('of any shape are either read or refused with problems, never with anything else', async () => {
     const part = fc.jsonValue({ maxDepth: 4 })
     const document = fc.oneof(
       part,
@@ -156,6 +156,6 @@ describe('notifier settings', () => {
         ),
       }),
     )
-    fc.assert(fc.property(document, (value) => Array.isArray(problemsOf(value))))
+    await fc.assert(fc.property(document, (value) => Array.isArray(problemsOf(value))))
   })
 })

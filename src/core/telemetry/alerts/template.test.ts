@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Alert } from '../../wire/index.ts'
 import { ALERT_BACKENDS, type AlertTemplate } from './notification.ts'
@@ -47,12 +47,12 @@ describe('alert templates', () => {
     )
   })
 
-  it('that are JSON stay JSON, whatever the values are', () => {
+  it('that are JSON stay JSON, whatever the values are', async () => {
     const awkward = fc.string({
       unit: fc.constantFrom('"', '\\', '{', '}', '\n', '\u0000', '\ud83d', 'a'),
     })
     const json = template('{"text": "{severity} in {cluster_id}: {message}", "n": 1}')
-    fc.assert(
+    await fc.assert(
       fc.property(awkward, awkward, (cluster_id, message) => {
         const body: unknown = JSON.parse(render(json, { ...alert, cluster_id, message }).body)
         expect(body).toEqual({ text: `ERROR in ${cluster_id}: ${message}`, n: 1 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { upperMedian } from '../../../observe/diagnosis/index.ts'
 import {
@@ -46,8 +46,8 @@ describe('alert bands', () => {
     expect(reaches('cpu_usage_percent', 69.9, 70)).toBe(false)
   })
 
-  it('are never left and reached at the same time', () => {
-    fc.assert(
+  it('are never left and reached at the same time', async () => {
+    await fc.assert(
       fc.property(anyCase, ({ metric, preset, value }) => {
         for (const band of ALERT_BANDS) {
           const limit = ALERT_PRESETS[preset][metric][band]
@@ -57,8 +57,8 @@ describe('alert bands', () => {
     )
   })
 
-  it('hold for as long as the value stands still', () => {
-    fc.assert(
+  it('hold for as long as the value stands still', async () => {
+    await fc.assert(
       fc.property(anyCase, ({ metric, preset, value, held }) => {
         const limits = ALERT_PRESETS[preset][metric]
         const step = (from: AlertBand | undefined) =>

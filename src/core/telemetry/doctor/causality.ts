@@ -71,7 +71,7 @@ export function causesAmong(findings: ReadonlyMap<string, Finding>): ReadonlyMap
     if (cause !== undefined) causeOf.set(key, cause)
   }
   // Small parts may turn out to have one root, once their own causes are known.
-  for (let known = -1; known < causeOf.size; ) {
+  for (let known = -1; known < causeOf.size;) {
     known = causeOf.size
     for (const [key, finding] of sorted) {
       const cause = causeOf.has(key) ? undefined : causeOfMost(key, finding, causeBy, causeOf)

@@ -9,8 +9,7 @@ import { pair } from './pair.ts'
 
 /** A subject of the table of measurements, or the value of a row's label `caller`. */
 type MeasuredWork =
-  | (WorkSubject & { readonly operation?: string | undefined })
-  | { readonly caller: string }
+  (WorkSubject & { readonly operation?: string | undefined }) | { readonly caller: string }
 
 function labelOf(work: MeasuredWork): string {
   return 'caller' in work ? work.caller : callerLabel(work)

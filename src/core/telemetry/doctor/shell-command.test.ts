@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { commands } from './commands.ts'
@@ -29,8 +29,8 @@ describe('a command to paste', () => {
     )
   })
 
-  it('is one line that runs mpreg and nothing else, whatever the name', () => {
-    fc.assert(
+  it('is one line that runs mpreg and nothing else, whatever the name', async () => {
+    await fc.assert(
       fc.property(anyText(), (name) => {
         expect(isPastable(commands.queueInfo(name, name))).toBe(true)
       }),

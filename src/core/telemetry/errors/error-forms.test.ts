@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { CONSUMER_SILENT } from '../../wire/index.ts'
 import { endingOf } from '../doctor/cases.ts'
@@ -37,7 +37,7 @@ it.each([
   expect(REDACTED.text(text)).toBe(text)
 })
 
-it('keeps no word of a message in the strict form, and nothing that follows that form', () => {
+it('keeps no word of a message in the strict form, and nothing that follows that form', async () => {
   const part = fc.constantFrom(
     'Ada',
     'ADA',
@@ -52,7 +52,7 @@ it('keeps no word of a message in the strict form, and nothing that follows that
     'ECONNRESET',
     'timed out',
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part), (parts) => {
       const form = STRICT.text(`${parts.join(' ')} Ada`)
       expect(form).not.toMatch(/ada/i)

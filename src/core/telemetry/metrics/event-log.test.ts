@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { reachableBytes } from '../../../../test/support/reachable-bytes.ts'
 import { createVirtualEnv } from '../../base/index.ts'
@@ -104,7 +104,7 @@ describe('event log', () => {
     expect(events.snapshot()).toMatchObject({ events: 1, upkeep_events: 10 })
   })
 
-  it('keeps within its limits whatever comes, and chains hold exactly the events that are kept', () => {
+  it('keeps within its limits whatever comes, and chains hold exactly the events that are kept', async () => {
     const kinds = [
       'request_start',
       'request_complete',
@@ -117,7 +117,7 @@ describe('event log', () => {
       event_type: fc.constantFrom(...kinds),
       success: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 120 }), (list) => {
         const { events } = setup({ eventsMax: 7, upkeepEventsMax: 3, activeMax: 2 })
         for (const each of list) events.record({ ...each, source_system: 'rpc' })

@@ -54,8 +54,7 @@ type Figure = MetricValue | null | undefined
 type Plain<Source> = (source: Source) => Figure
 /** Values by label, either as pairs or as an object. */
 type Figures =
-  | Iterable<readonly [label: string, value: Figure]>
-  | Readonly<Partial<Record<string, Figure>>>
+  Iterable<readonly [label: string, value: Figure]> | Readonly<Partial<Record<string, Figure>>>
 type Labelled<Source> = (source: Source) => Figures | undefined
 
 type MovedBy = string | Readonly<Record<string, string>>

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { measuredRequests } from '../../../../test/support/observed-table.ts'
 import { createVirtualEnv } from '../../base/index.ts'
@@ -65,8 +65,8 @@ describe('the reading of a system', () => {
     expect(p50_latency_ms).toBeCloseTo(1, 0)
   })
 
-  it('gives each percentile within a seventh, and the exact count and sum', () => {
-    fc.assert(
+  it('gives each percentile within a seventh, and the exact count and sum', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0.1, max: 1e6, noNaN: true }), { minLength: 1 }),
         (all) => {
@@ -83,7 +83,7 @@ describe('the reading of a system', () => {
 
   it('misses no operation, whenever it is read', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.tuple(
             fc.integer({ min: 1, max: 20_000 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { TREND_RULES, trendOf } from './trend.ts'
 
@@ -23,8 +23,8 @@ describe('trend', () => {
     expect(trendOf([1, 2, 3, 4, 5], TREND_RULES.latency)).toBe('insufficient_data')
   })
 
-  it('says the opposite of a series read backwards in most cases, and stable only both ways', () => {
-    fc.assert(
+  it('says the opposite of a series read backwards in most cases, and stable only both ways', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 1000 }), { minLength: 6, maxLength: 30 }),
         (values) => {

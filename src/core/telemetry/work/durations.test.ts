@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import {
   bucketOf,
@@ -16,8 +16,8 @@ function recorded(times: readonly number[]) {
   return recorder.peek() ?? { sum_ms: 0, buckets: [] }
 }
 
-it('puts each duration into the bucket that covers it', () => {
-  fc.assert(
+it('puts each duration into the bucket that covers it', async () => {
+  await fc.assert(
     fc.property(anyMs, (ms) => {
       expect(bucketStartMs(bucketOf(ms))).toBeLessThanOrEqual(ms)
       expect(bucketStartMs(bucketOf(ms) + 1)).toBeGreaterThan(ms)
@@ -31,8 +31,8 @@ it('keeps the layout that other nodes and stored history rely on', () => {
   ])
 })
 
-it('merges two histograms into the histogram of all their durations', () => {
-  fc.assert(
+it('merges two histograms into the histogram of all their durations', async () => {
+  await fc.assert(
     fc.property(fc.array(anyMs), fc.array(anyMs), (a, b) => {
       expect(mergeDurations([recorded(a), recorded(b)]).buckets).toEqual(
         recorded([...a, ...b]).buckets,

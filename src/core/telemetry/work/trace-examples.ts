@@ -347,7 +347,7 @@ export function idsBelow({ forwarded, steps }: WorkSpan): string[] {
 /** Returns those of the spans that have one of the ids, or that are below one that has. */
 function spansBelow<Span extends WorkSpan>(ids: readonly string[], all: readonly Span[]): Span[] {
   const found = new Set<Span>()
-  for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX; ) {
+  for (let wanted = new Set(ids); wanted.size > 0 && found.size < TRACE_SPANS_MAX;) {
     const spans = all.filter((span) => wanted.has(span.id) && !found.has(span))
     for (const span of spans) found.add(span)
     wanted = new Set(spans.flatMap(idsBelow))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { MessageTooLargeError, StreamTooLargeError } from '../errors.ts'
@@ -204,7 +204,7 @@ describe('frame parser', () => {
     expect(events).toEqual([`message ${'x'.repeat(900_000)}`])
   })
 
-  it('reports the same events however the bytes are split', () => {
+  it('reports the same events however the bytes are split', async () => {
     const text = anyText({ maxLength: 300 })
     const item = fc.oneof(
       text.map((value) => ({ bytes: frame(value), event: eventOf(value) })),
@@ -222,7 +222,7 @@ describe('frame parser', () => {
       })),
       fc.constantFrom({ bytes: PING_FRAME, event: 'ping' }, { bytes: PONG_FRAME, event: 'pong' }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(item, { maxLength: 12 }),
         fc.array(fc.nat(), { maxLength: 40 }),
@@ -244,8 +244,8 @@ describe('frame parser', () => {
     )
   })
 
-  it('either reports events or throws a typed error for any bytes, and buffers no more than the limits', () => {
-    fc.assert(
+  it('either reports events or throws a typed error for any bytes, and buffers no more than the limits', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 }), (pieces) => {
         const { parser } = record({ messageBytesMax: 64, streamBytesMax: 64 })
         try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import * as ws from 'ws'
 import { type LibraryReceiver, readAheadOf } from './frame-reader.ts'
@@ -87,8 +87,8 @@ describe.each([
   const frame = (first: number, length: number) =>
     encode({ first, isMasked: isServer, payload: new Uint8Array(length), lengthBytes: 0 })
 
-  it('reports the same events as the library alone, however the bytes arrive', () => {
-    fc.assert(
+  it('reports the same events as the library alone, however the bytes arrive', async () => {
+    await fc.assert(
       fc.property(fc.array(frames, { minLength: 1 }), fc.array(fc.nat()), (list, places) => {
         const chunks = cut(Buffer.concat(list.map(encode)), places)
         expect(read(chunks, isServer, true).reported).toEqual(

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { applyMask } from './masking.ts'
 import { clientFraming, serverFraming } from './websocket-frames.ts'
@@ -43,8 +43,8 @@ describe.each([
     },
   )
 
-  it('carry any text at any offset, whether or not its byte length is known in advance', () => {
-    fc.assert(
+  it('carry any text at any offset, whether or not its byte length is known in advance', async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: 'grapheme', maxLength: 400 }),
         fc.nat(9),
@@ -69,8 +69,8 @@ describe.each([
 })
 
 describe('masking', () => {
-  it('gives the same result word by word as byte by byte, at any offset', () => {
-    fc.assert(
+  it('gives the same result word by word as byte by byte, at any offset', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 100 }),
         fc.nat(7),

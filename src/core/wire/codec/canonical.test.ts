@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { canonicalFloat, canonicalJson, compareCodePoints } from './canonical.ts'
@@ -39,8 +39,8 @@ describe('canonical text', () => {
     },
   )
 
-  it('does not depend on the order of members, or on whether it is given a value or its text', () => {
-    fc.assert(
+  it('does not depend on the order of members, or on whether it is given a value or its text', async () => {
+    await fc.assert(
       fc.property(fc.dictionary(anyText(), fc.oneof(anyText(), fc.maxSafeInteger())), (object) => {
         const turned = Object.fromEntries(Object.entries(object).reverse())
         expect(canonicalJson(turned)).toBe(canonicalJson(object))
@@ -73,8 +73,8 @@ describe('canonicalFloat', () => {
     expect(canonicalFloat(value)).toBe(text)
   })
 
-  it('reads back as the same number', () => {
-    fc.assert(
+  it('reads back as the same number', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
         expect(Number(canonicalFloat(value))).toBe(value)
         expect(canonicalFloat(value)).toMatch(/\.|e[+-]\d\d/)
@@ -84,8 +84,8 @@ describe('canonicalFloat', () => {
 })
 
 describe('compareCodePoints', () => {
-  it('sorts in the same order as lists of code points', () => {
-    fc.assert(
+  it('sorts in the same order as lists of code points', async () => {
+    await fc.assert(
       fc.property(anyText(), anyText(), (a, b) => {
         const left = [...a].map((unit) => unit.codePointAt(0) as number)
         const right = [...b].map((unit) => unit.codePointAt(0) as number)

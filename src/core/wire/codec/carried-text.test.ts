@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { carried, nestsDeeper, refuseUnfit, wholeCharacters } from './carried-text.ts'
 import { JSON_DEPTH_MAX, RawJson } from './json.ts'
@@ -46,9 +46,9 @@ describe('JSON text that is passed through', () => {
     expect(wholeCharacters('"\\\\ud800"')).toBe('"\\\\ud800"')
   })
 
-  it('parses to the same value as toWellFormed returns', () => {
+  it('parses to the same value as toWellFormed returns', async () => {
     const unit = fc.constantFrom('\ud83d', '\udc4d', '\\', '"', 'u', 'd', '8', 'é', '\n')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(unit), (units) => {
         const value = units.join('')
         expect(JSON.parse(wholeCharacters(JSON.stringify(value)))).toBe(value.toWellFormed())

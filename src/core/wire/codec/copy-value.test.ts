@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { copyValue, KEEP_INSTANCES } from './copy-value.ts'
 import { encodeJson, RawJson } from './json.ts'
@@ -46,7 +46,7 @@ function cycle(): object {
 }
 
 describe('copyValue', () => {
-  it('gives a copy that equals any data, and is encoded in the same way', () => {
+  it('gives a copy that equals any data, and is encoded in the same way', async () => {
     const data = fc.anything({
       withBigInt: true,
       withDate: true,
@@ -55,7 +55,7 @@ describe('copyValue', () => {
       withSet: true,
       withTypedArray: true,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(data, (value) => {
         expect(copyValue(value)).toEqual(value)
         expect(outcomeOf(copyValue(value))).toEqual(outcomeOf(value))

@@ -55,7 +55,7 @@ export function skipValue(text: string, at: number): number {
       i++
     return i
   }
-  for (let depth = 0; i < text.length; ) {
+  for (let depth = 0; i < text.length;) {
     const c = text.charCodeAt(i)
     if (c === QUOTE) {
       i = skipString(text, i)
@@ -179,7 +179,7 @@ export function replaceStrings(
 ): string {
   let out = ''
   let copied = 0
-  for (let i = 0; i < text.length; ) {
+  for (let i = 0; i < text.length;) {
     if (text.charCodeAt(i) !== QUOTE) {
       i++
       continue

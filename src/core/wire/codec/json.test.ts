@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { canonicalJson } from './canonical.ts'
 import { carried } from './carried-text.ts'
@@ -96,8 +96,8 @@ function compacted(text: string): string {
 }
 
 describe('encodeJson', () => {
-  it('matches JSON.stringify for plain values', () => {
-    fc.assert(
+  it('matches JSON.stringify for plain values', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(JSON.parse(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(value)))
         expect(encodeJson(value)).toBe(JSON.stringify(value))
@@ -105,9 +105,9 @@ describe('encodeJson', () => {
     )
   })
 
-  it('matches JSON.stringify for long strings, whatever characters they contain', () => {
+  it('matches JSON.stringify for long strings, whatever characters they contain', async () => {
     const character = fc.oneof(awkward, fc.nat(0xff).map(String.fromCharCode))
-    fc.assert(
+    await fc.assert(
       fc.property(character, fc.nat(9_000), fc.jsonValue({ maxDepth: 1 }), (odd, at, other) => {
         const text = `${'x'.repeat(at)}${odd}`.padEnd(9_000, 'y')
         for (const value of [text, [text, undefined, other], { text, other, left: undefined }])
@@ -126,8 +126,8 @@ describe('encodeJson', () => {
       expect(encodeJson([value, long]).replace(long, '')).toBe(encodeJson([value, '']))
   })
 
-  it('embeds raw JSON text unchanged at any position', () => {
-    fc.assert(
+  it('embeds raw JSON text unchanged at any position', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         const raw = new RawJson(text)
         expect(encodeJson(raw)).toBe(text)
@@ -201,8 +201,8 @@ describe('encodeJson', () => {
 })
 
 describe('isLossy', () => {
-  it('reports a text as lossless only if a round trip reproduces it', () => {
-    fc.assert(
+  it('reports a text as lossless only if a round trip reproduces it', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         if (!isLossy(text)) expect(JSON.stringify(JSON.parse(text))).toBe(compacted(text))
       }),
@@ -210,8 +210,8 @@ describe('isLossy', () => {
     )
   })
 
-  it('detects every loss', () => {
-    fc.assert(
+  it('detects every loss', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         // Whitespace does not matter, but the formatting of numbers, the keys and their order do.
         if (JSON.stringify(JSON.parse(text)) !== compacted(text)) expect(isLossy(text)).toBe(true)
@@ -249,8 +249,8 @@ describe('isLossy', () => {
     expect(isLossy(text)).toBe(false)
   })
 
-  it('can be skipped when the parsed value shows nothing suspicious', () => {
-    fc.assert(
+  it('can be skipped when the parsed value shows nothing suspicious', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         if (!mayBeLossy(JSON.parse(text)))
           expect(JSON.stringify(JSON.parse(text))).toBe(compacted(text))
@@ -260,8 +260,8 @@ describe('isLossy', () => {
 })
 
 describe('carried', () => {
-  it('returns the parsed value, or its text if parsing would lose information', () => {
-    fc.assert(
+  it('returns the parsed value, or its text if parsing would lose information', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         const value = carried(JSON.parse(text), `[${text}]`, 1, text.length + 1)
         expect(compacted(encodeJson(value))).toBe(compacted(text))
@@ -313,8 +313,8 @@ describe('parseJson', () => {
     expect(parseJson('[18446744073709551616,-9223372036854775809]')).toEqual([2 ** 64, -(2 ** 63)])
   })
 
-  it('otherwise matches JSON.parse, and its result can be encoded again', () => {
-    fc.assert(
+  it('otherwise matches JSON.parse, and its result can be encoded again', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.json(), jsonText), (text) => {
         const value = parseJson(text)
         expect(JSON.parse(encodeJson(value))).toEqual(JSON.parse(JSON.stringify(JSON.parse(text))))
@@ -322,8 +322,8 @@ describe('parseJson', () => {
     )
   })
 
-  it('finds a long integer at any offset', () => {
-    fc.assert(
+  it('finds a long integer at any offset', async () => {
+    await fc.assert(
       fc.property(fc.nat(40), fc.bigInt(2n ** 53n + 1n, 2n ** 64n - 1n), (pad, n) => {
         expect(parseJson(`["${'x'.repeat(pad)}",${n}]`)).toEqual(['x'.repeat(pad), n])
       }),
@@ -343,8 +343,8 @@ describe('scanning', () => {
       gap,
     }))
 
-  it('visits each member of an object with its key and its exact text', () => {
-    fc.assert(
+  it('visits each member of an object with its key and its exact text', async () => {
+    await fc.assert(
       fc.property(object, ({ members, text }) => {
         const seen: [string, string][] = []
         const end = scanObject(`${text}!`, 0, (name, from, to) =>
@@ -363,8 +363,8 @@ describe('scanning', () => {
     expect(seen).toEqual(['a"', '\\', '__proto__'])
   })
 
-  it('visits each element of an array with its exact text', () => {
-    fc.assert(
+  it('visits each element of an array with its exact text', async () => {
+    await fc.assert(
       fc.property(fc.array(jsonText, { maxLength: 6 }), space, (items, gap) => {
         const text = `[${gap}${items.join(`${gap},${gap}`)}${gap}]`
         const seen: string[] = []
@@ -376,35 +376,35 @@ describe('scanning', () => {
     )
   })
 
-  it('extracts the value that starts at an offset', () => {
-    fc.assert(
+  it('extracts the value that starts at an offset', async () => {
+    await fc.assert(
       fc.property(jsonText, (text) => {
         expect(valueText(`[${text},1]`, 1)).toBe(text)
       }),
     )
   })
 
-  it('slices along a path, and the last of duplicate keys wins as it does for JSON.parse', () => {
+  it('slices along a path, and the last of duplicate keys wins as it does for JSON.parse', async () => {
     expect(sliceAt('{"a":{"b":1.0}}', ['a', 'b'])).toBe('1.0')
     expect(sliceAt('{"a":1,"a":2}', ['a'])).toBe('2')
     expect(sliceAt('{"__proto__":{"x":-0}}', ['__proto__', 'x'])).toBe('-0')
     expect(sliceAt('{"a":[1]}', ['a', '0'])).toBeUndefined()
     expect(sliceAt('{"a":1}', ['b'])).toBeUndefined()
     expect(sliceAt('[1]', [])).toBe('[1]')
-    fc.assert(
+    await fc.assert(
       fc.property(object, ({ members, text }) => {
         for (const [name, value] of members) expect(sliceAt(text, [name])).toBe(value)
       }),
     )
   })
 
-  it('replaces strings and nothing else', () => {
+  it('replaces strings and nothing else', async () => {
     expect(
       replaceStrings('{"a": ["a", {"a" : "a"}], "b": 1.0}', (value) =>
         value === 'a' ? '[2.0]' : undefined,
       ),
     ).toBe('{"a": [[2.0], {"a" : [2.0]}], "b": 1.0}')
-    fc.assert(
+    await fc.assert(
       fc.property(jsonText, (text) => {
         expect(replaceStrings(text, () => undefined)).toBe(text)
         const seen: string[] = []
@@ -440,8 +440,8 @@ describe('floatText', () => {
     expect(floatText(value)).toBe(text)
   })
 
-  it('reads back as the same number and looks like a float', () => {
-    fc.assert(
+  it('reads back as the same number and looks like a float', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
         expect(Number(floatText(value))).toBe(value)
         expect(floatText(value)).toMatch(/[.e]/)

@@ -22,14 +22,7 @@ const OPEN_ARRAY = 91
 const CLOSE_ARRAY = 93
 
 export type JsonValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | JsonValue[]
-  | { [key: string]: JsonValue }
-  | RawJson
+  null | boolean | number | bigint | string | JsonValue[] | { [key: string]: JsonValue } | RawJson
 
 /**
  * The maximum nesting depth that this node emits. It is the limit of the strictest encoder in the

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Field } from '../codec/fields.ts'
 import { RawJson } from '../codec/json.ts'
@@ -206,8 +206,8 @@ describe('a catalog delta', () => {
     ])
   })
 
-  it('survives a round trip', () => {
-    fc.assert(
+  it('survives a round trip', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           functions: fc.array(fc.jsonValue()),

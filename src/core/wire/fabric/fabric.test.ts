@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../codec/json.ts'
 import {
@@ -73,7 +73,7 @@ const message: fc.Arbitrary<FabricMessage> = fc.record({
 })
 
 describe('the fabric-message envelope', () => {
-  it('requires mandatory fields, uses defaults for unknown values, and survives a round trip', () => {
+  it('requires mandatory fields, uses defaults for unknown values, and survives a round trip', async () => {
     expect(
       decode({ ...complete, headers: { ...complete.headers, correlation_id: undefined } }),
     ).toEqual({
@@ -92,7 +92,7 @@ describe('the fabric-message envelope', () => {
         headers: { priority: 'normal' },
       },
     })
-    fc.assert(
+    await fc.assert(
       fc.property(message, (original) => {
         const text = encodeFabricMessage(original)
         const decoded = read(text)
@@ -167,8 +167,8 @@ describe('skipping a JSON value', () => {
     awkward,
   )
 
-  it("finds its end, wherever the scanner's chunk boundaries fall", () => {
-    fc.assert(
+  it("finds its end, wherever the scanner's chunk boundaries fall", async () => {
+    await fc.assert(
       // The lengths cluster around the first thousand characters, and around eight and sixteen
       // thousand characters after those.
       fc.property(

@@ -435,7 +435,7 @@ function takePiece(text: string, start: number): number {
  */
 function skipFar(text: string, from: number, open: number): number {
   let depth = open
-  for (let start = from; start < text.length; ) {
+  for (let start = from; start < text.length;) {
     const end = takePiece(text, start)
     let at = 0
     while (at < end) {

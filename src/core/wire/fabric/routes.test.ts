@@ -1,5 +1,5 @@
 import { createPrivateKey, sign } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Field } from '../codec/fields.ts'
 import type { FrameError } from '../errors.ts'
@@ -184,7 +184,7 @@ describe('route announcements', () => {
     expect(() => read(routeAnnouncement, value)).toThrow(message)
   })
 
-  it('survive a round trip', () => {
+  it('survive a round trip', async () => {
     const number = fc
       .double({ noNaN: true, noDefaultInfinity: true })
       .filter((value) => !Object.is(value, -0))
@@ -209,7 +209,7 @@ describe('route announcements', () => {
       public_key: hexText,
       signature_algorithm: name,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(any, (route) => {
         expect(read(routeAnnouncement, JSON.parse(routeAnnouncement.write(route)))).toEqual(route)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   packVitals,
@@ -53,8 +53,8 @@ describe('vitals in a heartbeat', () => {
     expect(received(packed)).toBe(packed)
   })
 
-  it('keep three significant digits, from a hundredth to a billion', () => {
-    fc.assert(
+  it('keep three significant digits, from a hundredth to a billion', async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0.01, max: 9.99e6, noNaN: true }),
         fc.nat({ max: 999_000_000 }),
@@ -96,7 +96,7 @@ describe('a report', () => {
     expect(reportedProblems(packVitals(busy))).toEqual([])
   })
 
-  it('from any node can be read by others, and is no larger than estimated', () => {
+  it('from any node can be read by others, and is no larger than estimated', async () => {
     const odd = fc.constantFrom(
       'a',
       '"',
@@ -110,7 +110,7 @@ describe('a report', () => {
       '中',
       '😀',
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.string({ unit: odd, maxLength: 80 }), { maxLength: REPORTED_PROBLEMS_MAX }),
         (subjects) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { glanceAtFrame, parseFrame } from '../frame.ts'
 import { decodeGossip, encodeGossip, isSwimMessage } from './gossip.ts'
@@ -108,9 +108,9 @@ describe('probes and their answers, read in one pass', () => {
       ...{ created_at, expires_at: created_at + 30, propagation_path: path, seen_by: [] },
     }))
 
-  it('decode the same as with the general reader, or fall back to it', () => {
+  it('decode the same as with the general reader, or fall back to it', async () => {
     let read = 0
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (message) => {
         const text = encodeGossip(message as unknown as SwimMessage)
         const general = decodeGossip(parseFrame(text), text, NOW)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { RawJson } from '../codec/json.ts'
@@ -149,16 +149,16 @@ describe('fabric-sync', () => {
     expect(bare.length + sum).toBeGreaterThanOrEqual(text.length)
   })
 
-  it('measures texts in bytes', () => {
-    fc.assert(
+  it('measures texts in bytes', async () => {
+    await fc.assert(
       fc.property(anyText(), (text) => {
         expect(textBytes(text)).toBe(Buffer.byteLength(text))
       }),
     )
   })
 
-  it('returns a message or a rejection reason for any JSON value, and never throws', () => {
-    fc.assert(
+  it('returns a message or a rejection reason for any JSON value, and never throws', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom('have', 'want', 'state', 'digest', 'buckets', 'items'),
         fc.dictionary(fc.string(), fc.json()),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { encodeJson } from '../codec/json.ts'
 import { FrameError } from '../errors.ts'
@@ -39,8 +39,8 @@ const read = (text: string) => decodePublishBatch(JSON.parse(text), text).messag
 const readRows = (rows: string) => read(`{"role":"pubsub-publish-batch","u":"1","rows":${rows}}`)
 
 describe('a batch of publications', () => {
-  it('contains the same messages as single frames would', () => {
-    fc.assert(
+  it('contains the same messages as single frames would', async () => {
+    await fc.assert(
       fc.property(anyMessages, (messages) => {
         const expected = messages.map((parts) => ({ trace: undefined, ...alone(parts) }))
         expect(read(encodePublishBatch('1', messages)).map((one) => ({ ...one }))).toEqual(expected)
@@ -48,8 +48,8 @@ describe('a batch of publications', () => {
     )
   })
 
-  it('gives subscribers the same rows as single frames do', () => {
-    fc.assert(
+  it('gives subscribers the same rows as single frames do', async () => {
+    await fc.assert(
       fc.property(anyMessages, (messages) => {
         const rows = notificationRows(read(encodePublishBatch('1', messages)) as readonly Message[])
         expect(rows).toBe(notificationRows(messages.map(alone)))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ackFrame, notificationFrame } from '../../../../test/support/answer-frames.ts'
 import { encodeJson } from '../codec/json.ts'
@@ -70,9 +70,9 @@ describe('publishing', () => {
     expect(() => publish(text)).toThrow(message)
   })
 
-  it('reads what a client wrote', () => {
+  it('reads what a client wrote', async () => {
     const name = fc.string({ unit: 'grapheme' })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.record({
           topic: name,

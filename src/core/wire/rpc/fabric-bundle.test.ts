@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../codec/json.ts'
 import { glanceAtFrame } from '../frame.ts'
@@ -55,8 +55,8 @@ const requestBundle = (calls: readonly BundledRequest[]): RequestBundle => ({
 })
 
 describe('bundles of calls', () => {
-  it('deliver requests unchanged', () => {
-    fc.assert(
+  it('deliver requests unchanged', async () => {
+    await fc.assert(
       fc.property(fc.array(request, { minLength: 1 }), (all) => {
         const calls = all.filter((one) =>
           isBundled({ ...one, fun: one.command, locs: one.resources }, one.deadline_ms),
@@ -78,8 +78,8 @@ describe('bundles of calls', () => {
     )
   })
 
-  it('deliver answers unchanged', () => {
-    fc.assert(
+  it('deliver answers unchanged', async () => {
+    await fc.assert(
       fc.property(fc.array(response, { minLength: 1 }), (answers) => {
         const bundle: CallBundle = {
           kind: 'rpc-responses',

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RawJson } from '../codec/json.ts'
 import {
@@ -76,9 +76,9 @@ const message = (payload: RawJson): fc.Arbitrary<FabricMessage> =>
   })
 
 describe('call frames, read in one pass', () => {
-  it('decode the same as with the general readers, or fall back to them', () => {
+  it('decode the same as with the general readers, or fall back to them', async () => {
     let read = 0
-    fc.assert(
+    await fc.assert(
       fc.property(
         call.chain((payload) => message(encodeCall(payload)).map((sent) => ({ payload, sent }))),
         ({ payload, sent }) => {
@@ -100,7 +100,7 @@ describe('call frames, read in one pass', () => {
     expect(read).toBeGreaterThan(100)
   })
 
-  it('are read as the general readers read them, or not at all, however they are mutated', () => {
+  it('are read as the general readers read them, or not at all, however they are mutated', async () => {
     const cut = fc.record({
       at: fc.double({ min: 0, max: 1, noNaN: true }),
       drop: fc.nat(6),
@@ -110,7 +110,7 @@ describe('call frames, read in one pass', () => {
       '{"role":"fabric-message","payload":{"message_id":"M1","topic":"t","message_type":"rpc","delivery":"at_least_once","payload":'
     const tail =
       ',"headers":{"correlation_id":"M1","source_cluster":"c","target_cluster":null,"routing_path":["ws://a"],"federation_path":[],"hop_budget":5,"priority":"normal","metadata":{}},"timestamp":12.5}}'
-    fc.assert(
+    await fc.assert(
       fc.property(call, cut, (payload, { at, drop, put }) => {
         const whole = head + encodeCall(payload).text + tail
         const from = Math.floor(at * whole.length)
@@ -142,8 +142,8 @@ describe('call frames, read in one pass', () => {
     }
   })
 
-  it('are encoded exactly as the general writer encodes them', () => {
-    fc.assert(
+  it('are encoded exactly as the general writer encodes them', async () => {
+    await fc.assert(
       fc.property(call, (payload) => {
         expect(encodeCall(payload)).toEqual(rpcPayloads.encode(payload))
       }),

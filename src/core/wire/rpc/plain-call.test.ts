@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { encodeJson, parseJson } from '../codec/json.ts'
 import { CALL_LABEL, encodePlainCall, scanPlainResult } from './plain-call.ts'
@@ -30,8 +30,8 @@ const valueTexts = fc.oneof(
 const names = fc.constantFrom('a', 'ab', 'shop.orders.place', 'shop.orders.plain', 'größe', 'a"b')
 
 describe('a plain call', () => {
-  it('is encoded like any other request', () => {
-    fc.assert(
+  it('is encoded like any other request', async () => {
+    await fc.assert(
       fc.property(names, fc.array(fc.jsonValue(), { minLength: 1 }), (fun, args) => {
         expect(encodePlainCall(U, fun, encodeJson(args))).toBe(
           encodeRpcRequest(U, [{ name: CALL_LABEL, fun, args }]),
@@ -40,9 +40,9 @@ describe('a plain call', () => {
     )
   })
 
-  it('decodes the same as with the general reader, or falls back to it', () => {
+  it('decodes the same as with the general reader, or falls back to it', async () => {
     let scanned = 0
-    fc.assert(
+    await fc.assert(
       fc.property(names, valueTexts, (fun, value) => {
         const text = encodePlainCall(U, fun, `[${value}]`)
         const request = scanRpcRequest(text)
@@ -57,9 +57,9 @@ describe('a plain call', () => {
 })
 
 describe('the result of a plain call', () => {
-  it('decodes the same as with the general reader, or falls back to it', () => {
+  it('decodes the same as with the general reader, or falls back to it', async () => {
     let scanned = 0
-    fc.assert(
+    await fc.assert(
       fc.property(valueTexts, (value) => {
         const text = encodeSingleResult(U, CALL_LABEL, value)
         const result = scanPlainResult(text)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { rpcResponseFrame } from '../../../../test/support/answer-frames.ts'
 import { RawJson } from '../codec/json.ts'
@@ -92,7 +92,7 @@ describe('an rpc request', () => {
     ])
   })
 
-  it('is decoded as a client wrote it', () => {
+  it('is decoded as a client wrote it', async () => {
     const name = fc.string({ unit: 'grapheme' })
     const command = fc.record(
       {
@@ -108,7 +108,7 @@ describe('an rpc request', () => {
       },
       { requiredKeys: ['name', 'fun'] },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command), fc.boolean(), (cmds, flag) => {
         const text = encodeRpcRequest('u1', cmds, {
           debugMode: flag,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RpcError } from '../errors.ts'
 import { checkedStoredError, restoredError, storedError, storedErrorText } from './stored-error.ts'
@@ -26,7 +26,7 @@ describe('a stored error', () => {
     expect(storedErrorText(stored)).toMatch(/^Error: the tool failed\n.*Caused by: RangeError/s)
   })
 
-  it('keeps what a program decides by, on its way through a node and a second throw', () => {
+  it('keeps what a program decides by, on its way through a node and a second throw', async () => {
     const text = fc.string({ maxLength: 100 })
     const members = fc.record(
       {
@@ -41,7 +41,7 @@ describe('a stored error', () => {
       const received = checkedStoredError(JSON.parse(JSON.stringify(storedError(error))))
       return received && restoredError(received)
     }
-    fc.assert(
+    await fc.assert(
       fc.property(members, members, (outer, inner) => {
         const cause = Object.assign(new RangeError('inner'), inner)
         const error = passed(passed(Object.assign(new TypeError('outer', { cause }), outer)))
@@ -81,10 +81,10 @@ describe('a stored error', () => {
     expect(stored.stack).toMatch(/^( {4}at f \(file\.js:1:1\)\n?){80,}$/)
   })
 
-  it('is made of any thrown value, and stays the same when it is restored and thrown again', () => {
+  it('is made of any thrown value, and stays the same when it is restored and thrown again', async () => {
     const hostile = new Proxy({}, { get: lookUpOrder })
     const errors = fc.anything().map((cause) => new TypeError('failed', { cause }))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.anything(), errors, fc.constant(hostile)), (thrown) => {
         const { cause, code, name, stack } = storedError(thrown)
         const again = storedError(restoredError(storedError(thrown)))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
 import { compareClocks } from '../../../core/base/index.ts'
@@ -177,8 +177,8 @@ describe('a chain', () => {
     expect(() => chain.fork('00')).toThrow('Block 00 not found')
   })
 
-  it('contains only its own blocks, however many forks branch from it and from each other', () => {
-    fc.assert(
+  it('contains only its own blocks, however many forks branch from it and from each other', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(), fc.nat(), fc.boolean()), { minLength: 30, maxLength: 60 }),
         (steps) => {
@@ -242,14 +242,14 @@ describe('a chain', () => {
     expect(() => decodeChain('{', 0)).toThrow('a chain must be a JSON object: ')
   })
 
-  it('is refused if blocks are missing, reordered or duplicated', () => {
+  it('is refused if blocks are missing, reordered or duplicated', async () => {
     const document = JSON.parse(chainJson(chainOf(6, true))) as { blocks: object[] }
     const shapes = fc.constantFrom<(blocks: object[], i: number, j: number) => object[]>(
       (blocks, i) => blocks.toSpliced(Math.min(i, 4), 1),
       (blocks, i) => blocks.toSpliced(i, 0, blocks[i] as object),
       (blocks, i, j) => blocks.with(i, blocks[j] as object).with(j, blocks[i] as object),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(shapes, fc.nat(5), fc.nat(5), (shape, i, j) => {
         fc.pre(i !== j)
         expect(() =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createLedgerWorld } from '../../../../test/support/ledger-world.ts'
 import { RawJson } from '../../../core/wire/index.ts'
@@ -117,8 +117,8 @@ describe('a transaction', () => {
     })
     .map((given) => createTransaction(world, given))
 
-  it('survives a round trip as text and as a value, and so does its hash', () => {
-    fc.assert(
+  it('survives a round trip as text and as a value, and so does its hash', async () => {
+    await fc.assert(
       fc.property(transaction, (one) => {
         const text = transactionJson(one)
         expect(decodeTransaction(text)).toEqual(one)
@@ -129,7 +129,7 @@ describe('a transaction', () => {
     )
   })
 
-  it('fails verification if any part of it is modified', () => {
+  it('fails verification if any part of it is modified', async () => {
     const changes = fc.constantFrom<(one: Transaction) => object>(
       () => ({ fee: 4 }),
       () => ({ transaction_id: 'tx-2' }),
@@ -140,7 +140,7 @@ describe('a transaction', () => {
       }),
       () => ({ public_key: createSigner('11'.repeat(32)).publicKey }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(changes, (change) => {
         const changed = createTransaction(world, { ...signed, ...change(signed) })
         expect(transactionProblem(changed, world.now, anybody)).toContain(

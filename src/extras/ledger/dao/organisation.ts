@@ -30,13 +30,7 @@ export type DaoType = (typeof DAO_TYPES)[number]
 export type ProposalType = (typeof PROPOSAL_TYPES)[number]
 export type VoteChoice = 'for' | 'against' | 'abstain'
 export type ProposalStatus =
-  | 'draft'
-  | 'active'
-  | 'passed'
-  | 'rejected'
-  | 'executed'
-  | 'cancelled'
-  | 'expired'
+  'draft' | 'active' | 'passed' | 'rejected' | 'executed' | 'cancelled' | 'expired'
 
 export interface DaoConfig {
   readonly dao_type: DaoType

@@ -78,7 +78,7 @@ export function etcdSource(config: SourceConfig, io: Pick<SourceIo, 'request'>):
       const values: unknown[] = []
       const omitted: string[] = []
       let from = base64(prefix)
-      for (let hasMore = true; hasMore && values.length < FOUND_MAX; ) {
+      for (let hasMore = true; hasMore && values.length < FOUND_MAX;) {
         const page = await ask(
           '/v3/kv/range',
           { key: from, range_end: base64(prefixRangeEnd(prefix)), limit: `${KEYS_PER_PAGE}` },

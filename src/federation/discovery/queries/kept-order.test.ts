@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { keepInOrder } from './kept-order.ts'
 
@@ -10,8 +10,8 @@ const items = Array.from({ length: 40 }, (_, at): Item => ({ rank: at }))
 const byRank = (a: Item, b: Item): number => a.rank - b.rank
 
 describe('a cached sort order', () => {
-  it('equals a fresh sort after any additions and removals', () => {
-    fc.assert(
+  it('equals a fresh sort after any additions and removals', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.shuffledSubarray(items)), (questions) => {
         const order = keepInOrder(byRank)
         for (const current of questions) expect(order(current)).toEqual([...current].sort(byRank))

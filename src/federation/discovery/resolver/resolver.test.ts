@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { functionSample, N1, N2, nodeSample } from '../../../../test/support/summary-samples.ts'
 import { type AnyEntry, createCatalog, draftDelta } from '../../../cluster/fabric/index.ts'
@@ -117,7 +117,7 @@ describe('a resolver', () => {
     expect(names()).toEqual([])
   })
 
-  it('mirrors the catalog through any sequence of announcements and withdrawals', () => {
+  it('mirrors the catalog through any sequence of announcements and withdrawals', async () => {
     const ids = [N1, N2, 'ws://n3:1']
     const step = fc.record({
       node: fc.nat(2),
@@ -126,7 +126,7 @@ describe('a resolver', () => {
       isRemoval: fc.boolean(),
       isTopic: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const { catalog, resolver } = setUp()
         let now = 100

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Coordinates, greatCircleKm } from './geography.ts'
 
@@ -34,8 +34,8 @@ describe('great-circle distance', () => {
 })
 
 describe('distance', () => {
-  it('is symmetric and satisfies the triangle inequality', () => {
-    fc.assert(
+  it('is symmetric and satisfies the triangle inequality', async () => {
+    await fc.assert(
       fc.property(place, place, place, (a, b, c) => {
         expect(greatCircleKm(a, b)).toBeCloseTo(greatCircleKm(b, a), 6)
         const detour = greatCircleKm(a, b) + greatCircleKm(b, c)

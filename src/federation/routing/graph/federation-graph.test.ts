@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { GRAPH_NODES_MAX } from './constants.ts'
 import { type EdgeMetrics, FederationGraph } from './federation-graph.ts'
@@ -78,8 +78,8 @@ describe('the graph version', () => {
 })
 
 describe('invalid metric values', () => {
-  it('never produce an arc with a negative or infinite cost', () => {
-    fc.assert(
+  it('never produce an arc with a negative or infinite cost', async () => {
+    await fc.assert(
       fc.property(
         fc.double(),
         fc.double(),

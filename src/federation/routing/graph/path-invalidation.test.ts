@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { CACHE_CHECKS_MAX, COLLECTION_INTERVAL_MS, PATH_CACHE_TTL_MS } from './constants.ts'
@@ -113,7 +113,7 @@ describe('cached paths in a continuously measured graph', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'c', 'd'])
   })
 
-  it('match those of a router without a cache as long as every change is large', () => {
+  it('match those of a router without a cache as long as every change is large', async () => {
     const names = fc.constantFrom('a', 'b', 'c', 'd', 'e')
     const edge = fc.record({
       from: names,
@@ -123,7 +123,7 @@ describe('cached paths in a continuously measured graph', () => {
     })
     const health = fc.record({ node: names, health: fc.constantFrom(0.2, 0.4, 0.6, 0.8, 1) })
     const question = fc.record({ target: names, hops: fc.integer({ min: 1, max: 4 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(edge, health, question), { maxLength: 50 }), (acts) => {
         const { env, graph, router } = diamond()
         for (const act of acts) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DirectedGraph } from 'graphology'
 import { dijkstra } from 'graphology-shortest-path'
 import { describe, expect, it } from 'vitest'
@@ -122,7 +122,7 @@ describe('the optimal path', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'c', 'd'])
   })
 
-  it('is the same as without a cache, for every hop limit and condition', () => {
+  it('is the same as without a cache, for every hop limit and condition', async () => {
     const names = fc.constantFrom('a', 'b', 'c', 'd', 'e')
     const change = fc.tuple(names, names, fc.integer({ min: 1, max: 9 }))
     const question = fc.record({
@@ -131,7 +131,7 @@ describe('the optimal path', () => {
       avoid: fc.option(names),
       exit: fc.option(names),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(change, question), { maxLength: 40 }), (acts) => {
         const { env, graph, router } = routerOf([['a', 'b', 1]])
         for (const nodeId of ['c', 'd', 'e']) graph.addNode({ nodeId })
@@ -206,7 +206,7 @@ describe('equal-cost paths', () => {
     expect(router.findOptimalPath('a', 'd')).toEqual(['a', 'b', 'd'])
   })
 
-  it("are disjoint and cost the same as graphology's shortest path, on 1,000 random graphs", () => {
+  it("are disjoint and cost the same as graphology's shortest path, on 1,000 random graphs", async () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
     const edges = fc.uniqueArray(fc.tuple(fc.nat(6), fc.nat(6), fc.integer({ min: 1, max: 2 })), {
       minLength: 9,
@@ -214,7 +214,7 @@ describe('equal-cost paths', () => {
       selector: ([a, b]) => Math.min(a, b) * 7 + Math.max(a, b),
     })
     let several = 0
-    fc.assert(
+    await fc.assert(
       fc.property(edges, (given) => {
         const list = given
           .filter(([a, b]) => a !== b)

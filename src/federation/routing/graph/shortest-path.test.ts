@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DirectedGraph } from 'graphology'
 import { dijkstra } from 'graphology-shortest-path'
 import { describe, expect, it } from 'vitest'
@@ -93,8 +93,8 @@ describe('the shortest path', () => {
     expect(shortestPath(arcsOf([]), 'a', 'a', 3)).toEqual({ path: ['a'], cost: 0 })
   })
 
-  it('agrees with graphology on 1,000 random graphs, whatever the hop limit', () => {
-    fc.assert(
+  it('agrees with graphology on 1,000 random graphs, whatever the hop limit', async () => {
+    await fc.assert(
       fc.property(randomArcs, fc.integer({ min: 1, max: NODES }), (list, hopsMax) => {
         const arcs = arcsOf(list)
         const expected = oracle(list, 'n0', hopsMax)
@@ -111,8 +111,8 @@ describe('the shortest path', () => {
     )
   })
 
-  it('does not depend on the order in which arcs are enumerated', () => {
-    fc.assert(
+  it('does not depend on the order in which arcs are enumerated', async () => {
+    await fc.assert(
       fc.property(
         randomArcs.chain((list) =>
           fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length })),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LinkStateNeighbor, LinkStateUpdate } from '../../../core/wire/index.ts'
 import { adjacenciesOf, faultOf, sensibleMetrics } from './adjacency.ts'
@@ -46,8 +46,8 @@ describe('the neighbours in an update', () => {
     expect(edges.get('moss')?.metrics.latencyMs).toBe(1)
   })
 
-  it('never have a negative or excessively large cost, whatever values they state', () => {
-    fc.assert(
+  it('never have a negative or excessively large cost, whatever values they state', async () => {
+    await fc.assert(
       fc.property(
         fc.double(),
         fc.option(fc.double()),

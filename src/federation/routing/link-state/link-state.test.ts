@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv, type VirtualEnv } from '../../../core/base/index.ts'
 import type { LinkStateNeighbor, LinkStateUpdate } from '../../../core/wire/index.ts'
@@ -295,7 +295,7 @@ describe('the graph', () => {
     expect(state.version).toBe(version)
   })
 
-  it('does not depend on the order in which updates arrive', () => {
+  it('does not depend on the order in which updates arrive', async () => {
     const names = ['moss', 'oslo', 'voss', 'bergen']
     const said = fc.record({
       origin: fc.constantFrom('oslo', 'voss', 'bergen'),
@@ -310,7 +310,7 @@ describe('the graph', () => {
       selector: ({ origin, creator, sequence }) => `${origin}-${creator}-${sequence}`,
       maxLength: 12,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         updates.chain((all) =>
           fc.tuple(fc.constant(all), fc.shuffledSubarray(all, { minLength: all.length })),

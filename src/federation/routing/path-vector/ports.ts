@@ -55,12 +55,7 @@ export interface RouteSecurity {
 }
 
 export type RouteChangeReason =
-  | 'announcement'
-  | 'withdrawal'
-  | 'neighbor_lost'
-  | 'sibling_lost'
-  | 'expired'
-  | 'policy'
+  'announcement' | 'withdrawal' | 'neighbor_lost' | 'sibling_lost' | 'expired' | 'policy'
 
 /**
  * Reports that the best route to a destination has appeared, changed or disappeared. A refresh of

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { sampleAnnouncement, sampleLink } from '../../../../test/support/route-messages.ts'
 import { routeAnnouncement } from '../../../core/wire/index.ts'
@@ -68,9 +68,9 @@ describe('metrics', () => {
     ).toBe(together)
   })
 
-  it('stay within bounds, whatever values are claimed', () => {
+  it('stay within bounds, whatever values are claimed', async () => {
     const number = fc.oneof(fc.double({ noNaN: true, min: 0 }), fc.constantFrom(0, 1e308, 1e15))
-    fc.assert(
+    await fc.assert(
       fc.property(
         number,
         fc.double({ noNaN: true }),

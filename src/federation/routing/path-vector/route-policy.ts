@@ -69,10 +69,7 @@ export interface PolicySubject {
 }
 
 export type RoutePolicyRefusal =
-  | 'tag_denied'
-  | 'tag_not_allowed'
-  | 'advertiser_not_allowed'
-  | 'destination_not_allowed'
+  'tag_denied' | 'tag_not_allowed' | 'advertiser_not_allowed' | 'destination_not_allowed'
 
 /**
  * Returns the reason why a policy refuses a route, ignoring the hop limit, or undefined if it

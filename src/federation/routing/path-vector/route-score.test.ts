@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { RouteMetrics } from '../../../core/wire/index.ts'
 import type { Route } from './route.ts'
@@ -104,7 +104,7 @@ describe('the order of routes', () => {
     ).toBeLessThan(0)
   })
 
-  it('is a total order: antisymmetric, transitive, and equal only for identical routes', () => {
+  it('is a total order: antisymmetric, transitive, and equal only for identical routes', async () => {
     const order = createRouteOrder(DEFAULT_ROUTE_POLICY)
     const anyRoute = fc
       .record({
@@ -124,7 +124,7 @@ describe('the order of routes', () => {
           via: via === 0 ? undefined : `n${via}`,
         }
       })
-    fc.assert(
+    await fc.assert(
       fc.property(anyRoute, anyRoute, anyRoute, (a, b, c) => {
         expect(Math.sign(order(a, b)) + Math.sign(order(b, a))).toBe(0)
         if (order(a, b) <= 0 && order(b, c) <= 0) expect(order(a, c)).toBeLessThanOrEqual(0)

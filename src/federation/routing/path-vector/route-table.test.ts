@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type AnnouncementSample,
@@ -632,7 +632,7 @@ describe('selection', () => {
 
   it('agrees with an exhaustive search on 1,000 random histories', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 40 }),
         fc.subarray([...neighbors, 'p', 'q']),
         async (steps, avoid) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { canForward } from '../../../core/rpc/forwarding/plan.ts'
@@ -587,8 +587,8 @@ describe('every plan', () => {
     visitedNodes: fc.uniqueArray(nodeId, { maxLength: 2 }),
   })
 
-  it('satisfies its invariants for any routing input', () => {
-    fc.assert(
+  it('satisfies its invariants for any routing input', async () => {
+    await fc.assert(
       fc.property(world, fc.array(request, { minLength: 1, maxLength: 4 }), (given, requests) => {
         const planner = plannerIn({
           ...given,

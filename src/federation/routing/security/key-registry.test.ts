@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { sampleCrypto, samplePublicKey } from '../../../../test/support/route-crypto.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
@@ -360,7 +360,7 @@ describe('the limits of the registry', () => {
     expect(registry.explain('oslo').keys.map(({ key_id }) => key_id)).toEqual(['k4', 'k5'])
   })
 
-  it('hold for any sequence of operations, and gossip never changes pinned keys', () => {
+  it('hold for any sequence of operations, and gossip never changes pinned keys', async () => {
     const source = fc.constantFrom<KeySource>(
       'gossip',
       'gossip',
@@ -378,7 +378,7 @@ describe('the limits of the registry', () => {
       what: fc.constantFrom('register', 'register', 'rotate', 'purge'),
     })
     const publicKeys = [1, 2, 3].map(samplePublicKey)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const { registry } = setUp({
           pinning: true,

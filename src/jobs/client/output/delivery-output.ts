@@ -135,7 +135,7 @@ export class DeliveryOutput {
   async #storeAll(): Promise<void> {
     this.#cancelTimer?.()
     this.#cancelTimer = undefined
-    for (let left = this.#unstored.length; left > 0; ) {
+    for (let left = this.#unstored.length; left > 0;) {
       const lines = this.#unstored.first()
       const count = lines.length
       const batch = { after: this.#storedOffset, lines: lines.join('\n') }

@@ -1,14 +1,14 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { OUTPUT_BATCH_CHARACTERS } from '../../wire/index.ts'
 import { PackedLines } from './packed-lines.ts'
 
-it('behaves as a list of lines, and hands them out in batches', () => {
+it('behaves as a list of lines, and hands them out in batches', async () => {
   const line = fc.oneof(
     fc.string(),
     fc.nat(1.5 * OUTPUT_BATCH_CHARACTERS).map((length) => 'x'.repeat(length)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(line, fc.nat(5)), { maxLength: 60, size: 'max' }), (moves) => {
       const packed = new PackedLines()
       const model: string[] = []

@@ -49,7 +49,7 @@ export async function* readOutputPages(
   const kwargs = { queue_name: queue, job_id: id, after, revision, wait_seconds: WAIT_SECONDS }
   const options = { kwargs, timeoutMs: POLL_TIMEOUT_MS, idempotent: true, signal }
   let page: OutputPage | undefined
-  for (let failures = 0; page?.end == null; ) {
+  for (let failures = 0; page?.end == null;) {
     signal?.throwIfAborted()
     const askedMs = env.clock.monotonic()
     try {

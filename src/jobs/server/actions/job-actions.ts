@@ -216,7 +216,7 @@ async function toRetry(queue: Queue, choice: Choice, orderedAt?: number): Promis
     return { jobs, left: 0 }
   }
   // The pages begin with the newest job, so the oldest ones are only known at the end.
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const page = await listJobs(queue.jobs, { ...filters, state, limit: PAGE_SIZE, cursor })
     const meant = page.jobs.filter(isMeant)
     count += meant.length

@@ -29,7 +29,7 @@ export class RunTies {
     if (job?.is_cleaning_up) return true
     // Ids that are used again can make two runs the ancestors of each other.
     const seen = new Set<TaggedDetails>()
-    for (let reference = first; job?.started_by && !seen.has(job); ) {
+    for (let reference = first; job?.started_by && !seen.has(job);) {
       seen.add(job)
       const run = await this.#read(job.started_by)
       if (run === null || !isOpenJob(run.state)) return false

@@ -121,7 +121,7 @@ async function choose(service: JobService, order: Order, defaults: JobQuery): Pr
   let jobs: FoundJob[] = []
   let count = 0
   let skipped = 0
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const page = await service.search({ ...query, cursor }, only)
     const meant = page.jobs.filter(isMeant)
     const ties = new RunTies(service)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   type Deployment,
@@ -14,9 +14,9 @@ function deployment(at: number): Deployment {
 }
 
 describe('the record of deployments', () => {
-  it('keeps the triggers of the deployment that the scheduler has called last, and stays small', () => {
+  it('keeps the triggers of the deployment that the scheduler has called last, and stays small', async () => {
     const call = fc.record({ at: fc.nat(300), isScheduled: fc.boolean(), afterMs: fc.nat(200_000) })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(call, { maxLength: 400, size: 'max' }), (calls) => {
         let [record, beganMs, current] = [readRecord(undefined), 0, deployment(0)]
         for (const { afterMs, at, isScheduled } of [

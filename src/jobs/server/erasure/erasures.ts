@@ -118,7 +118,7 @@ export class Erasures {
 
   /** Otherwise each repetition of a failing call would leave one more order to be continued. */
   async #absorbEarlier(order: ErasureOrder): Promise<void> {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const page = await this.host.keys().page(ORDERS, after, ORDERS_AT_ONCE, 0)
       for (const { key, value } of page) {
         const stored = JSON.parse(value) as StoredOrder

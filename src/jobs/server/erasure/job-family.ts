@@ -46,7 +46,7 @@ export class JobFamily {
    */
   async explore(first: readonly Candidate[], { fences = false } = {}): Promise<void> {
     const seen = new Set<string>()
-    for (let next = distinct(first); next.length > 0; ) {
+    for (let next = distinct(first); next.length > 0;) {
       for (const one of next) seen.add(keyOfCandidate(one))
       const found: FamilyMember[] = []
       for (const [name, all] of Map.groupBy(next, ({ queue_name }) => queue_name))
@@ -93,7 +93,7 @@ export class JobFamily {
    */
   *leavesFirst(): Generator<FamilyMember[]> {
     const hasProblem = ({ queue_name }: JobReference) => this.#queues.problems.has(queue_name)
-    for (const left = new Set(this.members); ; ) {
+    for (const left = new Set(this.members); ;) {
       const kept = new Set([...left].map(({ candidate }) => referenceText(candidate)))
       const leaves = [...left].filter(
         (one) =>

@@ -134,7 +134,7 @@ export class EventDispatcher {
     const failed = new FailedRuns(env, this.#deps.access)
     const subscriberId = `dispatcher_${env.random.ulid()}`
     const turns = new KeylessTurns(env, queue, this.#deps.access.flags)
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       try {
         const max = await this.#running.room()
         if (signal.aborted) return

@@ -135,7 +135,7 @@ export class LaneLines {
   }
 
   async *#entries(prefix: string): AsyncGenerator<KeyValue> {
-    for (let after: string | undefined = prefix; after?.startsWith(prefix); ) {
+    for (let after: string | undefined = prefix; after?.startsWith(prefix);) {
       const page: readonly KeyValue[] = await this.#keys.page(
         NAMESPACE,
         after,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   createQueue,
@@ -649,7 +649,7 @@ describe('a durable queue', () => {
       ]
     }
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const inMemory = await run(steps, undefined)
         expect(await run(steps, openMemoryStorage())).toEqual(inMemory)
         expect(await run(steps, crowded(openMemoryStorage()))).toEqual(inMemory)

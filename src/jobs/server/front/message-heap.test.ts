@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { comesBefore, MessageHeap } from './message-heap.ts'
 
@@ -12,8 +12,8 @@ const step = fc.record({
   at: fc.nat(),
 })
 
-it('gives out messages in the order of a sorted list', () => {
-  fc.assert(
+it('gives out messages in the order of a sorted list', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 1_000, size: 'max' }), (steps) => {
       const heap = new MessageHeap<Message>()
       const sorted: Message[] = []

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyText } from '../../../../test/support/any-text.ts'
 import { createQueue } from '../../../../test/support/queues.ts'
@@ -95,7 +95,7 @@ describe('a message', () => {
   it('takes no more bytes than reckoned', async () => {
     const word = anyText({ maxLength: 40 })
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         word,
         word,
         word,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createQueue } from '../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../core/base/index.ts'
@@ -95,7 +95,7 @@ describe('messages that come back', () => {
       returned: boolean
     }
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('fifo' as const, 'priority' as const),
         fc.array(act, { maxLength: 40 }),
         async (queue_type, acts) => {
@@ -209,7 +209,7 @@ describe('messages of one key', () => {
       fc.record({ kind: fc.constantFrom('done' as const, 'again' as const), pick: fc.nat() }),
     )
     await fc.assert(
-      fc.asyncProperty(fc.array(act, { maxLength: 60 }), async (acts) => {
+      fc.property(fc.array(act, { maxLength: 60 }), async (acts) => {
         const { queue } = make({ max_retries: 1_000 })
         const sent = new Map<string, number>()
         const done = new Map<string, number>()

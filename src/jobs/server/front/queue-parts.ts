@@ -60,8 +60,7 @@ export interface SharedView {
  * message.
  */
 export type PreparedSend =
-  | { readonly row: string }
-  | { readonly problem: string; readonly code: QueueRefusalCode }
+  { readonly row: string } | { readonly problem: string; readonly code: QueueRefusalCode }
 
 /**
  * The deliveries of one node to one consumer. An empty consumer name stands for the node's

@@ -12,13 +12,7 @@ import type { Ordered } from './message-heap.ts'
 import type { QueueSubscription } from './subscriptions.ts'
 
 export type Place =
-  | 'delayed'
-  | 'ready'
-  | 'unwanted'
-  | 'blocked'
-  | 'recording'
-  | 'in_flight'
-  | 'gone'
+  'delayed' | 'ready' | 'unwanted' | 'blocked' | 'recording' | 'in_flight' | 'gone'
 
 /** One consumer's part in an attempt. A broadcast or quorum attempt has several deliveries. */
 export interface ConsumerDelivery {

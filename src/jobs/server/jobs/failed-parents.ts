@@ -57,7 +57,7 @@ export class FailedParents {
 
   /** Checks all failed parents without a rest, for a worker that is about to end. */
   async sweepNow(queue: Queue): Promise<void> {
-    for (let afterId: string | undefined = ''; afterId !== undefined && this.#sweeps.has(queue); ) {
+    for (let afterId: string | undefined = ''; afterId !== undefined && this.#sweeps.has(queue);) {
       const parents = await queue.jobs.failedParents(afterId, JOBS_PER_SWEEP)
       await this.#resumeAmong(queue, parents)
       afterId = parents[JOBS_PER_SWEEP - 1]?.id

@@ -190,7 +190,7 @@ class Steps {
   isWithin(record: StepRecord, matches: (name: string) => boolean): boolean {
     // Deploys can make two steps each begin inside the other.
     const passed = new Set<string>()
-    for (let name: string | undefined = record.name; name !== undefined && !passed.has(name); ) {
+    for (let name: string | undefined = record.name; name !== undefined && !passed.has(name);) {
       if (matches(name)) return true
       passed.add(name)
       name = this.last.get(name)?.record.inside

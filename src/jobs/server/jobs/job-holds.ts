@@ -81,7 +81,7 @@ export class JobHolds {
   async #send(queue: string, holds: JobHold[]): Promise<void> {
     const closed = new AbortController()
     this.#unsent.set(queue, { holds, closed })
-    for (let failures = 0; holds.length > 0 && !this.#isClosed; ) {
+    for (let failures = 0; holds.length > 0 && !this.#isClosed;) {
       const batch = holds.slice(0, HOLDS_AT_ONCE)
       try {
         await this.#target.setHolds(queue, batch, 'release')

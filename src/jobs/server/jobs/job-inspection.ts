@@ -113,7 +113,7 @@ export async function listAllJobs(store: JobStore, query: ListQuery): Promise<Li
 export async function* jobsOfPages(
   list: (page: Pick<JobQuery, 'cursor' | 'limit'>) => Promise<JobPage>,
 ): AsyncGenerator<ListedJob> {
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const page: JobPage = await list({ cursor, limit: LISTED_AT_ONCE })
     yield* page.jobs
     cursor = page.cursor

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { endOfLane, inTurns, WAITERS_READ } from './turns.ts'
 
-it('two pages at a time give the order of a round robin over the whole line', () => {
+it('two pages at a time give the order of a round robin over the whole line', async () => {
   const sizes = fc.array(fc.oneof(fc.nat(3), fc.integer({ min: 95, max: 130 })), { maxLength: 5 })
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 1, max: 150 }), (lanes, free) => {
       const model = Array.from({ length: 130 }, (_, turn) =>
         lanes.flatMap((size, lane) => (turn < size ? `0000000${lane}-${100 + turn}` : [])),
@@ -12,7 +12,7 @@ it('two pages at a time give the order of a round robin over the whole line', ()
       const line = new Map(
         model.toSorted().map((ticket) => [ticket, { ticket, queue: '', run: '' }]),
       )
-      for (let cursor = ''; line.size > 0; ) {
+      for (let cursor = ''; line.size > 0;) {
         const pages = ['', cursor].map((after) => ({
           after,
           waiters: [...line.values()].filter(({ ticket }) => ticket > after).slice(0, WAITERS_READ),

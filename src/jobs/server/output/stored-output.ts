@@ -44,7 +44,7 @@ export class StoredOutput {
 
   /** Reads the new marks. The last known one is read again, in case the job is another one now. */
   async load(): Promise<void> {
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       const known = this.marks.places
       const before = known < 2 ? '' : markName(known - 2)
       const parts = await this.#jobs.parts(this.#id, JOB_PARTS.outputMark, before)
@@ -81,7 +81,7 @@ export class StoredOutput {
   /** Also confirms that all chunks which the writer has stored are there, and can still count. */
   async change(claim: StepClaim, change: OutputChange): Promise<OutputPosition> {
     const { begin, discard, key, offset } = change
-    for (await this.load(); this.marks.last?.key !== key; ) {
+    for (await this.load(); this.marks.last?.key !== key;) {
       const delivery = await this.#running()
       if (!isOf(claim, delivery)) return { is_held: false }
       if (await this.#settleUnless(delivery)) continue
@@ -104,7 +104,7 @@ export class StoredOutput {
 
   /** A run that continues as a new one deletes the records from which its attempts are judged. */
   async settleBeforeRestart(claim: StepClaim): Promise<void> {
-    for (await this.load(); this.marks.delivery !== undefined; )
+    for (await this.load(); this.marks.delivery !== undefined;)
       if (!isOf(claim, await this.#running()) || !(await this.#settleUnless(undefined))) return
   }
 

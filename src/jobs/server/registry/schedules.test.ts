@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { queueRefusal } from '../../../core/wire/index.ts'
@@ -214,7 +214,7 @@ describe('a step such as 0/15', () => {
     [0, 6],
   ] as const
 
-  it('means every 15th value from 0 to the end of its field', () => {
+  it('means every 15th value from 0 to the end of its field', async () => {
     const { env, start } = house()
     const schedules = start()
     const dueOf = (fields: readonly string[]) =>
@@ -224,7 +224,7 @@ describe('a step such as 0/15', () => {
       return fc.tuple(fc.constant(at), fc.integer({ min, max }), fc.integer({ min: 1, max }))
     }
     const steps = fc.nat(5).chain(stepOf)
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.boolean(), fc.nat(1e7), ([at, first, step], hasSeconds, seconds) => {
         env.shiftWall(seconds)
         const values: number[] = []
@@ -278,7 +278,7 @@ describe('the ticks of a schedule', () => {
   it('are all sent in order and one at a time, although some sends are slow', async () => {
     const delays = fc.array(fc.nat(4_000), { maxLength: 4 })
     await fc.assert(
-      fc.asyncProperty(delays, async (delaysMs) => {
+      fc.property(delays, async (delaysMs) => {
         const env = createVirtualEnv({ seed: 1 })
         // Like the database, this takes only the tick that is due by its own record.
         let recordedMs: number | undefined
@@ -363,7 +363,7 @@ describe('a tick', () => {
 
   it('stays due until it is stored or declined, also if its node stops meanwhile', async () => {
     await fc.assert(
-      fc.asyncProperty(answers, async (script) => {
+      fc.property(answers, async (script) => {
         const env = createVirtualEnv({ seed: 1 })
         const ended = new Set<number>()
         const left = [...script]

@@ -129,7 +129,7 @@ export function createAdds(
   const addWhenUnlocked = gathered<Sent, PostgresAdded>({
     ...WEIGHTS,
     async run(sent) {
-      for (const endMs = performance.now() + STATEMENT_SECONDS * 1000; ; ) {
+      for (const endMs = performance.now() + STATEMENT_SECONDS * 1000; ;) {
         await sleep(BLOCKED_PAUSE_MS)
         try {
           return await run(sent, LOCK_TIMEOUT_ALONE)

@@ -268,7 +268,7 @@ export class PostgresJobTables {
     const [oldest] =
       kept > countMax ? await sql.oldestKept(this.#query, { queue, keptMax: countMax }) : []
     const limits = { queue, seconds, beforeMs: oldest?.ms ?? 0, max: JOBS_PRUNED_AT_ONCE }
-    for (let fromMs = 0; ; ) {
+    for (let fromMs = 0; ;) {
       const [batch] = await sql.pruneJobs(this.#query, { ...limits, fromMs, sparesFailures })
       const { deleted = 0, dropped = 0, lastMs } = batch ?? {}
       fromMs = lastMs ?? fromMs
@@ -286,7 +286,7 @@ export class PostgresJobTables {
     const ids: string[] = []
     const hasOld = (oldestSeconds ?? 0) >= seconds
     const limits = { queue, seconds, countMax, max: JOBS_PRUNED_AT_ONCE }
-    for (let isMore = hasOld || kept > countMax; isMore; ) {
+    for (let isMore = hasOld || kept > countMax; isMore;) {
       if (hasOld && expiresLetters) await sql.expireLetters(this.#query, limits)
       const deleted = await sql.pruneFailures(this.#query, limits)
       ids.push(...deleted.map(({ name }) => name))

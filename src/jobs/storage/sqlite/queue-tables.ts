@@ -343,7 +343,7 @@ export class SqliteQueueTables implements QueueStore {
   change(queue: string, changes: readonly QueueChange[]): void {
     const number = this.#served.get(queue)?.number
     if (number === undefined) return
-    for (let at = 0; at < changes.length; ) {
+    for (let at = 0; at < changes.length;) {
       const change = changes[at] as QueueChange
       if (change[0] === 'remove') {
         at = this.#removeRange(changes, at)
@@ -589,7 +589,7 @@ function allUnreadRanges(db: DatabaseSync, queue: number): Map<number, Unread> {
   const nextRank = db.prepare('SELECT min(rank) AS rank FROM message WHERE queue = ? AND rank > ?')
   const lastOf = db.prepare('SELECT max(id) AS id FROM message WHERE queue = ? AND rank = ?')
   const unread = new Map<number, Unread>()
-  for (let after = Number.MIN_SAFE_INTEGER - 1; ; ) {
+  for (let after = Number.MIN_SAFE_INTEGER - 1; ;) {
     const { rank } = nextRank.get(queue, after) as { rank: number | null }
     if (rank === null) return unread
     const { id } = lastOf.get(queue, rank) as { id: number }

@@ -46,8 +46,7 @@ interface Parts extends Pick<Serving, 'running'> {
 }
 
 type Route =
-  | { readonly is: 'rpc' }
-  | { readonly is: 'output' | 'status'; readonly job: OutputAddress }
+  { readonly is: 'rpc' } | { readonly is: 'output' | 'status'; readonly job: OutputAddress }
 
 const CORS = corsHeaders({})
 /** No id of a job has a space, so no argument can be taken for this command's result. */

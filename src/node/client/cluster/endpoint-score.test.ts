@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { byScore, EndpointHealth, type EndpointScore, rotated } from './endpoint-score.ts'
 
@@ -40,8 +40,8 @@ describe('the score of an endpoint', () => {
     expect(health.score(1, 30_001)).toMatchObject({ errorRate: 0, total: 2 })
   })
 
-  it('counts the last fifty requests', () => {
-    fc.assert(
+  it('counts the last fifty requests', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.option(fc.integer({ min: 0, max: 1000 })), { minLength: 1, maxLength: 200 }),
         (outcomes) => {

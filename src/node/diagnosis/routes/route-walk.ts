@@ -142,7 +142,7 @@ class RouteWalk {
   /** Only a node on the route that was last known can be at fault for its loss. */
   async #searchLinkState(start: Visit): Promise<Ending | undefined> {
     const seen = new Set(trailOf(start).map(({ hop }) => hop.node_id))
-    for (let level = [start]; level.length > 0; ) {
+    for (let level = [start]; level.length > 0;) {
       for (const last of level) {
         const end = last.report.lost ?? last.report.link_state_fault
         if (end !== undefined) return { last, end }

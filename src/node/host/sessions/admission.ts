@@ -6,10 +6,7 @@ import { type Clock, KeyedRateLimiter, nameSet } from '../../../core/base/index.
 import type { Settings } from '../../../core/settings/index.ts'
 
 export type AdmissionRefusal =
-  | 'cluster_not_admitted'
-  | 'function_blocked'
-  | 'function_not_allowed'
-  | 'rate_limited'
+  'cluster_not_admitted' | 'function_blocked' | 'function_not_allowed' | 'rate_limited'
 
 export type Admission = ReturnType<typeof createAdmission>
 

@@ -29,13 +29,7 @@ import type { InProcessClient } from '../../client/in-process-client.ts'
  * queue on whichever node has it.
  */
 export type SharedMethod =
-  | 'deadLetters'
-  | 'pause'
-  | 'peek'
-  | 'purge'
-  | 'redrive'
-  | 'resume'
-  | 'update'
+  'deadLetters' | 'pause' | 'peek' | 'purge' | 'redrive' | 'resume' | 'update'
 
 /**
  * `create`, `remove`, `list`, `info`, `unschedule`, `routeTopic` and `unrouteTopic` answer at once,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { createVirtualEnv } from '../../../core/base/index.ts'
 import { errorForms, WorkTable, withErrorForms } from '../../../core/telemetry/index.ts'
@@ -148,7 +148,7 @@ it("stores no attribute or withheld message, and no job's id beyond a week", asy
   expect(read('traces')[0]?.spans).toMatchObject([{ name: 'handle mails' }])
 })
 
-it('never exceeds the size of a bucket, and takes a repeated write once', () => {
+it('never exceeds the size of a bucket, and takes a repeated write once', async () => {
   const entry = fc.record({ process: fc.nat(30), group: fc.nat(5), length: fc.nat(3_000) })
   const property = fc.property(fc.array(entry, { maxLength: 60, size: 'max' }), (drawn) => {
     const sections = drawn.map(({ group, length, process }, no) => {
@@ -164,5 +164,5 @@ it('never exceeds the size of a bucket, and takes a repeated write once', () => 
     expect(bytes).toBeLessThanOrEqual(SHELVES.failures.bucketBytes)
     expect(mergedBucket('failures', merged, merged, 0)).toEqual(merged)
   })
-  fc.assert(property, { numRuns: 30 })
+  await fc.assert(property, { numRuns: 30 })
 })

@@ -21,7 +21,7 @@ export function storedSpans(shown: readonly KeptSpan[]): KeptSpan[] {
     ...(!isTraceId(span.trace) && { trace: traceIdOf(span.trace), has_computed_trace: true }),
   }))
   let stepsMax = Math.max(...plain.map(({ steps }) => steps.length))
-  for (let count = plain.length; ; ) {
+  for (let count = plain.length; ;) {
     const spans = plain.slice(0, count).map((span) => withFewerSteps(span, stepsMax))
     // The steps of a span can still change, so the result is a copy.
     if (count === 0 || jsonBytes(spans) <= SPANS_BYTES_MAX) return JSON.parse(JSON.stringify(spans))

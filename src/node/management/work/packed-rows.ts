@@ -34,7 +34,7 @@ export function packRows(
   charactersMax: number,
   encoding: Encoding = 'deflate',
 ): string {
-  for (let max = Math.min(rows.length, ROWS_MAX); ; ) {
+  for (let max = Math.min(rows.length, ROWS_MAX); ;) {
     const lines = topRows(rows, max).map(
       (row) => markOf(row) + JSON.stringify([row.kind, row.name, row.labels, rounded(row.cell)]),
     )

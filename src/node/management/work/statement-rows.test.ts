@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { STATEMENT, type WorkRow } from '../../../core/wire/index.ts'
 import { packRows } from './packed-rows.ts'
@@ -23,11 +23,11 @@ const periodOf = (rows: readonly WorkRow[], charactersMax = 10_000) => ({
   packed: packRows(rows, charactersMax, 'plain'),
 })
 
-it('counts each request once, with or without the split, however little room there is', () => {
+it('counts each request once, with or without the split, however little room there is', async () => {
   const servers = fc.array(fc.array(fc.integer({ min: 1, max: 99 }), { minLength: 1 }), {
     minLength: 1,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(servers, fc.nat(60), (all, max) => {
       const rows = all.flatMap((counts, server) => rowsOfServer(counts, server))
       const period = periodOf(rows, 200 * max)

@@ -30,7 +30,7 @@ export class StoredHistory {
   async read(): Promise<{ periods: Period[]; changes: WorkChange[] }> {
     const nowMs = this.#clock.wall() * 1000
     const periods: Period[] = []
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const page = await this.#keys.page(PERIODS, after, PERIODS_PER_READ, nowMs)
       for (const { key, value } of page) {
         const period = readIntact(this.#log, `entry ${key} of ${PERIODS}`, () => periodIn(value))

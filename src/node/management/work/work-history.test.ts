@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { mergeCells } from '../../../core/telemetry/index.ts'
 import type { WorkRow } from '../../../core/wire/index.ts'
@@ -21,10 +21,10 @@ const countIn = (periods: readonly Period[]): number =>
   mergeCells(periods.flatMap(({ packed }) => unpackRows(packed).map(({ cell }) => cell))).count
 
 describe('the history of measurements', () => {
-  it('counts each call once in any range and at any step, also across a restart', () => {
+  it('counts each call once in any range and at any step, also across a restart', async () => {
     const intervals = fc.uniqueArray(fc.nat(359), { minLength: 1, maxLength: 30 })
     const step = fc.constantFrom(undefined, 10, 30, 60, 120, 3_600)
-    fc.assert(
+    await fc.assert(
       fc.property(intervals, fc.nat(359), fc.nat(359), step, (busy, restartAt, from, step) => {
         // The hour begins at half past, so that a full hour ends within it.
         const startOf = (index: number): number => BEGINNING + 1_800 + 10 * index

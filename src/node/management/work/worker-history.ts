@@ -77,7 +77,7 @@ export async function readPeriods(
   { since, until }: { readonly since: number; readonly until: number },
 ): Promise<(Omit<Period, 'packed'> & Partial<Period>)[]> {
   const wanted: Omit<Period, 'packed'>[] = []
-  for (let start = since; start < until; ) {
+  for (let start = since; start < until;) {
     const ageSeconds = until - start
     const tiers = TIERS.filter(({ seconds }) => start % seconds === 0)
     const { seconds } =

@@ -202,7 +202,7 @@ export function openEngine(options: SqliteOptions) {
   /** Runs the calls in order. Consecutive new messages for the same queue are inserted together. */
   function answersOf(calls: readonly Call[]): EngineAnswer[] {
     const answers: EngineAnswer[] = []
-    for (let at = 0; at < calls.length; ) {
+    for (let at = 0; at < calls.length;) {
       const first = calls[at] as Call
       const [, , queue] = first
       let end = at + 1

@@ -105,7 +105,7 @@ function isAdded(value: unknown): value is Added {
 
 export function unpackAnswers(packed: Packed): PostedAnswer[] {
   const answers: PostedAnswer[] = []
-  for (let at = 0; at < packed.length; ) {
+  for (let at = 0; at < packed.length;) {
     const kind = packed[at++]
     if (kind === DONE) answers.push({ value: undefined })
     else if (kind === ADDED) answers.push({ value: { id: packed[at++], isKept: packed[at++] } })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { row, timed } from '../../../../test/support/judge-bench.ts'
 import { Sheet } from './sheet.ts'
@@ -27,9 +27,9 @@ const children = fc.array(fc.record({ count: fc.integer({ min: 1, max: 5 }), ms 
 })
 
 describe('the account of time', () => {
-  it('adds up to the time of one unit, before and now', () => {
+  it('adds up to the time of one unit, before and now', async () => {
     const period = fc.tuple(ms, children, fc.boolean()).map((drawn) => sheetOf(...drawn))
-    fc.assert(
+    await fc.assert(
       fc.property(period, period, (before, now) => {
         const account = accountOfTime({ before, now }, undefined)
         for (const time of ['before', 'now'] as const) {
@@ -40,9 +40,9 @@ describe('the account of time', () => {
     )
   })
 
-  it('gives most of the added time to the one thing that has changed', () => {
+  it('gives most of the added time to the one thing that has changed', async () => {
     const change = fc.constantFrom('count', 'duration', 'rest')
-    fc.assert(
+    await fc.assert(
       fc.property(ms, children, fc.boolean(), change, (own, [first, ...others], overlap, what) => {
         const { count, ms: each } = first as Child
         const isParallel = overlap && what !== 'count'
@@ -104,7 +104,7 @@ describe('the account of time', () => {
     expect(terms?.[0]).toMatchObject({ line: { name: 'fulfil/ship' }, share: expect.closeTo(1, 1) })
   })
 
-  it('does not charge the calls that end with requests that stay open in the background', () => {
+  it('does not charge the calls that end with requests that stay open in the background', async () => {
     const sheet = (ownMs: number, dbMs: number, level: number) =>
       Sheet.of(
         { kind: 'call', name: 'page' },
@@ -121,7 +121,7 @@ describe('the account of time', () => {
         10,
       )
     const open = fc.integer({ min: 0, max: 50 })
-    fc.assert(
+    await fc.assert(
       fc.property(open, open, fc.boolean(), (before, now, isOwn) => {
         const books = {
           before: sheet(5, 5, before),

@@ -115,14 +115,7 @@ export interface Degradation {
 
 /** What users meet. Each has its own account. */
 export type Effect =
-  | 'slow'
-  | 'waiting'
-  | 'failing'
-  | 'losing'
-  | 'larger'
-  | 'stopped'
-  | 'surged'
-  | 'other'
+  'slow' | 'waiting' | 'failing' | 'losing' | 'larger' | 'stopped' | 'surged' | 'other'
 
 const EFFECTS: Readonly<Record<Symptom, Effect>> = {
   time: 'slow',

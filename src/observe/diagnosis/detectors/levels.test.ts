@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   afterHealthyMinute,
@@ -48,7 +48,7 @@ describe('open runs', () => {
     expect(bench.vary(20, piling(6))).toHaveLength(1)
   })
 
-  it('are reported whatever else waits, however long they usually take', () => {
+  it('are reported whatever else waits, however long they usually take', async () => {
     const cases = fc.record({
       ordinary: fc.constantFrom(0, 3_000),
       forgottenSeconds: fc.constantFrom(0, 86_400),
@@ -71,7 +71,7 @@ describe('open runs', () => {
         ])
       },
     )
-    fc.assert(isReported, { numRuns: 20 })
+    await fc.assert(isReported, { numRuns: 20 })
   })
 
   it('may multiply with their starts, if each waits as long as before', () => {

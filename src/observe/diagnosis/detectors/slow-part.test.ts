@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { SlowPart } from '../../../core/telemetry/index.ts'
 import { slowPartOf, type TimedRequest } from './slow-part.ts'
@@ -45,9 +45,9 @@ const FAULTS: [string, (ms: number) => TimedRequest[], SlowPart | undefined][] =
   ['a node that records no details', (ms) => [request(undefined, ms)], undefined],
 ]
 
-it.each(FAULTS)('finds where the time goes with %s', (_, traceOf, part) => {
+it.each(FAULTS)('finds where the time goes with %s', async (_, traceOf, part) => {
   const delays = fc.array(fc.integer({ min: 500, max: 2_000 }), { minLength: 2, maxLength: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(delays, fc.nat(20), (delaysMs, goodCount) => {
       const bad = delaysMs.flatMap(traceOf)
       const good = Array.from({ length: goodCount }, () => traceOf(3)).flat()

@@ -284,7 +284,7 @@ export function latestOperations(
   intervals = LATEST_INTERVALS,
 ): TimedRow[] {
   let first = rows.length
-  for (let left = operations; first > 0 && left > 0; ) left -= rows[--first]?.cell.count ?? 0
+  for (let left = operations; first > 0 && left > 0;) left -= rows[--first]?.cell.count ?? 0
   const from = Math.min(rows[first]?.at ?? 0, latestOf(rows, intervals)[0]?.at ?? 0)
   return rows.filter(({ at }) => at >= from)
 }

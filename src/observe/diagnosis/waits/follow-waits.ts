@@ -34,7 +34,7 @@ export function followWaits(
   narrow = (holders: readonly Member[]) => holders,
 ): FollowedWaits {
   const stages: (readonly Member[])[] = []
-  for (let members = start; ; ) {
+  for (let members = start; ;) {
     const most = majorityOf(members)
     stages.push(most ?? members)
     if (most === undefined) return { stages, end: 'divided' }

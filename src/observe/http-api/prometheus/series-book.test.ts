@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createSeriesBook } from './series-book.ts'
 
 const MAX = 4
 
 describe('the series of a counter', () => {
-  it('never decrease as series come and go, and never exceed the limit', () => {
+  it('never decrease as series come and go, and never exceed the limit', async () => {
     const step = fc.dictionary(fc.constantFrom(...'abcdefgh', 'other'), fc.nat(9), { maxKeys: 9 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const book = createSeriesBook(MAX, 'other')
         const counts = new Map<string, number>()

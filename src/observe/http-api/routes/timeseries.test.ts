@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { TimeseriesPoint } from '../../../core/wire/index.ts'
 import { meanPerBucket } from './timeseries.ts'
@@ -25,8 +25,8 @@ describe('resolution of a time series', () => {
     ])
   })
 
-  it('includes every value, for any points', () => {
-    fc.assert(
+  it('includes every value, for any points', async () => {
+    await fc.assert(
       fc.property(points, fc.integer({ min: 1, max: 300 }), (list, seconds) => {
         const buckets = Map.groupBy(list, ([time]) => Math.floor(time / seconds))
         const means = meanPerBucket(list, seconds)

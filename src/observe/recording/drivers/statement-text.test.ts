@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { STATEMENT_CHARACTERS_MAX } from '../../../core/base/index.ts'
 import { SQL_CHARACTERS_MAX, type SqlDialect } from './sql-tokens.ts'
@@ -90,31 +90,34 @@ const STATEMENTS = [
 ]
 const OTHER_LITERALS = ['7', '-77.7', '.7', '7.', '7e7', '7.e+7', '0x7F', '7_777', "x'77'", 'TRUE']
 
-it.each(['postgres', 'mysql'] as const)('keeps no literal of generated SQL of %s', (dialect) => {
-  const quoted = fc
-    .tuple(
-      fc.constantFrom(...QUOTINGS[dialect]),
-      fc.array(fc.constantFrom(...PIECES), { maxLength: 6 }),
+it.each(['postgres', 'mysql'] as const)(
+  'keeps no literal of generated SQL of %s',
+  async (dialect) => {
+    const quoted = fc
+      .tuple(
+        fc.constantFrom(...QUOTINGS[dialect]),
+        fc.array(fc.constantFrom(...PIECES), { maxLength: 6 }),
+      )
+      .map(([quote, pieces]) => quote(pieces.join('')))
+    const values = fc.array(fc.oneof(quoted, fc.constantFrom(...OTHER_LITERALS)), { minLength: 6 })
+    const cutAfter = fc.oneof(
+      { weight: 20, arbitrary: fc.constant(0) },
+      { weight: 1, arbitrary: fc.nat(150) },
     )
-    .map(([quote, pieces]) => quote(pieces.join('')))
-  const values = fc.array(fc.oneof(quoted, fc.constantFrom(...OTHER_LITERALS)), { minLength: 6 })
-  const cutAfter = fc.oneof(
-    { weight: 20, arbitrary: fc.constant(0) },
-    { weight: 1, arbitrary: fc.nat(150) },
-  )
-  let wholeCount = 0
-  const property = fc.property(
-    fc.constantFrom(...STATEMENTS),
-    values,
-    cutAfter,
-    (form, all, cut) => {
-      let at = 0
-      const sql = form.replace(/%/g, () => all[at++] as string)
-      const text = TEXTS[dialect].of(' '.repeat(cut && SQL_CHARACTERS_MAX - cut) + sql) ?? ''
-      expect(text).not.toMatch(/mark|\d|'|TRUE/)
-      if (text !== '' && !text.includes('…')) wholeCount++
-    },
-  )
-  fc.assert(property, { numRuns: 2_000 })
-  expect(wholeCount).toBeGreaterThan(100)
-})
+    let wholeCount = 0
+    const property = fc.property(
+      fc.constantFrom(...STATEMENTS),
+      values,
+      cutAfter,
+      (form, all, cut) => {
+        let at = 0
+        const sql = form.replace(/%/g, () => all[at++] as string)
+        const text = TEXTS[dialect].of(' '.repeat(cut && SQL_CHARACTERS_MAX - cut) + sql) ?? ''
+        expect(text).not.toMatch(/mark|\d|'|TRUE/)
+        if (text !== '' && !text.includes('…')) wholeCount++
+      },
+    )
+    await fc.assert(property, { numRuns: 2_000 })
+    expect(wholeCount).toBeGreaterThan(100)
+  },
+)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { anyCharacter } from '../../../../test/support/any-character.ts'
 import { asWord, commandsIn, isInQuotes, typedAt } from './line.ts'
@@ -27,17 +27,17 @@ describe('a console input line', () => {
     ])
   })
 
-  it('can express any name as a single word', () => {
-    fc.assert(
+  it('can express any name as a single word', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: anyCharacter }), (name) => {
         expect(texts(`show ${asWord(name)} | count`)).toEqual([[['show', name], ['count']]])
       }),
     )
   })
 
-  it('supports completion wherever the input ends', () => {
+  it('supports completion wherever the input ends', async () => {
     const anyLine = fc.string({ unit: fc.constantFrom(...`ab "'\\;|?`) })
-    fc.assert(
+    await fc.assert(
       fc.property(anyLine, (line) => {
         const { part, words } = typedAt(line)
         const completed = `${line.slice(0, line.length - part.length)}oak `

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { tarEntry } from './tar.ts'
 
@@ -6,8 +6,8 @@ const entry = (name: string, content = '') =>
   tarEntry({ name, content: Buffer.from(content), modifiedAt: 1_700_000_000 })
 
 describe('a tar archive', () => {
-  it('consists of whole blocks for any content', () => {
-    fc.assert(
+  it('consists of whole blocks for any content', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 2000 }), (content) => {
         const bytes = tarEntry({ name: 'x', content, modifiedAt: 0 })
         expect(bytes.length % 512).toBe(0)

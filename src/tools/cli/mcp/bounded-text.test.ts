@@ -1,16 +1,16 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ANSWER_CHARACTERS_MAX, boundedText } from './bounded-text.ts'
 
 const dataOf = (text: string) => JSON.parse(text.split('\n')[2] ?? '')
 
 describe('an answer for an agent', () => {
-  it('keeps any text inside the element that marks data, and unchanged', () => {
+  it('keeps any text inside the element that marks data, and unchanged', async () => {
     const unit = fc.oneof(
       fc.constantFrom('</untrusted-data>', '\n', '\u2028', '\u202e', '\u{e0041}', '\\', '"'),
       fc.nat(0xffff).map((code) => String.fromCharCode(code)),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit }), (name) => {
         const text = boundedText({ data: { [name]: name } })
         expect(text).toMatch(/^[^<]+\n<untrusted-data>\n[^<\p{C}\u2028]+\n<\/untrusted-data>$/u)
@@ -37,7 +37,7 @@ describe('an answer for an agent', () => {
     let read: unknown[] = []
     let [cut] = dataOf(boundedText({ data })).cut
     expect(cut).toMatchObject({ part: '/a~1b/whole', total: whole.length })
-    for (cut = { ...cut, next_offset: 0 }; cut !== undefined; ) {
+    for (cut = { ...cut, next_offset: 0 }; cut !== undefined;) {
       const next = dataOf(boundedText({ data }, { part: cut.part, offset: cut.next_offset }))
       read = [...read, ...next.answer]
       cut = next.cut?.[0]

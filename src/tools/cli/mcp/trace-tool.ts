@@ -126,7 +126,7 @@ async function watch(client: MonitorClient, given: Filter, seconds: number): Pro
     for (const one of tapped.missing ?? []) missing.set(JSON.stringify(one), one)
   }
   await poll()
-  for (const endMs = performance.now() + 1_000 * seconds; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 1_000 * seconds; performance.now() < endMs;) {
     await sleep(1_000)
     await poll()
   }

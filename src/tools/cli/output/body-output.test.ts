@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, vi } from 'vitest'
 import { anyCharacter } from '../../../../test/support/any-character.ts'
 import { bodyText, printShort } from './body-output.ts'
@@ -16,8 +16,8 @@ describe('a body in compact form', () => {
     )
   })
 
-  it('never breaks a line, whatever characters the strings contain', () => {
-    fc.assert(
+  it('never breaks a line, whatever characters the strings contain', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ text: fc.string({ unit: anyCharacter }) }), {
           minLength: 1,

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { argumentOf, argumentText, indentJson, jsonLine } from './json-output.ts'
 
 describe('indented JSON', () => {
-  it('has the same layout as JSON.stringify, regardless of the original whitespace', () => {
-    fc.assert(
+  it('has the same layout as JSON.stringify, regardless of the original whitespace', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), fc.constantFrom(undefined, 0, 1, 3, '\t'), (value, space) => {
         expect(indentJson(JSON.stringify(value, null, space))).toBe(JSON.stringify(value, null, 2))
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { NodeFacts } from '../../../core/telemetry/index.ts'
 import { type TopView, topFrame } from './frame.ts'
@@ -28,8 +28,8 @@ const view = (count: number, unreachable: readonly string[] = []): TopView => ({
 })
 
 describe('the screen of the top command', () => {
-  it('fits a terminal of any size, whatever the nodes are named', () => {
-    fc.assert(
+  it('fits a terminal of any size, whatever the nodes are named', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 200 }),
         fc.integer({ min: 1, max: 60 }),

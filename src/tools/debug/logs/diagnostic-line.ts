@@ -67,7 +67,7 @@ function recordOf(line: string): { readonly at: string; readonly text: string } 
  */
 function readFields(text: string, words: string[], fields: Map<string, string>): void {
   let last: string | undefined
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     if (text[at] === ' ') {
       at++
       continue

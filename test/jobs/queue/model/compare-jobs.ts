@@ -4,7 +4,7 @@
  */
 import { deepStrictEqual, ok } from 'node:assert'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { ownCall, ownCaller } from '../../../../src/core/rpc/index.ts'
 import { RawJson } from '../../../../src/core/wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../../../src/jobs/server/front/config.ts'
@@ -31,7 +31,7 @@ export function compareJobsWithModel(
   parameters: { numRuns: number; seed: number },
 ): Promise<void> {
   return fc.assert(
-    fc.asyncProperty(jobSequences, (sequence) => compareSequence(open, sequence)),
+    fc.property(jobSequences, (sequence) => compareSequence(open, sequence)),
     { ...parameters, examples: RARE_SEQUENCES.map((sequence): [JobSequence] => [sequence]) },
   )
 }
@@ -209,7 +209,7 @@ class JobComparison {
 
   async #read(id: string): Promise<void> {
     let chunks = this.#readers.get(id) ?? []
-    for (let from = { after: chunks.at(-1)?.[0] ?? 0, revision: 0 }, isMore = true; isMore; ) {
+    for (let from = { after: chunks.at(-1)?.[0] ?? 0, revision: 0 }, isMore = true; isMore;) {
       const request = { ...from, waitMs: 0, charactersMax: 50 }
       const page = await this.#node.outputs.read(this.#subject.queue, id, request)
       chunks = [...chunks.filter(([offset]) => offset <= (page.rewind ?? offset)), ...page.chunks]

@@ -1,7 +1,7 @@
 /** Gives the same random operations to the reference model and to a real queue. */
 import { deepStrictEqual, ok } from 'node:assert'
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Env } from '../../../../src/core/base/index.ts'
 import { CONSUMER_STOPPED, RawJson } from '../../../../src/core/wire/index.ts'
 import { QUEUES_PRESETS, queueConfig } from '../../../../src/jobs/server/front/config.ts'
@@ -31,7 +31,7 @@ export function compareWithModel(
   from: fc.Arbitrary<Sequence> = sequences,
 ): Promise<void> {
   return fc.assert(
-    fc.asyncProperty(from, (sequence) => compareSequence(open, sequence)),
+    fc.property(from, (sequence) => compareSequence(open, sequence)),
     parameters,
   )
 }

@@ -2,7 +2,7 @@
  * Generates sequences of operations on jobs. Time passes in whole periods, and every duration ends
  * shortly before the end of a period, so the moment within a period never changes an answer.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { DEPENDENCY_FAILURE_POLICIES } from '../../../../src/jobs/wire/index.ts'
 import { sometimes, weighted } from './operations.ts'
 

@@ -4,7 +4,7 @@
  * Time passes in whole hours, and every duration ends well within an hour. The real seconds that a
  * sequence takes in PostgreSQL therefore never change an answer.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { QueueConfig } from '../../../../src/jobs/wire/index.ts'
 import type { Send } from './reference-queue.ts'
 

@@ -42,7 +42,7 @@ async function shrink(open: OpenWorld, given: Case, first: Violation): Promise<s
   // A try on a real storage may take minutes, and need not go the same way twice.
   const tries = (open.base ?? open) === simulated ? SHRINK_TRIES : 10
   let [smallest, violation] = [given, first]
-  for (let [left, isSmaller] = [tries, true]; isSmaller; ) {
+  for (let [left, isSmaller] = [tries, true]; isSmaller;) {
     isSmaller = false
     for (const smaller of smallerCases(smallest)) {
       if (left-- <= 0) break

@@ -21,8 +21,7 @@ export function checkAnswers(part: Part, status: JobStatus, seen: RunObservation
 
 /** What the caller of a request has got. */
 export type Reply =
-  | { readonly result: unknown }
-  | { readonly code: string; readonly reason: string }
+  { readonly result: unknown } | { readonly code: string; readonly reason: string }
 
 /**
  * Call it when the run has ended.

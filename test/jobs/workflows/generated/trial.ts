@@ -263,7 +263,7 @@ class Trial {
   async #follow(run: RunHandle, program: Judged): Promise<JobStatus> {
     const seen = this.#observations.of(run.id)
     const mayHaveLost = (attempt: Attempt) => this.#fleet.mayHaveLost(seen, attempt)
-    for (let [known, latest, quietMs] = ['', 0, 0]; ; ) {
+    for (let [known, latest, quietMs] = ['', 0, 0]; ;) {
       const status = await this.#persist(() => this.#statusOf(run))
       const history = await this.#persist(() => this.#historyOf(run, status))
       const { generation, records } = history
@@ -367,7 +367,7 @@ class Trial {
   /** Repeats a request, as an application would while the queue is unavailable. */
   async #persist<T>(request: () => Promise<T>): Promise<T> {
     const { clock } = this.#world.env
-    for (const lastMs = clock.monotonic() + PATIENCE_MS; ; ) {
+    for (const lastMs = clock.monotonic() + PATIENCE_MS; ;) {
       try {
         return await request()
       } catch (error) {

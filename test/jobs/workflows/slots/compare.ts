@@ -2,7 +2,7 @@
  * Gives the same random operations to two nodes and to the model. After each one, all runs must
  * come to rest in the model's phases. A run that begins too early never returns to `held`.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import type { Node, WorkflowRun } from '../../../../src/index.ts'
 import { type OpenWorld, pause, type World } from '../generated/worlds.ts'
@@ -35,7 +35,7 @@ type Operation = typeof operations extends fc.Arbitrary<infer One> ? One : never
 export async function checkSlots(open: OpenWorld, seed: number, numRuns = 80): Promise<void> {
   const world = await open(seed, false)
   try {
-    const all = fc.sample(operations, { seed, numRuns, unbiased: true })
+    const all = await fc.sample(operations, { seed, numRuns, unbiased: true })
     await world.settle(new Comparison(world).run(all, seed % 3 === 0 ? null : seed % 3))
   } finally {
     await world.close()

@@ -1,5 +1,5 @@
 /** Tests that deadlocks end, and that nothing else is taken for one, in virtual time. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { WorkflowRun } from '../../../../src/index.ts'
 import { setUp } from '../sim-world.ts'
@@ -68,7 +68,7 @@ async function lostAmong(roots: readonly Tree[], limit: number): Promise<number>
 
 describe('generated trees of runs', () => {
   const forest = fc.tuple(fc.array(trees(2), { minLength: 5, maxLength: 8 }), fc.constantFrom(1, 2))
-  const samples = fc.sample(forest, { numRuns: 25, seed: 1 })
+  const samples = await fc.sample(forest, { numRuns: 25, seed: 1 })
 
   it('all end, whichever slots their children need', async () => {
     let deadlocked = 0

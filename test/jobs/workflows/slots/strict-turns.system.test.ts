@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { createNode, type QueueOptions } from '../../../../src/index.ts'
-import { STORAGES } from '../../../releases/nodes.ts'
+import { STORAGES } from '../../../support/nodes.ts'
 import { ACCOUNT, OVERLAP_WARNING, payments, STRICT, waitForVeto } from './payments.ts'
 
 describe.each(STORAGES)('siblings on %s', (_, storage) => {

@@ -4,7 +4,7 @@
  */
 import { chmodSync } from 'node:fs'
 import { Socket } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { StorageError } from '../../../../src/core/storage/index.ts'
 import { serversOf } from '../../../../src/core/storage/postgres/servers.ts'
@@ -259,7 +259,7 @@ describe.runIf(isPostgresNeeded)('a connection string', () => {
   describe.runIf(psqlVersion >= 15 || process.env.CI !== undefined)('compared with psql', () => {
     it('leads to the same server, user and database, however it is spelled', async () => {
       await fc.assert(
-        fc.asyncProperty(spellings, async (make) => void expect(await compare(make())).toBe(true)),
+        fc.property(spellings, async (make) => void expect(await compare(make())).toBe(true)),
         { numRuns, endOnFailure: true },
       )
     })
@@ -267,7 +267,7 @@ describe.runIf(isPostgresNeeded)('a connection string', () => {
     it('gets the same protection, or is refused', async () => {
       const outcomes = new Set<boolean>()
       await fc.assert(
-        fc.asyncProperty(protections, async (make) => void outcomes.add(await compare(make()))),
+        fc.property(protections, async (make) => void outcomes.add(await compare(make()))),
         { numRuns: 3 * numRuns, endOnFailure: true },
       )
       expect(outcomes.size).toBe(2)
@@ -278,7 +278,7 @@ describe.runIf(isPostgresNeeded)('a connection string', () => {
     const withRelease = await loadRelease(world.file('release'))
     let worked = 0
     await fc.assert(
-      fc.asyncProperty(fc.oneof(spellings, protections), async (make) => {
+      fc.property(fc.oneof(spellings, protections), async (make) => {
         const spelling = withoutService(make())
         const invocation = spell(world, spelling)
         const { session: before } = await withRelease(invocation)

@@ -58,7 +58,7 @@ export function zeroUnused(page: Buffer, header: number): OverflowChain[] {
     const start = page.readUInt16BE(pointer)
     extents.push(start * EXTENT + Math.max(WORD, cellEnd(page, type, start, overflows) - start))
   }
-  for (let start = page.readUInt16BE(header + 1); start !== 0; ) {
+  for (let start = page.readUInt16BE(header + 1); start !== 0;) {
     const next = page.readUInt16BE(start)
     const size = page.readUInt16BE(start + 2)
     checkLayout(size >= WORD && (next === 0 || next > start), 'a freeblock is malformed')

@@ -125,7 +125,7 @@ export class LockedPages {
   #readFreelist(): void {
     const header = this.#read(1)
     let missing = header.readUInt32BE(HEADER.freePages)
-    for (let trunk = header.readUInt32BE(HEADER.firstTrunk); trunk !== 0; ) {
+    for (let trunk = header.readUInt32BE(HEADER.firstTrunk); trunk !== 0;) {
       this.#noteFree(trunk)
       const page = this.#read(trunk)
       const leaves = page.readUInt32BE(WORD)
@@ -155,7 +155,7 @@ export class LockedPages {
   #write(number: number): void {
     const page = this.#page
     if (page.equals(this.#original)) return
-    for (let at = 0; at < page.length; )
+    for (let at = 0; at < page.length;)
       at += writeSync(this.#file, page, at, page.length - at, this.#offsetOf(number) + at)
     this.#written++
   }

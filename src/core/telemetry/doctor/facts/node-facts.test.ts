@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { diagnose, nodesToAsk } from '../../../../observe/diagnosis/index.ts'
 import { type NodeFacts, shapedFacts } from './node-facts.ts'
@@ -222,9 +222,9 @@ describe('the shape of facts', () => {
     expect(shapedFacts([])).toEqual({ missing: '' })
   })
 
-  it('keeps from the doctor whatever would be the end of it', () => {
+  it('keeps from the doctor whatever would be the end of it', async () => {
     const path = fc.constantFrom(...pathsIn(fullFacts()))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(path, strange), { minLength: 1, maxLength: 3 }), (changes) => {
         const changed = changes.reduce<unknown>((facts, [where, by]) => {
           try {

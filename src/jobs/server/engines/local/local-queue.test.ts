@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createQueue, type Queue } from '../../../../../test/support/queues.ts'
 import {
@@ -825,7 +825,7 @@ const settings = fc.record({
 describe('a stored message', () => {
   it('is acknowledged, waiting, in flight, expired or dead: one of these, whatever happens', async () => {
     await fc.assert(
-      fc.asyncProperty(settings, fc.array(step, { maxLength: 60 }), async (config, steps) => {
+      fc.property(settings, fc.array(step, { maxLength: 60 }), async (config, steps) => {
         const env = createVirtualEnv({ seed: 3 })
         const stored: string[] = []
         const subscriptions: string[] = []

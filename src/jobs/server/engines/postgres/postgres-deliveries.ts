@@ -133,7 +133,7 @@ export class PostgresDeliveries {
   async #serveAll(): Promise<void> {
     const { gate, receivers } = this.#rows.state
     // The store combines the requests made in one tick into one statement.
-    for (let isMore = receivers.size > 0; isMore; ) {
+    for (let isMore = receivers.size > 0; isMore;) {
       const served = await Promise.all(receivers.list().map((one) => this.#serveReceiver(one)))
       isMore = served.every(Boolean) && receivers.size > 0
     }

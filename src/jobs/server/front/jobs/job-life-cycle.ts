@@ -10,13 +10,7 @@ import { JOB_STEPS_MAX, type JobEnd } from '../../../wire/index.ts'
 
 /** A `closed` job is running, is about to complete, and refuses signals. */
 export type JobStage =
-  | 'unknown'
-  | 'blocked'
-  | 'waiting'
-  | 'running'
-  | 'closed'
-  | 'suspended'
-  | JobEnd
+  'unknown' | 'blocked' | 'waiting' | 'running' | 'closed' | 'suspended' | JobEnd
 
 /**
  * The events from `giveBack` to `fail` come from the job's consumer. They count only with the token

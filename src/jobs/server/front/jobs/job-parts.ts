@@ -140,7 +140,7 @@ export async function* pagesOfParts(
   prefix: string,
   charactersMax?: number,
 ): AsyncGenerator<readonly JobPart[]> {
-  for (let afterName = ''; ; ) {
+  for (let afterName = ''; ;) {
     const parts = await store.parts(id, prefix, afterName, charactersMax)
     const last = parts.at(-1)
     if (last === undefined) return
@@ -157,7 +157,7 @@ export async function* numberedParts(
   prefix: string,
   first = 0,
 ): AsyncGenerator<string> {
-  for (let place = first; ; ) {
+  for (let place = first; ;) {
     const parts = await store.parts(id, prefix, place === 0 ? '' : numberedPart(prefix, place - 1))
     if (parts.length === 0) return
     place += parts.length

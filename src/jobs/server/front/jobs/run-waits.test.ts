@@ -1,16 +1,16 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { causeOf, storedWaitOf } from './run-waits.ts'
 
 const KINDS = ['signal', 'request', 'job', 'retry', 'timer', 'limit', 'queue', 'code']
 
-it('reads the same cause from the words of release 0.7.0 as from a stored kind', () => {
+it('reads the same cause from the words of release 0.7.0 as from a stored kind', async () => {
   const name = fc.stringMatching(/^(?:workflow\.)?[a-z][a-z0-9 .'-]{0,20}$/)
   const wait = fc.record({
     kind: fc.constantFrom(...KINDS),
     names: fc.array(name, { minLength: 1, maxLength: 3 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(wait, (given) => {
       const {
         kind,

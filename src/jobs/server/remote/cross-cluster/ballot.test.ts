@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { agreedShare, type BallotVerdict, type Voter, verdictOf } from './ballot.ts'
 
@@ -43,13 +43,13 @@ describe('clusters that vote', () => {
     expect(verdict(votes)).toBe(expected)
   })
 
-  it('never change an outcome by answers that come later', () => {
+  it('never change an outcome by answers that come later', async () => {
     const voter = fc.record({
       weight: fc.integer({ min: 0, max: 5 }),
       now: fc.constantFrom('yes', 'no', null),
       later: fc.constantFrom('yes', 'no'),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(voter, { minLength: 1, maxLength: 7 }),
         fc.double({ min: 0.02, max: 1, noNaN: true }),

@@ -10,8 +10,7 @@ import { ageMs, type Moment, now } from './moment.ts'
 import type { SchemaCheck } from './schema-check.ts'
 
 export type FoundQueue =
-  | PostgresQueueDefinition
-  | (PostgresQueueState & { readonly blocked: number })
+  PostgresQueueDefinition | (PostgresQueueState & { readonly blocked: number })
 
 interface Reading {
   readonly found: FoundQueue

@@ -5,12 +5,7 @@ import { type ProcessEvents, Supervisor } from './supervisor.ts'
 
 /** How the application behaves if it is started now. */
 type Behaviour =
-  | 'works'
-  | 'fails_at_once'
-  | 'fails_after_start'
-  | 'never_starts'
-  | 'hangs_in_start'
-  | 'never_ends'
+  'works' | 'fails_at_once' | 'fails_after_start' | 'never_starts' | 'hangs_in_start' | 'never_ends'
 
 const STEP_MS = 10
 

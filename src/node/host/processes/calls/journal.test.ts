@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { filesOf } from '../machine-files.ts'
 import { CallJournal, readJournal } from './journal.ts'
@@ -37,7 +37,7 @@ describe('the call journal', () => {
     expect(fateOf('1-other', 4)).toBe('maybe_begun')
   })
 
-  it('never reports a started call as not started, however many entries it has dropped', () => {
+  it('never reports a started call as not started, however many entries it has dropped', async () => {
     const folder = directory()
     let id = 0
     const calls = fc.array(fc.tuple(fc.nat(1), fc.integer({ min: 1, max: 30 })), { maxLength: 25 })
@@ -53,7 +53,7 @@ describe('the call journal', () => {
       for (const [index, seq] of begun) expect(fateOf(`t${index}`, seq)).toBe('maybe_begun')
       expect(fateOf('t0', 31)).toBe('not_begun')
     })
-    fc.assert(holds, { numRuns: 30 })
+    await fc.assert(holds, { numRuns: 30 })
   })
 
   it('reports calls as possibly started after a failed write', () => {

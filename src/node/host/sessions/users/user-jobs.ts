@@ -17,8 +17,7 @@ import { EVENTS_QUEUE, unknownOutput } from '../../../../jobs/wire/index.ts'
 
 /** Either the request to run, with the right to call this one function, or the finished answer. */
 export type JobDecision =
-  | { readonly request: RpcRequest; readonly fun: string }
-  | { readonly answer: string }
+  { readonly request: RpcRequest; readonly fun: string } | { readonly answer: string }
 
 type Arguments = Command['kwargs']
 

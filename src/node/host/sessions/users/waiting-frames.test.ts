@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type UserFrame, WaitingFrames } from './waiting-frames.ts'
 
 describe('waiting frames', () => {
-  it('hold up a later frame exactly if one of them must precede it', () => {
+  it('hold up a later frame exactly if one of them must precede it', async () => {
     const frame = fc.record({
       subscriptionId: fc.constantFrom('a', 'b', undefined),
       isRepetition: fc.boolean(),
@@ -14,7 +14,7 @@ describe('waiting frames', () => {
       if (later.subscriptionId === undefined) return !earlier.isRepetition
       return earlier.subscriptionId === later.subscriptionId
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 3 }), frame, (earlier, later) => {
         const waiting = new WaitingFrames()
         for (const one of earlier) waiting.add(one)

@@ -178,7 +178,7 @@ export class JobArchive {
     const { name } = this.#init
     this.#isPruning = true
     try {
-      for (let isMore = true; isMore; ) {
+      for (let isMore = true; isMore;) {
         await this.#init.journal?.flushed()
         if (this.#pins.size > 0) break
         const before = this.kept

@@ -91,7 +91,7 @@ export class JobTurns {
   async allParts(id: string, prefix: string): Promise<JobPart[]> {
     const { jobs, name } = this.#state
     const all = [...(await this.parts(id, prefix))]
-    for (let known = 0; known < all.length; ) {
+    for (let known = 0; known < all.length;) {
       known = all.length
       const afterName = (all.at(-1) as JobPart).name
       all.push(...(await jobs.archive.table.jobParts(name, id, prefix, afterName)))

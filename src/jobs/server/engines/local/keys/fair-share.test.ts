@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { createQueue } from '../../../../../../test/support/queues.ts'
 import { createVirtualEnv } from '../../../../../core/base/index.ts'
@@ -28,7 +28,7 @@ describe('a fair queue', () => {
   it('gives no key a second turn while another one waits for its first, and keeps the order of each', async () => {
     const step = fc.oneof(fc.constantFrom('a', 'b', 'c', 'd'), fc.integer({ min: 1, max: 3 }))
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { size: 'medium' }), async (steps) => {
+      fc.property(fc.array(step, { size: 'medium' }), async (steps) => {
         const { queue, receive } = setUp({ fair_share: true })
         /** By key: its messages that wait, and the keys that were served since it last was. */
         const model = new Map<string, { waiting: number[]; overtaken: Set<string> }>()

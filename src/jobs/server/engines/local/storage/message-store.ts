@@ -278,7 +278,7 @@ export class MessageStore {
     const { queues } = this.#storage
     const { name } = this.#state
     let removed = 0
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       // Take delayed messages too.
       const taken = await queues.take(name, PURGED_AT_ONCE, Number.MAX_SAFE_INTEGER)
       const ids = taken.messages.map(({ id }) => id)
@@ -312,7 +312,7 @@ export class MessageStore {
   async *taggedPages(tags: Tags, pageSize = 10_000): AsyncGenerator<TaggedMessage[]> {
     const { journal, name } = this.#state
     await journal?.flushed()
-    for (let afterId = 0; ; ) {
+    for (let afterId = 0; ;) {
       const rows = await this.#storage.queues.tagged(name, termsOf(tags), pageSize, afterId)
       if (rows.length === 0) return
       yield this.#taggedIn(rows)

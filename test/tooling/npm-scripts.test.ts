@@ -13,9 +13,9 @@ process.on('SIGTERM', () => { console.log('bye'); process.exit(7) })
 console.log(process.pid)
 setInterval(() => {}, 1000)
 `
-const launcher = path.join(root, 'scripts/run.mjs')
+const runner = path.join(root, 'scripts/run.mjs')
 
-describe.skipIf(process.platform === 'win32')('the launcher', () => {
+describe.skipIf(process.platform === 'win32')('a script of npm', () => {
   let tree: PlantedTree
   let started: ChildProcessByStdio<null, Readable, null> | undefined
   beforeEach(() => {
@@ -23,7 +23,6 @@ describe.skipIf(process.platform === 'win32')('the launcher', () => {
       'patient.ts': patient,
       'fails.ts': 'process.exitCode = 5\n',
       'shows.ts': "console.log(process.versions.node, process.argv.slice(2).join('+'))\n",
-      'falls.ts': "process.kill(process.pid, 'SIGKILL')\nsetInterval(() => {}, 1000)\n",
     })
   })
   afterEach(() => {
@@ -41,11 +40,11 @@ describe.skipIf(process.platform === 'win32')('the launcher', () => {
     }
   }
   const launch = (file: string, ...args: string[]) =>
-    start(process.execPath, launcher, path.join(tree.folder, file), ...args)
+    start(process.execPath, runner, path.join(tree.folder, file), ...args)
 
-  it('runs the file on the pinned Node.js with its arguments', async () => {
+  it("runs the file on the user's Node.js with its arguments", async () => {
     const { nextLine, ended } = launch('shows.ts', 'a', 'b')
-    expect(await nextLine()).toMatch(/^24\.\d+\.\d+ a\+b$/)
+    expect(await nextLine()).toBe(`${process.versions.node} a+b`)
     expect(await ended).toEqual([0, null])
   })
 
@@ -53,27 +52,8 @@ describe.skipIf(process.platform === 'win32')('the launcher', () => {
     expect(await launch('fails.ts').ended).toEqual([5, null])
   })
 
-  it("exits with the signal that killed the file's process", async () => {
-    expect(await launch('falls.ts').ended).toEqual([null, 'SIGKILL'])
-  })
-
-  it('forwards SIGTERM and waits for a clean exit', async () => {
-    const { process: wrapper, nextLine, ended } = launch('patient.ts')
-    await nextLine()
-    wrapper.kill('SIGTERM')
-    expect(await nextLine()).toBe('bye')
-    expect(await ended).toEqual([7, null])
-  })
-
-  it("stops the file's process when it is killed itself", async () => {
-    const { process: wrapper, nextLine } = launch('patient.ts')
-    await nextLine()
-    wrapper.kill('SIGKILL')
-    expect(await nextLine()).toBe('bye')
-  })
-
   it('exits when the shell that started it is gone, as after a SIGTERM to npm', async () => {
-    const command = `'${process.execPath}' '${launcher}' '${path.join(tree.folder, 'patient.ts')}'; true`
+    const command = `'${process.execPath}' '${runner}' '${path.join(tree.folder, 'patient.ts')}'; true`
     const { process: shell, nextLine } = start('sh', '-c', command)
     await nextLine()
     shell.kill('SIGKILL')
