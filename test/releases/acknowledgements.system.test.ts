@@ -5,7 +5,7 @@
 import { afterAll, expect, it } from 'vitest'
 import type { Problem } from '../../src/core/wire/index.ts'
 import { freePorts } from '../../src/tools/testing/free-ports.ts'
-import { type Actor, startActor, startActorHere } from './actor.ts'
+import { type Actor, startActor, startActorHere } from '../support/actor.ts'
 import { buildRelease, RELEASES } from './releases.ts'
 
 const PATIENCE = { timeout: 100_000, interval: 250 }

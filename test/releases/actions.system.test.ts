@@ -6,9 +6,9 @@
 import semver from 'semver'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../src/node/app/index.ts'
+import { startActor } from '../support/actor.ts'
 import { tested } from '../support/matrix.ts'
 import { startMonitored } from '../support/monitored-node.ts'
-import { startActor } from './actor.ts'
 import { buildRelease, RELEASES } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 100 }

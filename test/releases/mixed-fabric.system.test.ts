@@ -8,9 +8,9 @@ import semver from 'semver'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
+import { type Actor, startActor, startActorHere } from '../support/actor.ts'
 import { tested } from '../support/matrix.ts'
 import { endLeftovers, mpreg, startProgram } from '../support/run-mpreg.ts'
-import { type Actor, startActor, startActorHere } from './actor.ts'
 import { buildAllReleases, RELEASES, type Release } from './releases.ts'
 
 const PATIENCE = { timeout: 200_000, interval: 50 }

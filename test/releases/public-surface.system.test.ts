@@ -7,10 +7,10 @@ import { existsSync, globSync, readFileSync, renameSync, writeFileSync } from 'n
 import path from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { root } from '../../scripts/bootstrap.mjs'
+import { type Actor, startActor, startActorHere } from '../support/actor.ts'
 import type { Finished } from '../support/command-thread.ts'
 import { tested } from '../support/matrix.ts'
 import { mpreg, startProgram } from '../support/run-mpreg.ts'
-import { type Actor, startActor, startActorHere } from './actor.ts'
 import { buildAllReleases, buildRelease, RELEASES, type Release } from './releases.ts'
 
 const COMPLETION = ['completion', 'bash']

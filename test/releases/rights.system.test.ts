@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { type Client, connect } from '../../src/client-node.ts'
 import { createNode, type Node, type SettingsInput } from '../../src/node/app/index.ts'
-import { type Actor, startActor } from './actor.ts'
+import { type Actor, startActor } from '../support/actor.ts'
 import { buildRelease } from './releases.ts'
 
 const PATIENCE = { timeout: 60_000, interval: 50 }

@@ -10,7 +10,7 @@ import { vi } from 'vitest'
 import { type ClusterClient, connectCluster } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 
-const PROGRAM = fileURLToPath(new URL('./member.ts', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../support/member-process.ts', import.meta.url))
 export const PRESENT = new URL('../../src/index.ts', import.meta.url).href
 const PATIENCE = { timeout: 60_000, interval: 50 }
 export const NAMES = ['oak', 'elm', 'ash'] as const

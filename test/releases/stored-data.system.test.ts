@@ -11,7 +11,7 @@ import { type Client, connect } from '../../src/client-node.ts'
 import type { SettingsInput } from '../../src/node/app/index.ts'
 import { freePorts } from '../../src/tools/testing/free-ports.ts'
 import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
-import { type Actor, startActor } from './actor.ts'
+import { type Actor, startActor } from '../support/actor.ts'
 import { buildRelease, LAST_RELEASE } from './releases.ts'
 import { PRESENT } from './rolling-upgrade.ts'
 

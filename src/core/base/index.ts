@@ -43,6 +43,7 @@ export {
   type DefaultsRelease,
   defaultFlagsOf,
 } from './default-flags.ts'
+export * from './defaults-option.ts'
 export * from './defined.ts'
 export * from './development.ts'
 export * from './env/console-log.ts'

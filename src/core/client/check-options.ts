@@ -4,7 +4,7 @@
  */
 
 import {
-  DEFAULTS_RELEASES,
+  defaultsRule,
   optionRules as is,
   type OptionRule,
   type OptionRules,
@@ -49,10 +49,7 @@ export const CONNECTION_RULES = {
   callGraph: is.flag,
   tracer: is.object,
   contract: contractRule,
-  defaults: {
-    holds: (value: unknown) => value === null || DEFAULTS_RELEASES.includes(value as never),
-    wanted: `'${DEFAULTS_RELEASES.join("' or '")}'`,
-  },
+  defaults: defaultsRule,
 } as const
 /** The call options of a cluster client are accepted too. A single-node client ignores them. */
 const CALL: OptionRules<ClusterCallOptions & CallOptions> = {

@@ -98,8 +98,8 @@ export interface ClientOptions {
    * `defineContract`.
    */
   readonly contract?: Contract | undefined
-  /** Turns on the recommended defaults of that release, like the setting of a node. */
-  readonly defaults?: '0.6' | '0.7' | '0.8' | null | undefined
+  /** Has no effect. Any other value is refused. */
+  readonly defaults?: '0.8' | undefined
 }
 
 export type ClientState = 'connecting' | 'connected' | 'disconnected' | 'closed'

@@ -8,7 +8,7 @@
  * subsystem. A node that was built without a subsystem warns about settings that would have no
  * effect.
  */
-import { DEFAULTS_RELEASES } from '../base/index.ts'
+import { defaultsRule } from '../base/index.ts'
 import { logLevels } from '../telemetry/index.ts'
 import {
   coordinationRight,
@@ -30,6 +30,7 @@ import {
   type Fields,
   host,
   integer,
+  type Kind,
   list,
   nullable,
   number,
@@ -82,12 +83,16 @@ const countOrOff = refine(integer(), offBelowZero)
 const secondsOrOff = refine(seconds(), offBelowZero)
 /** A period of at least one second. A smaller value is treated as 1. */
 const secondsFromOne = refine(seconds(), (value) => Math.max(1, value))
+/** It is marked as nullable so that an explicit null is refused, and not taken as "not given". */
+const defaultsKind: Kind<'0.8'> = {
+  ...oneOf(['0.8']),
+  nullable: true,
+  check: (raw, place) =>
+    defaultsRule.holds(raw) ? '0.8' : place.badValue(`must be ${defaultsRule.wanted}`),
+}
 
 const node = {
-  defaults: optional(
-    nullable(oneOf(DEFAULTS_RELEASES)),
-    'Turns on the recommended defaults of that release (see docs/reference/defaults.md). With null, every option has the default with which it was introduced.',
-  ),
+  defaults: setting(defaultsKind, '0.8', 'Has no effect. Any other value is refused.'),
   development: optional(
     boolean(),
     'Runs the node for a developer: it listens only on loopback, keeps its state in `.mpreg` unless it has other storage, and lets local processes see payloads and make changes. It is refused if `NODE_ENV` is `production`.',

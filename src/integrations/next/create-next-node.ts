@@ -51,7 +51,7 @@ export function createNextNode(given: object = {}): unknown {
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { contract, encryption, serverless, settings, setup } = options
   if (serverless !== undefined) checkServerless(serverless)
-  const defaults = settings?.defaults === undefined ? '0.6' : settings.defaults
+  const defaults = settings?.defaults === undefined ? '0.8' : settings.defaults
   const asWorker = (node: never) => setup?.(node, { isWorker: true })
   const substitute = substituteFor({ contract, defaults, encryption, setup: asWorker })
   if (substitute !== undefined) return substitute

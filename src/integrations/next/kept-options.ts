@@ -12,7 +12,7 @@ import type { NextNodeOptions } from './next-node-api.ts'
 export type KeptOptions = NextNodeOptions & { readonly contract?: Contract | undefined }
 
 export function settingsIn({ databaseUrl, settings }: KeptOptions): SettingsInput {
-  return { defaults: '0.6', databaseUrl, ...settings, ...settingsFromEnvironment() }
+  return { databaseUrl, ...settings, ...settingsFromEnvironment() }
 }
 
 /** @throws {InvalidOptionError} If the options have no valid login. */

@@ -44,7 +44,7 @@ export async function clientParts(
   const problem = optionProblem('connect', options, { ...RULES, ...more }) ?? sourceProblem(options)
   if (problem !== undefined) throw new InvalidOptionError(problem)
   const { clusterId = 'default-cluster', contract, databaseUrl = '', pool } = options
-  const { defaults = '0.6' } = options
+  const { defaults = '0.8' } = options
   const errors = errorForms(options.withholdErrorMessages ?? options.encryption !== undefined)
   const env = createRealEnv({ log: withErrorForms(consoleLogWith(undefined), errors) })
   const keyring = createKeyring(env, options.encryption, defaults)

@@ -6,6 +6,7 @@
 import {
   consoleLog,
   createLiteEnv,
+  defaultsRule,
   type LiteEnv,
   maskCredentials,
   unlessAborted,
@@ -51,7 +52,7 @@ import type { TypedClient } from './typed-client.ts'
 
 export type LiteOptions = Pick<
   ClientOptions,
-  'authToken' | 'env' | 'onState' | 'timeoutMs' | 'tokenInUrl' | 'url'
+  'authToken' | 'defaults' | 'env' | 'onState' | 'timeoutMs' | 'tokenInUrl' | 'url'
 >
 
 /** These members work as those of the full client. `subscribe` does not take `presence`. */
@@ -91,7 +92,17 @@ export class LiteNodeClient {
   #silentChecks = 0
 
   constructor(dial: Dial, options: LiteOptions) {
-    allowOnly(options, ['authToken', 'env', 'onState', 'timeoutMs', 'tokenInUrl', 'url'])
+    allowOnly(options, [
+      'authToken',
+      'defaults',
+      'env',
+      'onState',
+      'timeoutMs',
+      'tokenInUrl',
+      'url',
+    ])
+    if (!defaultsRule.holds(options.defaults))
+      throw new InvalidOptionError(`option 'defaults' must be ${defaultsRule.wanted}`)
     const env = options.env ?? createLiteEnv({ log: consoleLog })
     this.#options = options
     this.#url = maskCredentials(options.url)

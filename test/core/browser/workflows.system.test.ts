@@ -2,20 +2,20 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
-import * as present from '../../../src/index.ts'
-import { differences, observeOn, startNode } from '../../releases/same-results/compare.ts'
-import type { observe } from '../../releases/same-results/observe.ts'
-import { generateProgram } from '../../releases/same-results/programs.ts'
+import type * as mpreg from '../../../src/index.ts'
 import { browserBundle } from '../../support/browser-bundle.ts'
 import { skipBrowser, startChromium } from '../../support/chromium.ts'
+import { sampleOf } from '../../support/sampled.ts'
+import { differences, observeOnNode, startNodeForPrograms } from './generated/compare.ts'
+import type { observe } from './generated/observe.ts'
+import { generateProgram } from './generated/programs.ts'
 
 interface Exposed {
-  readonly bundle: Pick<typeof present, 'connect'> & { readonly observe: typeof observe }
+  readonly bundle: Pick<typeof mpreg, 'connect'> & { readonly observe: typeof observe }
 }
 
-const GRAMMAR = { retriesOuterSteps: true, hasSiblingSignals: true }
 const SOURCE = `import { connect } from 'mpreg/client'
-  import { observe } from './test/releases/same-results/observe.ts'
+  import { observe } from './test/core/browser/generated/observe.ts'
   globalThis.bundle = { connect, observe }`
 
 describe.skipIf(skipBrowser)('a worker in a browser', () => {
@@ -37,29 +37,28 @@ describe.skipIf(skipBrowser)('a worker in a browser', () => {
     site.close()
   })
 
-  async function open(defaults: '0.6' | undefined) {
-    const node = await startNode(present, defaults)
-    onTestFinished(() => node.stop())
+  async function open() {
+    const node = await startNodeForPrograms()
     const page = await browser.newPage()
     onTestFinished(() => page.close())
     await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`)
     return { page, url: node.url }
   }
 
-  it.for([undefined, '0.6'] as const)('agrees with Node.js, with defaults %s', async (defaults) => {
-    const programs = Array.from({ length: 200 }, (_, at) => generateProgram(1 + at, GRAMMAR))
-    const { page, url } = await open(defaults)
+  it('agrees with Node.js', async () => {
+    const programs = sampleOf(Array.from({ length: 200 }, (_, at) => generateProgram(1 + at)))
+    const { page, url } = await open()
     const seen = await page.evaluate(async (text) => {
       const { connect, observe } = (globalThis as unknown as Exposed).bundle
       const { programs, ...options } = JSON.parse(text)
       return JSON.stringify(await observe(await connect(options as { url: string }), programs))
-    }, JSON.stringify({ url, defaults, programs }))
-    const expected = await observeOn(present, defaults, programs)
+    }, JSON.stringify({ url, programs }))
+    const expected = await observeOnNode(programs)
     expect(differences(programs, expected, JSON.parse(seen))).toEqual([])
   })
 
   it('starts the next run from the hook of one that has failed', async () => {
-    const { page, url } = await open('0.6')
+    const { page, url } = await open()
     const result = await page.evaluate(async (url) => {
       const client = await (globalThis as unknown as Exposed).bundle.connect(url)
       const next = Promise.withResolvers<unknown>()
@@ -68,7 +67,7 @@ describe.skipIf(skipBrowser)('a worker in a browser', () => {
         const options = { id, signal: 'go', value: 'again' }
         next.resolve((await client.workflows.startOrSignal('chat', false, options)).result())
       }
-      const chat = (run: present.RunContext, fails: boolean) =>
+      const chat = (run: mpreg.RunContext, fails: boolean) =>
         fails ? Promise.reject(new Error('broken')) : run.waitFor('go')
       await client.workflow('chat', chat, { onFailed, onError() {} }).ready
       await client.workflows.start('chat', true, { id: 'ada' })

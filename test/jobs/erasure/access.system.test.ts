@@ -96,8 +96,8 @@ it('keeps the command waiting until the data is gone, also through a slow cleanu
 })
 
 it('reaches the queues of other nodes from a node without any', async () => {
-  const ada = await startNode(current, { enableDefaultQueue: true })
-  const bob = await startNode(current, { peers: [ada.url] })
+  const ada = await startNode({ enableDefaultQueue: true })
+  const bob = await startNode({ peers: [ada.url] })
   await ada.declareQueue('mails')
   await ada.submit('mails', 0, { tags })
   await expect.poll(() => bob.erase({ tags }), WAIT).toMatchObject({ jobs: 1 })

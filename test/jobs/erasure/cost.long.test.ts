@@ -15,7 +15,7 @@ it.runIf(isPostgresNeeded)(
   async () => {
     const storage = await inPostgres()
     const url = storage.databaseUrl as string
-    const node = await startNode(mpreg, storage)
+    const node = await startNode(storage)
     await node.declareQueue('workflow.order')
     await node.stop()
     async function query(text: string) {

@@ -21,7 +21,7 @@ async function deploy(
   settings: mpreg.SettingsInput,
   on: NonNullable<mpreg.TriggerOptions['on']>,
 ) {
-  const node = await startNode(code, settings)
+  const node = await startNode(settings)
   await node.workflow('w', (_: unknown, input: unknown) => input, { on }).ready
   const send = (numbers: number[], tagOf?: (n: number) => string, name = 'a') =>
     node.events.sendMany(

@@ -18,7 +18,7 @@ const sleep = (run: mpreg.EventRunContext) => run.sleep('wait', DAY)
 
 function floodPromises(create: Create): void {
   it('accepts occasional events beside a flood over many keys, and lets them pass it', async () => {
-    const node = await startNode(mpreg, { ...(await create()), defaults: '0.8' })
+    const node = await startNode({ ...(await create()), defaults: '0.8' })
     for (const event of 'ab') await node.workflow(event, sleep, { on: { event, key: 'key' } }).ready
     await node.call('queue_update', QUEUE, { max_size: 1_000, max_in_flight: 1 })
     await node.call('queue_pause', QUEUE)
@@ -44,7 +44,7 @@ function floodPromises(create: Create): void {
 
 function matchPromises(create: Create): void {
   async function shop(more: object, receives: string[] = []) {
-    const node = await startNode(mpreg, { ...(await create()), defaults: '0.8' })
+    const node = await startNode({ ...(await create()), defaults: '0.8' })
     const on = { event: 'placed', key: 'key', ...more }
     await node.workflow('w', sleep, { on, receives, cancelOn: { event: 'left', match: 'user' } })
       .ready

@@ -48,7 +48,7 @@ it('a node has the triggers of the workflows that were defined before its start'
 it('the runs of an event continue the trace of its send', async () => {
   const sink = await startOtlpSink()
   onTestFinished(async () => sink[Symbol.asyncDispose]())
-  const node = await startNode(mpreg, { otlpEndpoint: sink.url })
+  const node = await startNode({ otlpEndpoint: sink.url })
   node.workflow('plain', echo, { on: 'a' })
   node.workflow('chat', echo, { on: { event: 'a', key: 'key' }, receives: 'a' })
   node.workflow('batch', echo, { on: { event: 'a', batch: { max: 2, maxMs: 1 } } })
@@ -77,7 +77,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
     'let twenty transactions of %s send for keys in any order',
     async (way) => {
       const settings = newCluster()
-      const [node, other] = [await startNode(mpreg, settings), await startNode(mpreg, settings)]
+      const [node, other] = [await startNode(settings), await startNode(settings)]
       const on = { event: 'a', key: 'key' }
       await node.workflow('batch', echo, { on: { ...on, batch: { max: 4, maxMs: DAY } } }).ready
       await other.workflow('chat', (run) => run.sleep('wait', DAY), { on, receives: 'a' }).ready
@@ -111,7 +111,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
   )
 
   it('do not overtake an event that waits for its retry, even if their transaction is older', async () => {
-    const node = await startNode(mpreg, newCluster())
+    const node = await startNode(newCluster())
     const worker = node.workflow('w', echo, {
       on: { event: 'a', key: 'key' },
       queue: { maxSize: 1 },
@@ -153,8 +153,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
       on: { event: 'a', key: 'key', batch: { max: 99, maxMs: DAY } },
     }).ready
     await sender.events.sendMany(numbers(200).map((n) => ({ name: 'a', data: { key: n % 5 } })))
-    const node =
-      way === 'a node' && (await startNode(mpreg, { ...settings, enableDefaultQueue: true }))
+    const node = way === 'a node' && (await startNode({ ...settings, enableDefaultQueue: true }))
     const working = node || worker.work()
     const jobs = async (state: 'completed' | 'running') =>
       (await sender.jobs.list('mpreg.events', { state })).jobs
@@ -187,7 +186,7 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
 
   it('are refused, and not dropped, while their queue is deleted', async () => {
     const settings = newCluster()
-    const node = await startNode(mpreg, settings)
+    const node = await startNode(settings)
     const worker = node.workflow('w', echo, { on: 'a' })
     await worker.ready.then(() => worker.stop())
     await node.call('queue_delete', 'mpreg.events')
@@ -204,8 +203,8 @@ describe.runIf(isPostgresNeeded)('events in PostgreSQL', () => {
 
   it('have the new triggers of a server that is deployed before its separate workers', async () => {
     const settings = newCluster()
-    await (await startNode(mpreg, settings)).workflow('w', echo, { on: 'old' }).ready
-    const server = await startNode(mpreg, settings)
+    await (await startNode(settings)).workflow('w', echo, { on: 'old' }).ready
+    const server = await startNode(settings)
     lifecycleOf(server).stopConsumers()
     server.workflow('w', echo, { on: 'new' })
     expect(await (await server.events.send('new', 0)).effects()).toHaveLength(1)

@@ -9,7 +9,7 @@ import { freePorts } from '../../../src/tools/testing/index.ts'
 import { pause, simulated, type World } from '../workflows/generated/worlds.ts'
 import { checkStream } from './generated.ts'
 
-export const MEMBER = new URL('../../releases/member.ts', import.meta.url)
+export const MEMBER = new URL('../../support/member-process.ts', import.meta.url)
 export const ENTRY = new URL('../../../src/index.ts', import.meta.url).href
 
 /** Every fourth seed has no faults, and half of those have no storage. */

@@ -77,7 +77,7 @@ it.runIf(isPostgresNeeded)(
   'PostgreSQL reads at most twice as many pages',
   async () => {
     const storage = await inPostgres()
-    const node = await startNode(mpreg, storage)
+    const node = await startNode(storage)
     await node.declareQueue('runs')
     await node.stop()
     const db = new Client({ connectionString: storage.databaseUrl as string })

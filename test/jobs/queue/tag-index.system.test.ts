@@ -14,7 +14,7 @@ const tags = { customer: 'c-17', tenant: 'acme' }
 
 it('SQLite finds a message that is only on the disk, and forgets the tags of what is gone', async () => {
   const storage = await inSqlite()
-  const node = await startNode(mpreg, storage)
+  const node = await startNode(storage)
   await using client = await mpreg.connect(node.url)
   await node.declareQueue('mails', { keepJobsMax: 1 })
   await client.queues.peek('mails', { tags })

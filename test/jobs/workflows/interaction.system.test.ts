@@ -6,8 +6,8 @@ import * as present from '../../../src/index.ts'
 import { connect } from '../../../src/index.ts'
 import { RunRequestError } from '../../../src/postgres.ts'
 import { isPostgresNeeded } from '../../node/storage/postgres-server.ts'
-import { startActor } from '../../releases/actor.ts'
 import { buildRelease } from '../../releases/releases.ts'
+import { startActor } from '../../support/actor.ts'
 import { tested } from '../../support/matrix.ts'
 import { inPostgres, startNode } from '../../support/nodes.ts'
 import {
@@ -98,7 +98,7 @@ it.runIf(isPostgresNeeded).for(tested('0.5.0'))(
   'a replica of release %s loses no answer, and no deadline',
   async (version) => {
     const settings = await inPostgres()
-    const node = await startNode(present, settings)
+    const node = await startNode(settings)
     const last: typeof present = await import(buildRelease(version).module('index.js'))
     const old = await startNode(last, { ...settings, peers: [node.url] })
     await using client = await connect(old.url)

@@ -59,7 +59,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
   /** Makes a workflow in a database of its own, which no process then polls. */
   async function withoutNodes() {
     const databaseUrl = await database.another()
-    const node = await startNode(present, { databaseUrl })
+    const node = await startNode({ databaseUrl })
     await node.workflow('idle', takeOne).ready
     await node.stop()
     return databaseUrl
@@ -156,12 +156,12 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
     'lets twenty transactions address the same ids in any order, beside release %s',
     async (version) => {
       const databaseUrl = await database.another()
-      const node = await startNode(present, { databaseUrl })
+      const node = await startNode({ databaseUrl })
       const old = await startNode(await import(buildRelease(version).module('index.js')), {
         databaseUrl,
       })
       const seen: unknown[] = []
-      for (const one of [node, old, await startNode(present, { databaseUrl })])
+      for (const one of [node, old, await startNode({ databaseUrl })])
         await one.workflow('each', async (run) => {
           const value = await takeOne(run)
           await run.step('note', () => seen.push(value))
@@ -244,7 +244,7 @@ describe.runIf(isPostgresNeeded)('startOrSignal in a transaction', () => {
       })
 
       const seen: unknown[] = []
-      const node = await startNode(present, { databaseUrl })
+      const node = await startNode({ databaseUrl })
       node.workflow('idle', async (run) => {
         const value = await takeOne(run)
         await run.step('note', () => seen.push(value))

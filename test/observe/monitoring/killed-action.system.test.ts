@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { SettingsInput } from '../../../src/node/app/index.ts'
-import { type Actor, startActor } from '../../releases/actor.ts'
+import { type Actor, startActor } from '../../support/actor.ts'
 import { startMonitored } from '../../support/monitored-node.ts'
 
 interface Answer {

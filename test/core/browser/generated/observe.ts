@@ -1,8 +1,8 @@
 /**
  * Runs programs as an application would, and returns all that it has seen. It imports no code of
- * MPREG, so that it can be given the client of any release, also in a browser.
+ * MPREG, so that it can be given a client in a browser.
  */
-import type { Client, RunContext, Step } from '../../../src/index.ts'
+import type { Client, RunContext, Step } from '../../../../src/index.ts'
 import type { Part, Program, Thrown } from './programs.ts'
 
 export interface Observation {

@@ -2,7 +2,7 @@
  * Generates programs whose effects and results do not depend on timing, so that two workflow
  * engines must agree on them exactly.
  */
-import { createSeededRandom, type Random } from '../../../src/core/base/index.ts'
+import { createSeededRandom, type Random } from '../../../../src/core/base/index.ts'
 
 export type Thrown =
   | { readonly code?: number | string; readonly isWrapped?: boolean }
@@ -40,17 +40,9 @@ export interface Program {
   readonly isCancelled: boolean
 }
 
-/** The parts whose result a release has got wrong, and which are left out beside it. */
-export interface Grammar {
-  /** Whether a step that contains steps may be tried again. */
-  readonly retriesOuterSteps: boolean
-  /** Whether children that share their parent's slot signal each other. */
-  readonly hasSiblingSignals: boolean
-}
-
-export function generateProgram(seed: number, grammar: Grammar): Program {
+export function generateProgram(seed: number): Program {
   const random = createSeededRandom(seed, () => 0)
-  const writer = new Writer(random, grammar)
+  const writer = new Writer(random)
   const part = writer.part(pick(random, [1, 2, 2, 3]))
   const outage: Part = { kind: 'outage', name: 'outage' }
   const hasOutage = random.next() < 0.3
@@ -67,19 +59,16 @@ const pick = <const T>(random: Random, list: readonly T[]): T => random.pick(lis
 
 class Writer {
   readonly #random: Random
-  readonly #grammar: Grammar
   #names = 0
 
-  constructor(random: Random, grammar: Grammar) {
+  constructor(random: Random) {
     this.#random = random
-    this.#grammar = grammar
   }
 
   part(depth: number): Part {
     if (depth === 0) return this.#leaf()
     const groups = ['sequence', 'allSettled', 'catch', 'catch', 'finally', 'child'] as const
-    const siblings = this.#grammar.hasSiblingSignals ? (['siblings'] as const) : []
-    const kind = pick(this.#random, [...groups, ...groups, ...siblings])
+    const kind = pick(this.#random, [...groups, ...groups, 'siblings'] as const)
     // Siblings hand over only their own slot, so nothing that they wait for needs another one.
     const inner = () => (kind === 'siblings' ? this.#step() : this.part(depth - 1))
     return { kind, name: this.#name(), parts: kind === 'child' ? [inner()] : [inner(), inner()] }
@@ -94,9 +83,8 @@ class Writer {
     if (kind === 'job' || kind === 'call') return { kind, name, ...this.#attempts() }
     if (kind === 'throw') return { kind, name, thrown: this.#thrown() }
     if (kind !== 'outer') return { kind, name }
-    const { retriesOuterSteps } = this.#grammar
     const inner = () => ({ ...this.#step(), hasLimit: false, failures: 0 })
-    const failures = retriesOuterSteps ? pick(this.#random, [0, 1, 2]) : 0
+    const failures = pick(this.#random, [0, 1, 2])
     return { kind, name, thrown: this.#thrown(), failures, parts: [inner(), inner()] }
   }
 

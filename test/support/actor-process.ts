@@ -1,9 +1,9 @@
 /**
- * Runs the application from program.ts in its own process. The argument is the URL of the package's
- * entry point.
+ * Runs the application from actor-program.ts in its own process. The argument is the URL of the
+ * package's entry point.
  */
 import type * as Package from '../../src/index.ts'
-import { createProgram, type Request } from './program.ts'
+import { createProgram, type Request } from './actor-program.ts'
 
 const perform = createProgram((await import(process.argv[2] as string)) as typeof Package)
 

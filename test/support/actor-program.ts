@@ -1,6 +1,6 @@
 /**
- * An application that works with any release. It runs a node, a client or both, and executes the
- * requests of a test.
+ * The application of an actor. It runs a node, a client or both, and executes the requests of a
+ * test.
  */
 import type * as Package from '../../src/index.ts'
 

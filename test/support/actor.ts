@@ -1,18 +1,14 @@
-/**
- * Runs nodes and clients of a chosen release. Each runs in its own process, except that the current
- * release can also run in the test's process.
- */
+/** Runs a node or a client in a process of its own, so that a test can kill it. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { SettingsInput } from '../../src/node/app/index.ts'
-import { createProgram, type Request } from './program.ts'
+import { type Request } from './actor-program.ts'
 
-const PROGRAM = fileURLToPath(new URL('./program-process.ts', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('./actor-process.ts', import.meta.url))
 
 type Ask = (of: Request['of'], method: string, ...args: readonly unknown[]) => Promise<unknown>
 
-/** An application that has loaded the package of one release. */
 export interface Actor {
   /** The URL of the most recently started node. */
   readonly url: string
@@ -37,20 +33,6 @@ export async function startActor(entry: string): Promise<Actor> {
     child.kill(signal)
     await exited
   })
-}
-
-/**
- * Starts an actor in this process. A node of the current release needs its own process only if the
- * test kills it.
- */
-export async function startActorHere(): Promise<Actor> {
-  const perform = createProgram(await import('../../src/index.ts'))
-  const ask: Ask = async (of, method, ...args) => {
-    const value = await perform({ of, method, args })
-    // Round-trip through JSON, so that the value equals what a child process would send.
-    return value === undefined ? undefined : JSON.parse(JSON.stringify(value))
-  }
-  return actorOf(ask, async () => void (await ask('program', 'end')))
 }
 
 function actorOf(ask: Ask, end: Actor['end']): Actor {

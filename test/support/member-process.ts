@@ -1,6 +1,6 @@
 /**
- * Runs the program from docs/deploy/production.md on a chosen release: a node with one function
- * that stops on SIGTERM. It notifies its parent once it knows its peers.
+ * Runs the program from docs/deploy/production.md: a node with one function that stops on SIGTERM.
+ * It notifies its parent once it knows its peers.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Package from '../../src/index.ts'
