@@ -21,7 +21,6 @@ import { benchFrames } from './frames.ts'
 import { benchIdle } from './idle.ts'
 import { benchLedger } from './ledger.ts'
 import { benchMonitoring } from './monitoring.ts'
-import { NEWEST_DEFAULTS } from './node.ts'
 import type { BenchOptions } from './options.ts'
 import { benchOrdinary, WORKFLOWS } from './ordinary.ts'
 import { benchPostgres } from './postgres.ts'
@@ -204,8 +203,6 @@ ${Object.entries(benches)
   --monitoring-cost
                 adds MPREG without monitoring, for rpc, queue, postgres and workflows
   --beside DIR  the other checkout, for versions, queue, postgres, fabric, routes, drivers and coordination
-  --newest-defaults
-                gives each node the newest value of defaults that its checkout knows, instead of 0.6
   --only NAME   only what has this in its name, for rpc, balancing, pubsub, queue, postgres, workflows, events, streams, cache, fabric, coordination, applications, faults and versions`
 
 async function main(args: string[]): Promise<void> {
@@ -220,7 +217,6 @@ async function main(args: string[]): Promise<void> {
       snapshot: { type: 'boolean' },
       'monitoring-cost': { type: 'boolean' },
       beside: { type: 'string' },
-      'newest-defaults': { type: 'boolean' },
       only: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -246,7 +242,6 @@ async function main(args: string[]): Promise<void> {
     process.exitCode = values.help ? 0 : 2
     return
   }
-  if (values['newest-defaults']) process.env[NEWEST_DEFAULTS] = '1'
   const { beside, 'monitoring-cost': monitoringCost, only, snapshot } = values
   await bench.run({ runs, seconds, minutes, workflows, snapshot, beside, only, monitoringCost })
 }

@@ -3,14 +3,8 @@ import { randomBytes } from 'node:crypto'
 import { root } from '../scripts/bootstrap.mjs'
 import type { Node, SettingsInput } from '../src/index.ts'
 
-/**
- * Defaults that all compared releases know, with monitoring on, and an address that only this
- * machine reaches.
- */
-export const NODE_SETTINGS = { defaults: '0.6', host: '127.0.0.1', port: 0 } as const
-
-/** The variable through which the roles learn of the option `--newest-defaults`. */
-export const NEWEST_DEFAULTS = 'BENCH_NEWEST_DEFAULTS'
+/** The default settings, with an address that only this machine reaches. */
+export const NODE_SETTINGS = { host: '127.0.0.1', port: 0 } as const
 
 /** The note in the report of a benchmark that runs one component by itself. */
 export const WITHOUT_NODE = 'This measures one component without a node, and so without monitoring.'
@@ -32,22 +26,21 @@ export async function createBenchNode(
   variant: NodeVariant = {},
 ): Promise<Node> {
   const { createNode } = await loadCheckout(variant)
-  const { monitored = true } = variant
-  const defaults = await defaultsOf(variant)
+  const { checkout = root, monitored = true } = variant
+  // The last release does the same work only with this setting.
+  const behaviour = checkout === root ? {} : ({ defaults: '0.8' } as const)
   return createNode(
-    { ...NODE_SETTINGS, defaults, ...(!monitored && { monitoringEnabled: false }), ...settings },
+    {
+      ...NODE_SETTINGS,
+      ...behaviour,
+      ...(!monitored && { monitoringEnabled: false }),
+      ...settings,
+    },
     {
       logSink,
       ...(variant.encrypted && { encryption: { current: 'k1', keys: { k1: randomBytes(32) } } }),
     },
   )
-}
-
-/** With `--newest-defaults`, a comparison of two releases includes the cost of new features. */
-async function defaultsOf({ checkout = root }: NodeVariant): Promise<SettingsInput['defaults']> {
-  if (process.env[NEWEST_DEFAULTS] === undefined) return NODE_SETTINGS.defaults
-  const { DEFAULTS_RELEASES } = await import(`${checkout}/src/core/base/default-flags.ts`)
-  return DEFAULTS_RELEASES.at(-1)
 }
 
 export function loadCheckout({

@@ -4,7 +4,6 @@ import { stripTypeScriptTypes } from 'node:module'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Client } from 'pg'
-import { DEFAULTS_RELEASES } from '../src/core/base/default-flags.ts'
 import { CountingProxy } from '../test/support/counting-proxy.ts'
 import { NODE_SETTINGS } from './node.ts'
 import { type Role, startRole } from './role.ts'
@@ -12,9 +11,6 @@ import type { OrdinaryApplication, OrdinaryInput } from './roles/ordinary-applic
 
 const ROLE = 'roles/ordinary-application'
 const ROLE_IMPORTS = ['role', 'workflow-load', 'dbos']
-
-/** A new application names the newest defaults. */
-export const DEFAULTS = DEFAULTS_RELEASES.at(-1) ?? NODE_SETTINGS.defaults
 
 export interface Application {
   readonly system: OrdinaryInput['system']
@@ -55,8 +51,12 @@ export async function startApplication(
   await admin.query(`CREATE DATABASE ${database}`).finally(() => admin.end())
   const url = new URL(`/${database}`, serverUrl).href
   const proxy = stack.use(await CountingProxy.start(url, { roundTripMs }))
-  const nodeSettings = { ...NODE_SETTINGS, defaults: DEFAULTS }
-  const input: OrdinaryInput = { system, databaseUrl: proxy.url, nodeSettings, ...counts }
+  const input: OrdinaryInput = {
+    system,
+    databaseUrl: proxy.url,
+    nodeSettings: NODE_SETTINGS,
+    ...counts,
+  }
   const role = await startRole<OrdinaryApplication>(program, input, [], { NODE_OPTIONS: '' })
   stack.defer(() => role.stop())
   return { system, role, proxy }

@@ -9,7 +9,6 @@ import { residentMb } from './installed.ts'
 import type { BenchOptions } from './options.ts'
 import {
   type Application,
-  DEFAULTS,
   installRole,
   type Site,
   startApplication,
@@ -73,7 +72,7 @@ export async function benchOrdinary(options: BenchOptions): Promise<void> {
   for (const { distance, usage } of await Promise.all(idle))
     reportUsage(report, `${distance}_idle`, usage)
 
-  report.note(`Each application has ${workflows} workflows. MPREG has defaults: '${DEFAULTS}'.`)
+  report.note(`Each application has ${workflows} workflows.`)
   report.note("A ratio is MPREG's figure divided by the peer's.")
   report.print()
 }

@@ -16,7 +16,6 @@ process.once('exit', () => rmSync(dataDir, { recursive: true }))
 const node = await createNode({
   host: '127.0.0.1',
   port: 0,
-  defaults: '0.7',
   logLevel: 'ERROR',
   monitoringEnabled: false,
   persistenceConfig: { mode: 'sqlite', dataDir },

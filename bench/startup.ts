@@ -9,7 +9,6 @@ import { spawn } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
-import type { DefaultsRelease } from '../src/core/base/index.ts'
 import { freePorts } from '../src/tools/testing/free-ports.ts'
 import { installPackage, residentMb } from './installed.ts'
 import { NODE_SETTINGS } from './node.ts'
@@ -32,9 +31,9 @@ const MOMENTS = {
 
 const BARE = ['-e', 'console.log("ready"); setInterval(() => {}, 1000)']
 
-const jobProgram = (defaults: DefaultsRelease): string => `import { createNode } from 'mpreg'
+const JOB_PROGRAM = `import { createNode } from 'mpreg'
 
-const node = await createNode(${JSON.stringify({ ...NODE_SETTINGS, defaults })})
+const node = await createNode(${JSON.stringify(NODE_SETTINGS)})
 await node.start()
 await node.declareQueue('pages')
 node.consume('pages', ({ payload }) => payload.toUpperCase())
@@ -69,18 +68,13 @@ async function measure(report: Report, installed: string, runs: number): Promise
   // The first start fills the compile cache, as it does once on a user's machine.
   const first = await start(command, args, MOMENTS.complete.sign)
   report.result('first_start', 'ms', summarize([first.ms]))
-  async function job(defaults: DefaultsRelease, target: string): Promise<Case> {
-    const program = path.join(installed, '..', '..', `job-${defaults}.mjs`)
-    await writeFile(program, jobProgram(defaults))
-    return { command: process.execPath, args: [program], sign: /^DONE$/m, target }
-  }
+  const program = path.join(installed, '..', '..', 'job.mjs')
+  await writeFile(program, JOB_PROGRAM)
   const cases: Readonly<Record<string, Case>> = {
     startup: { command, args, ...MOMENTS.startup },
     complete: { command, args, ...MOMENTS.complete },
     // Unlike the command, a program has no compile cache unless it turns one on.
-    job: await job('0.7', '<= 7'),
-    // With these defaults, the node loads its diagnosis before the job, and not after it.
-    job_defaults_06: await job('0.6', ''),
+    job: { command: process.execPath, args: [program], sign: /^DONE$/m, target: '<= 7' },
   }
   for (const [name, { sign, target, ...started }] of Object.entries(cases)) {
     const memory = { mpreg: [] as number[], node: [] as number[] }

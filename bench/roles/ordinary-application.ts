@@ -14,9 +14,7 @@ export interface OrdinaryInput {
   readonly workflows: number
   /** The number of those that get work, in turn. */
   readonly busyWorkflows: number
-  readonly nodeSettings: SettingsInput & {
-    readonly defaults: NonNullable<SettingsInput['defaults']>
-  }
+  readonly nodeSettings: SettingsInput
 }
 
 /** Does one unit of a system's work: a run with this many steps, a job, or an idle call. */
@@ -110,7 +108,7 @@ const SYSTEMS = {
 
   async mpreg_work(): Promise<Operation> {
     const { connect }: typeof import('../../src/postgres.ts') = await import(`${PACKAGE}/postgres`)
-    const worker = await connect({ defaults: nodeSettings.defaults, databaseUrl })
+    const worker = await connect({ databaseUrl })
     for (const name of NAMES) worker.workflow(name, takeSteps)
     return () => worker.work({ forMs: 50_000 })
   },

@@ -1,6 +1,6 @@
 /** An MPREG replica that writes or reads output, or a client that reads it. */
 import { connect } from '../../src/index.ts'
-import { createBenchNode, NODE_SETTINGS } from '../node.ts'
+import { createBenchNode } from '../node.ts'
 import { roleInput, serveRole } from '../role.ts'
 import { streamLoad, type Writing, writeChunks } from '../stream-load.ts'
 
@@ -14,9 +14,7 @@ const node =
     ? await createBenchNode({ databaseUrl, authTokens: { bench: 'bench' } })
     : undefined
 await node?.start()
-const { workflows } =
-  node ??
-  (await connect({ url: url as string, authToken: 'bench', defaults: NODE_SETTINGS.defaults }))
+const { workflows } = node ?? (await connect({ url: url as string, authToken: 'bench' }))
 if (writes)
   await node?.workflow(
     'stream',
