@@ -6,20 +6,16 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { compileCache, root, typeboxFile } from './scripts/bootstrap.mjs'
 import { sourcesFolder } from './scripts/bundle-sources.ts'
-import { ALONE, type Project, projectOf, SIMULATED } from './scripts/testing/projects.ts'
+import { type Project, projectOf } from './scripts/testing/projects.ts'
 import { readTimes } from './scripts/testing/recorded-times.ts'
-import { chosenFiles, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
+import { findTestFiles } from './scripts/testing/test-files.ts'
+import { chosenFiles, globalSetup, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
 
-const SYSTEM = 'test/**/*.system.test.ts'
+const files = chosenFiles ?? findTestFiles().map(({ name }) => name)
 
 /** Returns the name and the files of a project. No project has the long tests. */
-function project(
-  name: Project,
-  include: string[],
-  exclude: string[] = [],
-): { name: string; include: string[]; exclude: string[] } {
-  const chosen = chosenFiles?.filter((file) => projectOf(file) === name)
-  return { name, include: chosen ?? include, exclude: ['**/*.long.test.ts', ...exclude] }
+function project(name: Project): { name: string; include: string[] } {
+  return { name, include: files.filter((file) => projectOf(file) === name) }
 }
 
 /** Within each project, starts the longest files first, so that the short ones fill the end. */
@@ -92,21 +88,21 @@ export default defineConfig({
     projects: [
       {
         extends: true,
-        test: { ...project('alone', ALONE), isolate: true },
+        test: { ...project('alone'), isolate: true },
       },
       {
         extends: true,
         // They leave their process as they found it, so that the next file finds its modules, and
         // the threads that run commands, in it.
         test: {
-          ...project('shared', ['test/**/*.test.ts'], [SYSTEM, ...ALONE, ...SIMULATED]),
+          ...project('shared'),
           isolate: isMeasuringReach,
         },
       },
       {
         extends: true,
         test: {
-          ...project('simulated', SIMULATED, [SYSTEM]),
+          ...project('simulated'),
           isolate: isMeasuringReach,
         },
       },
@@ -115,11 +111,12 @@ export default defineConfig({
         // Unit tests share their processes too. It holds because modules keep no state of their
         // own.
         test: {
-          ...project('unit', ['src/**/*.test.ts']),
+          ...project('unit'),
           isolate: isMeasuringReach,
         },
       },
-      { extends: true, test: { ...project('system', [SYSTEM]), isolate: true } },
+      { extends: true, test: { ...project('system'), globalSetup, isolate: true } },
+      { extends: true, test: { ...project('warm'), globalSetup, isolate: isMeasuringReach } },
     ],
   },
 })

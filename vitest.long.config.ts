@@ -1,5 +1,5 @@
 import { defineConfig } from 'vitest/config'
-import { chosenFiles, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
+import { chosenFiles, globalSetup, watchingSetupFiles } from './scripts/testing/vitest-options.ts'
 
 /**
  * Soak runs, wide seed sweeps and large clusters: too slow for every change, so `npm run test:long`
@@ -9,6 +9,7 @@ export default defineConfig({
   test: {
     include: chosenFiles ?? ['src/**/*.long.test.ts', 'test/**/*.long.test.ts'],
     environment: 'node',
+    globalSetup,
     setupFiles: [...watchingSetupFiles],
     pool: 'forks',
     // As in vitest.config.ts: Node.js runs the sources by itself.

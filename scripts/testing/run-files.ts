@@ -40,7 +40,7 @@ const ROUNDS: readonly (readonly Group[])[] = [
   ],
   [
     // Each system test starts processes of its own, so fewer of them run at once.
-    { title: 'system tests', projects: ['system'], workers: CORES + 2 },
+    { title: 'system tests', projects: ['system', 'warm'], workers: CORES + 2 },
     { title: 'sample of the long tests', projects: ['long'], workers: 1 },
   ],
 ]
@@ -82,7 +82,10 @@ function runGroup(
       ...args,
     ],
     mayOmitFiles: args.length > 0,
-    variables: { MPREG_TEST_TIER: tier, ...(isSample ? sample : { SWEEP_SEED: sample.SWEEP_SEED }) },
+    variables: {
+      MPREG_TEST_TIER: tier,
+      ...(isSample ? sample : { SWEEP_SEED: sample.SWEEP_SEED }),
+    },
   })
 }
 

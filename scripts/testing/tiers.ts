@@ -14,7 +14,7 @@ const CI_FILE_MAX_MS = 30_000
 
 /** @internal CI runs these files whatever they cost. */
 export const ALWAYS_IN_CI: readonly string[] = [
-  // These find what would break a released program.
+  // These find what would break a program that follows the manual, or its upgrade.
   'test/{guides,releases}/*.test.ts',
   'test/**/guide.system.test.ts',
   'test/integrations/next/matrix.system.test.ts',

@@ -7,6 +7,9 @@ export const watchingSetupFiles: readonly string[] = MPREG_TEST_WATCH
   ? ['scripts/testing/watch-file.ts', 'scripts/testing/measure-file.ts']
   : []
 
+/** Starts the PostgreSQL server that the system tests and the long tests share. */
+export const globalSetup = 'test/node/storage/shared-postgres.ts'
+
 /** The files to run, if they have been chosen. They would not fit on every command line. */
 export const chosenFiles: string[] | undefined = MPREG_TEST_FILES
   ? readFileSync(MPREG_TEST_FILES, 'utf8').split('\n')

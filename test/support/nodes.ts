@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import { createNode, type SettingsInput } from '../../src/index.ts'
-import { createPostgresServer, isPostgresNeeded } from '../node/storage/postgres-server.ts'
+import { isPostgresNeeded } from '../node/storage/postgres-server.ts'
+import { createDatabase } from '../node/storage/shared-postgres.ts'
 
 const QUIET = {
   host: '127.0.0.1',
@@ -27,10 +28,9 @@ export async function inSqlite(): Promise<SettingsInput> {
 }
 
 export async function inPostgres(): Promise<SettingsInput> {
-  const server = await createPostgresServer()
-  onTestFinished(() => server.dispose())
-  await server.start()
-  return { databaseUrl: server.url }
+  const database = await createDatabase()
+  onTestFinished(() => database.dispose())
+  return { databaseUrl: database.url }
 }
 
 export const STORAGES = [

@@ -14,7 +14,7 @@ const PARTS = {
 }
 
 /** The program holds back the timers of a second, so the speed of the machine does not matter. */
-const program = (defaults: string, rest: string): string => `
+const program = (rest: string): string => `
 import { readFileSync } from 'node:fs'
 import { createRequire, registerHooks } from 'node:module'
 const { cache } = createRequire(process.cwd() + '/')
@@ -26,7 +26,7 @@ const [held, realTimeout] = [[], setTimeout]
 globalThis.setTimeout = (run, ms, ...rest) => ms === 1000 ? (held.push(() => run(...rest)), realTimeout(() => {})) : realTimeout(run, ms, ...rest)
 const logged = Promise.withResolvers()
 const { createNode } = await import('mpreg')
-const node = await createNode({ defaults: '${defaults}', host: '127.0.0.1', port: 0, logLevel: 'ERROR' }, { logSink: logged.resolve })
+const node = await createNode({ host: '127.0.0.1', port: 0, logLevel: 'ERROR' }, { logSink: logged.resolve })
 await node.start()
 await node.declareQueue('pages')
 node.consume('pages', loaded)
@@ -46,23 +46,20 @@ hooks.deregister()
 `
 
 export function describeFirstJob(folder: () => string): void {
-  async function run(defaults: string, rest = ''): Promise<unknown> {
-    const args = ['--input-type=module', '--eval', program(defaults, rest)]
+  async function run(rest = ''): Promise<unknown> {
+    const args = ['--input-type=module', '--eval', program(rest)]
     const options = { cwd: folder(), timeout: 60_000 }
     return JSON.parse((await promisify(execFile)(process.execPath, args, options)).stdout)
   }
 
   describe('the first job in memory', () => {
-    it.each([
-      ['0.7', ['memory']],
-      ['0.6', ['rules', 'detectors', 'management', 'memory']],
-    ])('with the defaults of %s begins when only %j are loaded', async (defaults, atJob) => {
+    it('begins before the diagnosis is loaded', async () => {
       const atEnd = ['rules', 'detectors', 'management', 'routes', 'memory']
-      expect(await run(defaults)).toEqual({ atJob, status: 200, atEnd })
+      expect(await run()).toEqual({ atJob: ['memory'], status: 200, atEnd })
     })
 
     it('is followed by an error if monitoring cannot be loaded, and by another attempt', async () => {
-      expect(await run('0.7', FAILING_LOAD)).toMatchObject({
+      expect(await run(FAILING_LOAD)).toMatchObject({
         logged: expect.stringMatching(/monitoring could not be loaded.*too many open files/),
         status: 200,
       })

@@ -7,7 +7,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
 import { root } from '../../scripts/bootstrap.mjs'
 import { features } from '../../scripts/modules.ts'
-import { RELEASED_TESTS, STATIC_CHECKS } from '../../scripts/testing/checks.ts'
+import { STATIC_CHECKS } from '../../scripts/testing/checks.ts'
 import { readTimes } from '../../scripts/testing/recorded-times.ts'
 import { SAMPLED_TESTS } from '../../scripts/testing/sample.ts'
 import {
@@ -16,18 +16,11 @@ import {
   findTestFiles,
   isSystemTest,
 } from '../../scripts/testing/test-files.ts'
-import {
-  ALWAYS_IN_CI,
-  assignTiers,
-  OLDER_RELEASES,
-  QUICK_BUDGET_MS,
-} from '../../scripts/testing/tiers.ts'
+import { ALWAYS_IN_CI, assignTiers, QUICK_BUDGET_MS } from '../../scripts/testing/tiers.ts'
 
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8')
 const parts = Array.from(read('.ci/run').matchAll(/^npm (?:run )?([\w:]+)/gm), ([, name]) => name)
 const files = findFiles(['{src,test}/**/*.test.ts']).filter((file) => !file.includes('.long.'))
-const usersOf = (module: string): string[] =>
-  findFiles(['{src,test}/**/*.ts']).filter((file) => read(file).includes(`/${module}.ts'\n`))
 const featuresOf = (names: readonly string[]) => new Set(names.map(featureOf))
 
 /** Returns the checks and the test files of an npm script. */
@@ -48,28 +41,15 @@ beforeAll(async () => {
 })
 
 describe('the tiers', () => {
-  it('run each check and each file once, and again only if a tier has left out cases', () => {
-    const checks = [...STATIC_CHECKS, RELEASED_TESTS].map(({ title }) => title)
-    const again = [
-      ...usersOf('sampled').filter((file) => quick.includes(file)),
-      ...usersOf('matrix').filter((file) => ci.includes(file)),
-    ]
-    expect(again.length).toBeGreaterThan(0)
-    expect(release.toSorted()).toEqual([...checks, ...files, ...SAMPLED_TESTS, ...again].sort())
-  })
-
-  it.for([
-    ['sampled', 'hasSamples'],
-    ['matrix', 'hasMatrix'],
-  ] as const)('know every file that imports %s.ts, because no helper does', ([module, mark]) => {
-    const known = findTestFiles().flatMap((file) => (file[mark] ? [file.name] : []))
-    expect(usersOf(module)).toEqual(known)
+  it('run each check and each file once', () => {
+    const checks = STATIC_CHECKS.map(({ title }) => title)
+    expect(release.toSorted()).toEqual([...checks, ...files, ...SAMPLED_TESTS].sort())
+    const rest = assignTiers(findTestFiles(), readTimes()).release.map(({ name }) => name)
+    expect([...ci, ...rest].sort()).toEqual(release.toSorted())
   })
 
   it('list only files that exist', () => {
-    expect(
-      [...ALWAYS_IN_CI, ...OLDER_RELEASES].filter((pattern) => findFiles([pattern]).length === 0),
-    ).toEqual([])
+    expect(ALWAYS_IN_CI.filter((pattern) => findFiles([pattern]).length === 0)).toEqual([])
   })
 })
 
@@ -79,11 +59,8 @@ describe('.ci/run', () => {
     expect(ci).toEqual(expect.arrayContaining(STATIC_CHECKS.map(({ title }) => title)))
   })
 
-  it('leaves a costly file to the release, unless it guards released programs', () => {
-    const [costly, guard] = [
-      'test/cache/histories.test.ts',
-      'test/releases/stored-data.system.test.ts',
-    ]
+  it('leaves a costly file to the release, unless it is listed for CI', () => {
+    const [costly, guard] = ['test/cache/histories.test.ts', 'test/tooling/packed.system.test.ts']
     const times = new Map([costly, guard].map((name) => [name, { processorMs: 1e6, clockMs: 1e6 }]))
     const tiers = Object.entries(assignTiers(findTestFiles(), times))
     const tiersOf = (file: string) =>

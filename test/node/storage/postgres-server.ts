@@ -1,4 +1,7 @@
-/** A PostgreSQL server for tests. It has its own folder, and listens on a port of 127.0.0.1. */
+/**
+ * A PostgreSQL server of a test's own, with its own folder and a port of 127.0.0.1. A test that
+ * only needs a database gets it more cheaply from shared-postgres.ts.
+ */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
@@ -36,11 +39,13 @@ const installed = globSync('/usr/lib/postgresql/*/bin/initdb')
   .concat(findProgram('initdb') ?? [])
   .map((file) => dirname(file))[0]
 
+export const isPostgresInstalled = installed !== undefined
+
 /**
  * Tests that need PostgreSQL are skipped if it is not installed. They are never skipped in CI,
  * which installs it.
  */
-export const isPostgresNeeded = installed !== undefined || process.env.CI !== undefined
+export const isPostgresNeeded = isPostgresInstalled || process.env.CI !== undefined
 if (!isPostgresNeeded)
   console.warn('Tests with PostgreSQL are skipped: install the package postgresql')
 

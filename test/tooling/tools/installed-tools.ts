@@ -11,8 +11,8 @@ import { packCheckout } from '../packed.ts'
 
 const TOOLS = {
   jest: '30.5.2',
-  pm2: '7.0.4',
-  tsx: '4.23.16',
+  pm2: '7.1.5',
+  tsx: '4.23.18',
   // The last major version that resolves modules as Node.js 10 did, which ignores `exports`.
   typescript: '5.9.3',
 }
