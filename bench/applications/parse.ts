@@ -2,7 +2,7 @@ import type { Application } from './application.ts'
 
 export const parse: Application = {
   name: 'parse',
-  packages: { 'parse-server': '9.12.0' },
+  packages: { 'parse-server': '9.13.0' },
   files: {
     'cloud.cjs': `const fs = require('node:fs')
 Parse.Cloud.beforeSave('Loan', function setDueDays(request) {

@@ -12,7 +12,7 @@ import type { Application, Ask } from './application.ts'
 
 const AGENT = {
   '@opentelemetry/api': '1.10.0',
-  '@opentelemetry/auto-instrumentations-node': '0.82.0',
+  '@opentelemetry/auto-instrumentations-node': '0.85.0',
 }
 const START_MS_MAX = 240_000
 const END_MS_MAX = 30_000

@@ -4,7 +4,7 @@ const query = (text: string): Ask => ({ path: '/shop-api', body: { query: text }
 
 export const vendure: Application = {
   name: 'vendure',
-  packages: { '@vendure/core': '3.8.2' },
+  packages: { '@vendure/core': '3.9.1' },
   files: {
     'shop.cjs': `const fs = require('node:fs')
 const core = require('@vendure/core')
