@@ -11,7 +11,7 @@
  */
 import './core/platform/node-version.ts'
 import type { FastifyInstance, FastifyPluginAsync, RegisterOptions } from 'fastify'
-import { consoleLogWith, createLiteEnv, defaultFlagsOf, withTimeLimit } from './core/base/index.ts'
+import { consoleLogWith, createLiteEnv, withTimeLimit } from './core/base/index.ts'
 import { errorLine } from './core/wire/index.ts'
 import {
   attachOptionsOf,
@@ -108,7 +108,7 @@ async function startWithin(node: Node, limitMs: number, usedMs: number): Promise
   const { timers } = createLiteEnv({ log: consoleLogWith() })
   let isWaitOver = false
   const cancel = timers.after(Math.max(0, limitMs / 2 - usedMs), () => {
-    isWaitOver = defaultFlagsOf(node.settings.defaults).waitsForDatabase
+    isWaitOver = true
     lifecycleOf(node).skipDatabaseWait()
   })
   const late = () => Object.assign(new Error(advice), { code: 'FST_ERR_PLUGIN_TIMEOUT' })

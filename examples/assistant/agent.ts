@@ -11,7 +11,6 @@ const REMEMBERED_TURNS = 5
 const APPROVAL_MS = 15 * 60_000
 /** All replicas and both workflows share this limit. */
 const MODEL = { limit: { name: 'model', perSecond: 5, concurrency: 20 }, timeoutMs: 600_000 }
-const OPTIONS = { cancellation: 'unwind', exactTypes: true } as const
 
 export function runAgent(node: TypedNode<typeof contract>): void {
   node.workflow(
@@ -80,21 +79,16 @@ export function runAgent(node: TypedNode<typeof contract>): void {
       }
     },
     {
-      ...OPTIONS,
       queue: { maxOpenPerKey: 2 },
       onCancelled: (run) => saveUnfinished(node, run, { isStopped: true }),
       onFailed: (run) => saveUnfinished(node, run, { hasFailed: true }),
     },
   )
 
-  node.workflow(
-    'research',
-    async (run, subject) => {
-      const messages: Message[] = [{ role: 'user', text: `Summarize our rules on ${subject}.` }]
-      return (await run.step('model', ({ signal }) => reply(messages, signal), MODEL)).text
-    },
-    OPTIONS,
-  )
+  node.workflow('research', async (run, subject) => {
+    const messages: Message[] = [{ role: 'user', text: `Summarize our rules on ${subject}.` }]
+    return (await run.step('model', ({ signal }) => reply(messages, signal), MODEL)).text
+  })
 }
 
 /** Saves what the user has seen, because the run and its output are pruned after a day. */

@@ -19,10 +19,7 @@ const { DATABASE_URL, LOGIN_SECRET = '', PORT = '3000' } = process.env
 const storage = DATABASE_URL
   ? { databaseUrl: DATABASE_URL }
   : { persistenceConfig: { mode: 'sqlite', dataDir: 'node' } as const }
-const node = await createNode(
-  { ...storage, ...settingsFromEnvironment(), defaults: '0.8' },
-  { contract },
-)
+const node = await createNode({ ...storage, ...settingsFromEnvironment() }, { contract })
 
 function userOf({ caller }: Call): string {
   if (caller.user === undefined) throw new RpcError({ code: 401, message: 'log in first' })

@@ -1,11 +1,11 @@
 /** What happens to a document. Any replica can continue a run that another one has begun. */
-import type { Defaults, TypedNode } from '../../src/index.ts'
+import type { TypedNode } from '../../src/index.ts'
 import type { contract } from './contract.ts'
 import { countPages, mergePages, readPage, sendMail } from './services.ts'
 
 const APPROVAL_MS = 1000 * Number(process.env.APPROVAL_SECONDS ?? 86_400)
 
-export async function processDocuments(node: TypedNode<typeof contract & Defaults>): Promise<void> {
+export async function processDocuments(node: TypedNode<typeof contract>): Promise<void> {
   // With a limit per key, users take turns, so a long document does not delay the documents of
   // others.
   await node.declareQueue('pages', { maxSizePerKey: 5_000, retryBackoffSeconds: 1 })

@@ -13,7 +13,6 @@ const track = tool({
 
 export const mpreg = createNextNode({
   databaseUrl: process.env.DATABASE_URL,
-  settings: { defaults: '0.8' },
   // Check your own session here. Until you do, only `next dev` admits anyone.
   authenticate: () =>
     process.env.NODE_ENV === 'development' && isNextDev()

@@ -5,7 +5,6 @@ import { userIdOf } from './mpreg-login'
 
 export const mpreg = createNextNode({
   databaseUrl: process.env.DATABASE_URL,
-  settings: { defaults: '0.8' },
   contract,
   // A browser may do only what its grant lists.
   async authenticate(login) {

@@ -7,12 +7,7 @@ import { contract } from './contract'
 import { defineReport } from './report'
 
 void test('a report adds up the words of its pages', async (t) => {
-  const fabric = await createTestFabric({
-    nodes: 1,
-    seed: 1,
-    contract,
-    settings: { defaults: '0.8' },
-  })
+  const fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
   t.after(() => fabric.close())
   const node = fabric.node(0)
   defineReport(node)

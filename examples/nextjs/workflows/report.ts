@@ -1,7 +1,7 @@
-import type { Defaults, TypedNode } from 'mpreg'
+import type { TypedNode } from 'mpreg'
 import type { contract } from './contract'
 
-export function defineReport(node: TypedNode<typeof contract & Defaults>) {
+export function defineReport(node: TypedNode<typeof contract>) {
   // After a wait or a crash, this function runs again from the top, and each finished step returns
   // its stored result. So put every effect into a step, and give each step its own name.
   node.workflow('report', async (run, { pages }) => {

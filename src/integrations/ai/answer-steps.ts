@@ -43,18 +43,18 @@ export interface AnswerDeps {
 }
 
 /**
- * An answer is `continued` if the chat ends with it, and it may then have approved tools. Release
- * 0.6 stores `new` in place of `asked`, and such a run has no step `start`.
+ * An answer is `continued` if the chat ends with it, and it may then have approved tools. A stored
+ * run may have `new` in place of `asked`, and then has no step `start`.
  */
 export type AnswerBeginning = 'asked' | 'continued' | 'new'
 
 interface AnswerOrigin {
   readonly beginning: AnswerBeginning
   /**
-   * Release 0.6 may have worked on such a run. It gets no step `options` before its stored steps,
+   * A stored run may have gone on without the step `options`. It gets none before its stored steps,
    * because a Stop would then hide those. So the SDK enforces its time limits.
    */
-  readonly isFromOlderRelease: boolean
+  readonly lacksOptionsStep: boolean
 }
 
 /** The result of a step `model-N`. */
@@ -103,7 +103,7 @@ export class AnswerSteps {
   readonly #phases: (ModelPhase | ToolsPhase)[] = []
   /** The latest of the steps before the first phase that has ended. */
   #stage: 'question' | 'options' | 'start' = 'question'
-  #isFromOlderRelease = false
+  #lacksOptionsStep = false
   #openTools: OpenTools | undefined
   /** The error of the latest attempt. A failed step has only a copy, without the class. */
   #thrown: unknown
@@ -125,9 +125,9 @@ export class AnswerSteps {
     return this.hasTimedOut && this.#run.reachedLimit !== TOTAL_LIMIT
   }
 
-  async execute({ beginning, isFromOlderRelease }: AnswerOrigin): Promise<void> {
+  async execute({ beginning, lacksOptionsStep }: AnswerOrigin): Promise<void> {
     const run = this.#run
-    this.#isFromOlderRelease = isFromOlderRelease
+    this.#lacksOptionsStep = lacksOptionsStep
     const { stepMs, totalMs } = await this.#optionsStep()
     this.#stage = 'options'
     await run.within(TOTAL_LIMIT, totalMs, async () => {
@@ -221,7 +221,7 @@ export class AnswerSteps {
   async #optionsStep(): Promise<AnswerTimeLimits> {
     const { answer: given } = this.#options
     if (typeof given !== 'function' && given.timeout === undefined) return {}
-    if (this.#isFromOlderRelease) return {}
+    if (this.#lacksOptionsStep) return {}
     const choose = (step: Step) =>
       this.#writing(step, async (answer, connect) => {
         connect()
@@ -398,7 +398,6 @@ export class AnswerSteps {
     work: (loop: SdkLoop, connect: () => void) => Promise<T>,
   ): Promise<T> {
     const { signal } = step
-    this.#answers.beginAttempt(this.#source)
     return this.#writing(step, async (answer, connect) => {
       const paused = answer.resumeAt(this.#position)
       const loop = paused ?? (await this.#newLoop(answer, signal))
@@ -417,7 +416,6 @@ export class AnswerSteps {
         return result
       } catch (error) {
         drop(error)
-        if (!this.#run.isStopped) await this.#answers.failAttempt(this.#source, loop)
         throw error
       } finally {
         signal.removeEventListener('abort', abort)
@@ -433,7 +431,7 @@ export class AnswerSteps {
   ): Promise<SdkLoop> {
     answer.dropLoop()
     const given = await this.#optionsOf(answer, signal)
-    const options = this.#isFromOlderRelease
+    const options = this.#lacksOptionsStep
       ? given
       : { ...given, timeout: splitTimeout(given).ofSdk }
     const messages = await promptOf(await this.#source.messages(), options)

@@ -28,7 +28,7 @@ export class LoopCallbacks {
    * first error on. Its calls are then held back, because they count only if no retry follows.
    */
   #state: 'replaying' | 'live' | 'failing' | 'stopping' | 'dropped' = 'replaying'
-  readonly #held: { readonly call: () => unknown; readonly isFailure: boolean }[] = []
+  readonly #held: (() => unknown)[] = []
   /** The latest beginnings that each integration of telemetry has missed during the replay. */
   readonly #missed = new Map<string, () => unknown>()
 
@@ -50,10 +50,9 @@ export class LoopCallbacks {
     this.#state = isHeard ? 'stopping' : 'dropped'
   }
 
-  /** Makes the calls that were held back, or only those about failures, and drops the others. */
-  release(which: 'all' | 'failures' = 'all'): Promise<void> {
-    const held = this.#held.splice(0).filter(({ isFailure }) => isFailure || which === 'all')
-    return callAll(held.map(({ call }) => call))
+  /** Makes the calls that were held back. */
+  release(): Promise<void> {
+    return callAll(this.#held.splice(0))
   }
 
   applyTo(options: AnswerOptions): AnswerOptions {
@@ -99,9 +98,7 @@ export class LoopCallbacks {
       }
       const isFailure = FAILURES.includes(name) || Object(event).chunk?.type === 'error'
       if (isFailure && this.#state === 'live') this.#state = 'failing'
-      // Telemetry needs all its calls to end the spans of a failed attempt.
-      if (this.#state === 'failing')
-        this.#held.push({ call, isFailure: isFailure || owner === 'telemetry' })
+      if (this.#state === 'failing') this.#held.push(call)
       return this.#state === 'live' || this.#state === 'stopping' ? call() : undefined
     }
   }

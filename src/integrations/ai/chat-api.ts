@@ -21,8 +21,7 @@ export interface ChatOptions<Tools extends ToolSet = ToolSet> {
   readonly store: ChatStore
   /**
    * The model, its tools and the other options of `streamText`, or a function that chooses them for
-   * each answer. The function is called once on each replica that works on the answer. Without
-   * `defaults: '0.7'`, it is also called again after the wait for a retry.
+   * each answer. The function is called once on each replica that works on the answer.
    */
   readonly answer:
     | AnswerOptions<Tools>

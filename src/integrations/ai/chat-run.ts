@@ -127,15 +127,15 @@ export class ChatRun implements AnswerSource {
   async #answerAndSave(): Promise<void> {
     const run = this.#run
     let beginning = 'refused' as Beginning
-    let isFromOlderRelease = false
+    let lacksOptionsStep = false
     let end: EarlyEnd | undefined
     let failure: unknown
     try {
       await run.shield(async (run) => {
         beginning = await run.step('question', (step) => this.#saveQuestion(step), STORE_STEPS)
-        isFromOlderRelease = await this.#isFromOlderRelease(run, beginning)
+        lacksOptionsStep = await this.#lacksOptionsStep(run, beginning)
       })
-      if (beginning !== 'refused') await this.#steps.execute({ beginning, isFromOlderRelease })
+      if (beginning !== 'refused') await this.#steps.execute({ beginning, lacksOptionsStep })
     } catch (error) {
       end = this.#steps.endFor(error)
       failure = error
@@ -156,11 +156,10 @@ export class ChatRun implements AnswerSource {
   }
 
   /**
-   * Both releases store `continued`, because release 0.6 runs approved tools only for that value. A
-   * further step therefore stores whether that release has gone beyond the question. A patch would
-   * do the same, but would keep a worker of release 0.6 from continuing the run after a rollback.
+   * Recognises the stored runs that have gone beyond the question without the step `options`. The
+   * beginning `continued` does not tell, so a further step stores the answer.
    */
-  async #isFromOlderRelease(run: WorkflowRun, beginning: Beginning): Promise<boolean> {
+  async #lacksOptionsStep(run: WorkflowRun, beginning: Beginning): Promise<boolean> {
     if (this.#input.userId === undefined || beginning === 'new') return true
     const hasGoneOn = () => this.#messages === undefined && this.#chats.hasAnswerSteps(this.runId)
     return beginning === 'continued' && run.step('continue', hasGoneOn, STORE_STEPS)

@@ -137,7 +137,7 @@ export class ChatService {
         await this.#endOf(view.runId, signal)
       else if (at >= 0 || ownRunId !== undefined) {
         const { cause, state } = await this.#endOf(isLatest ? view.runId : ownRunId, signal)
-        // A run stores no ending if it is cancelled by force, or if release 0.6 ends it.
+        // A run stores no ending if it is cancelled by force, and a stored chat may lack it.
         const ending = (await this.#chats.load(key)).endings?.[answerId] ?? state
         return checkedAnswer(
           view.messages.find((one) => one.id === answerId),

@@ -14,12 +14,12 @@ import { applyRequest, parseRequest } from './chat-request.ts'
 export interface RunInput {
   /**
    * It must be the first member, because a completed run keeps only the beginning of its input.
-   * Release 0.6 omits it.
+   * A stored input may lack it.
    */
   readonly chatId?: string
   /** The JSON of a `ChatRequest`. */
   readonly request: string
-  /** The user who has asked, who need not own the chat and its run. Release 0.6 omits it. */
+  /** The user who has asked, who need not own the chat and its run. A stored input may lack it. */
   readonly userId?: string
   /** The `data` of the user's grant, which a run does not have by itself. */
   readonly userData: unknown
@@ -79,7 +79,7 @@ export class Chats {
     }
   }
 
-  /** Returns undefined for an unknown run, and for a completed one that release 0.6 has started. */
+  /** Returns undefined for an unknown run, and for a completed one whose input lacks `chatId`. */
   async chatIdOf(runId: string): Promise<string | undefined> {
     const details = await this.#node.jobs.details(this.#runOf(runId).queue, runId)
     const input = details?.payload as RunInput | null | undefined
@@ -169,7 +169,7 @@ export class Chats {
 
 /**
  * Returns the ids, among those of the chat's user, that the run after the given one can have. The
- * first must stay the one that release 0.6 uses. The others are spares for the ten minutes in which
+ * first is the usual one. The others are spares for the ten minutes in which
  * the queue refuses the id of an erased run. They are few, because each load looks them all up.
  */
 export function nextRunIds(chatId: string, runId: string | null): string[] {

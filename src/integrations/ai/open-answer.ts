@@ -79,11 +79,6 @@ export class OpenAnswer {
     this.#pausedAt = undefined
   }
 
-  /** Lets the callbacks hear of another attempt, after they have been told of a failed one. */
-  forgetReportedEnd(): void {
-    if (this.#told.hasEnded) Object.assign(this.#told, { hasBegun: false, hasEnded: false })
-  }
-
   /** Calls `onAbort` or `onError`, unless a loop has reported the end. */
   async reportEnd({ cause, is }: EarlyEnd, to: 'all' | 'telemetry' = 'all'): Promise<void> {
     const options = await this.options

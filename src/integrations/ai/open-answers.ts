@@ -5,7 +5,6 @@
  */
 import { type LogScope, unlessAborted } from '../../core/base/index.ts'
 import { type AnswerOpener, type EarlyEnd, OpenAnswer } from './open-answer.ts'
-import type { SdkLoop } from './sdk-loop.ts'
 
 /** Beyond this number, the answer that has waited longest is closed, and later opened again. */
 const WAITING_MAX = 1_000
@@ -19,16 +18,12 @@ export interface OpenAnswersDeps {
   readonly log: LogScope
   /** Whether options without `onClose` get `onAbort` when their answer goes on without them. */
   readonly abortsMovedAnswers: boolean
-  /** If false, the application hears of each failed attempt, and may choose other options. */
-  readonly hidesRetriesOfAnswers: boolean
 }
 
 interface Entry {
   readonly answer: OpenAnswer
   /** The number of attempts that use it. One that has timed out may overlap with the next. */
   users: number
-  /** The execution in which the latest attempt has failed, unless retries are hidden. */
-  failedIn?: WeakRef<AnswerOpener> | undefined
 }
 
 export class OpenAnswers {
@@ -57,23 +52,6 @@ export class OpenAnswers {
     } finally {
       if (--entry.users === 0 && this.#entries.get(key) === entry) this.#wait(key, opener.runId)
     }
-  }
-
-  /** Tells the application of a failed attempt, unless retries are hidden from it. */
-  async failAttempt(opener: AnswerOpener, loop: SdkLoop): Promise<void> {
-    const entry = this.#entries.get(keyOf(opener))
-    if (this.#deps.hidesRetriesOfAnswers || entry?.answer.loop !== loop) return
-    entry.failedIn = new WeakRef(opener)
-    await loop.callbacks.release('failures')
-  }
-
-  /** After a failure that the application has seen, a new execution gets new options. */
-  beginAttempt(opener: AnswerOpener): void {
-    const entry = this.#entries.get(keyOf(opener))
-    if (entry?.failedIn === undefined) return
-    if (entry.failedIn.deref() === opener) entry.answer.forgetReportedEnd()
-    else this.close(opener)
-    entry.failedIn = undefined
   }
 
   /** Does nothing if the answer is not open. Options that are not ready yet are closed later. */

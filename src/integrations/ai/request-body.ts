@@ -33,10 +33,7 @@ export class RequestBody {
     return body === undefined && messages?.length === 0 && !replaces
   }
 
-  /**
-   * Earlier releases copy the fields that they do not know through their own runs, so a field
-   * counts only if the latest run has stored it.
-   */
+  /** A stored chat may have the field of an earlier run, and only that of the latest counts. */
   async inheritedFrom({ body, bodyInRun, runId }: StoredChat): Promise<unknown> {
     const { request, userId } = this.#origin
     const counts = (field: NonNullable<typeof bodyInRun>) =>

@@ -2,7 +2,7 @@
 
 import type { ToolSet } from 'ai'
 import type { WorkflowWorker } from '../../client.ts'
-import { defaultFlagsOf, type User } from '../../core/base/index.ts'
+import type { User } from '../../core/base/index.ts'
 import type { Call } from '../../core/rpc/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
 import { WRITTEN_FOR } from '../../jobs/workflows/workflow-defaults.ts'
@@ -60,10 +60,9 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   const chats = new Chats(store, node, name)
   const service = new ChatService(node, name, chats, options)
   const { cleanUps, hookLog: log } = lifecycleOf(node)
-  const flags = defaultFlagsOf(node.settings.defaults)
   // Fixed options have opened nothing for one answer.
-  const abortsMovedAnswers = typeof answer === 'function' && flags.abortsMovedAnswers
-  const answers = new OpenAnswers({ ...flags, runs: chats, log, abortsMovedAnswers })
+  const abortsMovedAnswers = typeof answer === 'function'
+  const answers = new OpenAnswers({ runs: chats, log, abortsMovedAnswers })
   const functions = {
     load: async (call: Call, chatId: unknown, index: number) =>
       service.load(userOf(call), chatId, index),

@@ -8,7 +8,6 @@ import {
   consoleLogWith,
   createLiteEnv,
   createSystemRandom,
-  defaultFlagsOf,
   unlessAborted,
 } from '../../core/base/index.ts'
 import {
@@ -96,14 +95,7 @@ export async function createServerlessNode(
     { logLevel: 'WARNING', ...others, enableDefaultQueue: false, monitoringEnabled: false },
     { contract, encryption, env, network: NO_NETWORK },
   )
-  const { clusterId, defaults, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
-  const { alertsWithoutNode } = defaultFlagsOf(defaults ?? undefined)
-  if (given.alerting && !alertsWithoutNode)
-    env.log
-      .scope('fabric.alerting')
-      .warn(
-        "a serverless application sends the alerts of its setting alerting only with defaults: '0.8'",
-      )
+  const { clusterId, jobOutcomeSeconds, jobOutcomesMax, release } = alone.settings
   const worker = await connectWorker(
     {
       ...{
@@ -118,8 +110,7 @@ export async function createServerlessNode(
         withholdErrorMessages: alone.settings.withholdErrorMessages ?? undefined,
       },
       databaseConnectionsMax: databaseConnectionsMax ?? undefined,
-      alerting: (alertsWithoutNode && given.alerting) || undefined,
-      defaults: defaults ?? undefined,
+      alerting: given.alerting ?? undefined,
       detectDependencies: alone.settings.detectDependencies,
       release: release ?? undefined,
       storeEvidence: alone.settings.storeEvidence ?? undefined,

@@ -17,7 +17,7 @@ export function isNextDev(): boolean {
   // Only `next dev` forks this script. `next start` serves in its own process.
   const isForked = variables.NEXT_RUNTIME === 'nodejs' && DEV_SCRIPT.test(process.argv[1] ?? '')
   // A custom server has no such sign. From Next.js 16.2 on, it has this private variable, which
-  // released applications rely on. If Next.js drops it, such a server counts as production.
+  // applications rely on. If Next.js drops it, such a server counts as production.
   return isForked || variables.__NEXT_DEV_SERVER === '1'
 }
 

@@ -33,7 +33,7 @@ export class ReceivedMessages {
     const startedAt = this.#startedAt
     this.#startedAt ??= now
     if (startedAt === undefined || !wanted) return wanted
-    // A node that has given a cursor replays from there. Older nodes need the estimate below.
+    // A node that has given a cursor replays from there. Python nodes give none.
     if (this.position.cursor) return Math.min(wanted, MARGIN_SECONDS)
     const from = Math.max(startedAt - wanted, this.#completeUntil - MARGIN_SECONDS)
     // If the clock has been set back, the gap is unknown.

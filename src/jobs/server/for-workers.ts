@@ -43,8 +43,6 @@ import { limitOperations } from './service/limit-operations.ts'
 import { operation } from './service/operation.ts'
 import { triggerOperation } from './service/trigger-operation.ts'
 
-export { DeploymentNotices, storeNotice } from './deployments/deployment-notices.ts'
-export { deploymentFindings } from './diagnosis/deployment-doctor.ts'
 export { queueFindings, storedFacts } from './diagnosis/stored-findings.ts'
 
 export interface WorkerQueuesInit {
@@ -167,7 +165,7 @@ export class WorkerQueues {
       triggerOperation(this.#access, deployments, declareEvents),
       ...consumerOperations(this.#access, {
         ...deps,
-        screen: own.isTracked ? (...given) => deployments.screen(...given) : undefined,
+        screen: (...given) => deployments.screen(...given),
       }),
       ...limitOperations(this.#access, this.#limits),
       operation('queue_declare', async ({ config, queue_name: queue }): Promise<QueueDeclared> => {

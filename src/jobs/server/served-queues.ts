@@ -10,7 +10,6 @@ import { PolledLevels } from '../../core/telemetry/index.ts'
 import type { ResourceReading } from '../../core/wire/index.ts'
 import type { PostgresQueueStorage, QueueStorage } from '../storage/index.ts'
 import type { QueueConfig, QueueSendResult } from '../wire/index.ts'
-import { DeploymentNotices } from './deployments/deployment-notices.ts'
 import { BlockedRuns } from './diagnosis/blocked-runs.ts'
 import { ConsumerWatch } from './diagnosis/consumer-watch.ts'
 import { encryptionFactsOf } from './diagnosis/encryption-doctor.ts'
@@ -88,7 +87,6 @@ export class ServedQueues implements QueueApi {
       ...(this.#calledQueues.has(queue.name) && { has_called_worker: true }),
     }),
   }
-  #notices: DeploymentNotices | undefined
   #stopWaits: Cancel | undefined
   #levels: PolledLevels | undefined
 
@@ -228,7 +226,6 @@ export class ServedQueues implements QueueApi {
     const claims = this.local
       ? undefined
       : (storage() as PostgresQueueStorage).shared.openWork.claims
-    if (!this.local) this.#notices = new DeploymentNotices(env.clock, this.erasures.host.keys())
     this.#levels =
       work &&
       new PolledLevels(
@@ -258,8 +255,7 @@ export class ServedQueues implements QueueApi {
       return (await Promise.all([open.levels(), ...looks]))[0]
     }
     this.#absences = absences
-    this.#notices = new DeploymentNotices(env.clock, shared.clusterKeys)
-    await Promise.all([levels(), this.#notices.firstRead])
+    await levels()
     this.#levels = work && new PolledLevels(env, work, { ...open, levels })
     const stored = { queues: this.registry, limits: this.#limits, isShared: true }
     this.#stopWaits = work?.waits.add(new StoredWaits(stored))
@@ -300,7 +296,6 @@ export class ServedQueues implements QueueApi {
       // A key that a passive node lacks holds up no work.
       ...(this.#absences === undefined && encryptionFactsOf(queues)),
       ...this.#dispatcher.watch.facts(),
-      ...this.#notices?.facts(),
       ...this.#jobs.failingHooks.facts(),
     }
   }

@@ -1,6 +1,6 @@
 /** The types of the worker that needs only PostgreSQL. */
 
-import type { Defaults, SentPayloads } from '../../core/client/contract/api-types.ts'
+import type { SentPayloads } from '../../core/client/contract/api-types.ts'
 import type { ServerMethods } from '../../jobs/api/server-methods.ts'
 import type { BatchHandler, ConsumeBatchOptions } from '../../jobs/client/batch-consumer.ts'
 import type { ConsumeOptions, Consumer } from '../../jobs/client/consumer-api.ts'
@@ -20,7 +20,7 @@ export interface DatabaseWorkerOptions extends DatabaseClientOptions {
   readonly databaseConnectionsMax?: number | undefined
   /** Whether the outgoing requests of steps and handlers are measured. The default is true. */
   readonly detectDependencies?: boolean | undefined
-  /** Whether the traces of failed and slow work are stored. The default is that of `defaults`. */
+  /** Whether the traces of failed and slow work are stored. The default is true. */
   readonly storeEvidence?: boolean | undefined
   /**
    * The channels and routing rules for alerts, as in a node's setting of this name. The calls of
@@ -112,7 +112,7 @@ export interface DatabaseWorker<A = unknown>
   extends DatabaseClient<A>,
     ServerMethods<A>,
     WorkMethods,
-    Pick<WorkflowMethods<A & Defaults>, 'workflow'>,
+    Pick<WorkflowMethods<A>, 'workflow'>,
     Pick<TypedQueueMethods<A>, 'consume' | 'consumeBatch' | 'declareQueue'> {
   /** Starts, finds and schedules runs. */
   readonly workflows: DatabaseClient<A>['workflows'] & ServerMethods<A>['workflows']

@@ -5,7 +5,6 @@
 
 import {
   type Cancel,
-  defaultFlagsOf,
   detachedContext,
   type Env,
   interceptRejections,
@@ -77,8 +76,7 @@ export async function connectWorker(
 ): Promise<PostgresWorker> {
   const options = typeof target === 'string' ? { databaseUrl: target } : target
   const [env, program, database] = await clientParts(options, RULES)
-  const isTracked = defaultFlagsOf(program.defaults).tracksDeployments
-  const own = new OwnDeployment(env, identityOf(options), { isTracked })
+  const own = new OwnDeployment(env, identityOf(options))
   const notifierConfig =
     options.alerting &&
     (await import('../../core/settings/alert-structures.ts')).readAlertingOption(options.alerting)
@@ -191,7 +189,7 @@ export class PostgresWorker extends PostgresClient {
 
   #disconnectingAfter<T>(call: Promise<T>, isFollowed: (answer: T) => boolean): Promise<T> {
     const isWorker = this.hasDefinitions || this.idle.keepAwake !== undefined
-    const disconnects = isWorker && this.flags.disconnectsBeforeFreezes && !this.isCalledByWork
+    const disconnects = isWorker && !this.isCalledByWork
     return disconnects ? this.idle.after(call, isFollowed) : call
   }
 
@@ -216,14 +214,14 @@ export class PostgresWorker extends PostgresClient {
 
   async workWithin(budget: TimeBudget): Promise<WorkResult> {
     // A suspended run may still await what it has begun in an earlier call.
-    if (this.#workflows.size > 0 && this.flags.leavesLateRejections && !this.#isClosing)
+    if (this.#workflows.size > 0 && !this.#isClosing)
       this.#stopIntercepting ??= interceptRejections(this.#env.log.scope('client.api'))
     const takeBack = this.#host.lend(this.#env.log.scope('server'))
     // The runs of all users share an invocation, so they must not see the context of one request.
     return detachedContext()(() => this.#host.run(() => this.#work(budget))).finally(async () => {
       takeBack()
       // Steps may have used the client's connection.
-      if (this.flags.disconnectsBeforeFreezes && isServerlessHost()) await this.disconnect()
+      if (isServerlessHost()) await this.disconnect()
     })
   }
 

@@ -110,7 +110,7 @@ export class WorkerSession implements OwnNode {
     this.calls = new CallRecorder(env, storage.workerCalls, { name, release })
     this.#watch = options.watch
     this.alerts = options.notifierConfig && new AlertRounds(env, (ms) => this.#sendAlerts(ms))
-    if (options.storeEvidence ?? defaultFlagsOf(options.program.defaults).storesEvidence) {
+    if (options.storeEvidence !== false) {
       const { evidenceBudgets: budgets } = options
       this.#evidence = new WorkerEvidence({ env, storage, examples: work.examples, name, budgets })
     }
@@ -132,7 +132,7 @@ export class WorkerSession implements OwnNode {
   async opened(): Promise<void> {
     try {
       await this.#storage.opened
-      await this.#guard.afterMigration(this.#env.clock, this.#storage)
+      await this.#guard.afterMigration(this.#storage)
     } catch (error) {
       throw callError(error, 'lookup')
     }

@@ -6,7 +6,6 @@ import type { Env } from '../../core/base/index.ts'
 import { intactEntries } from '../../core/storage/index.ts'
 import type { Finding, NotifierConfig } from '../../core/telemetry/index.ts'
 import type { Problem, Silence } from '../../core/wire/index.ts'
-import { DeploymentNotices, deploymentFindings } from '../../jobs/server/for-workers.ts'
 import type { PostgresQueueStorage } from '../../jobs/storage/index.ts'
 import {
   createAlertBackends,
@@ -32,7 +31,6 @@ export interface WorkerWatchOptions {
 export class WorkerWatch {
   readonly #env: Env
   readonly #name: string
-  readonly #clusterId: string
   readonly #judge: WorkerJudge
   readonly #notifier: RoundNotifier | undefined
 
@@ -40,7 +38,6 @@ export class WorkerWatch {
     const backends = createAlertBackends(print)
     this.#env = env
     this.#name = name
-    this.#clusterId = clusterId
     this.#judge = new WorkerJudge(env, { clusterId })
     this.#notifier =
       config && new RoundNotifier({ env, application, backends, config, clusterId, sender: name })
@@ -86,15 +83,8 @@ export class WorkerWatch {
     }
   }
 
-  async #findings(storage: PostgresQueueStorage): Promise<Finding[]> {
-    const { clock } = this.#env
-    const notices = new DeploymentNotices(clock, storage.shared.clusterKeys)
-    const [judged] = await Promise.all([
-      this.#judge.refresh(workerSourceOf(storage)),
-      notices.firstRead,
-    ])
-    const by = { node_id: this.#name, cluster_id: this.#clusterId, wall_clock: clock.wall() }
-    return [...judged, ...deploymentFindings({ ...by, ...notices.facts() })]
+  #findings(storage: PostgresQueueStorage): Promise<readonly Finding[]> {
+    return this.#judge.refresh(workerSourceOf(storage))
   }
 
   async #muted({ shared }: PostgresQueueStorage, problems: readonly Problem[]): Promise<Problem[]> {

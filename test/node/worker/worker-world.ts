@@ -15,7 +15,7 @@ export function onWorkers(databaseUrl: string, second: 'node' | 'worker'): OpenW
     const members: (Node | undefined)[] = []
     async function start(index: number): Promise<Node> {
       if (index === 1 && second === 'node') return startNode(databaseUrl, { clusterId })
-      const own = new OwnDeployment(env, identityOf({}), { isTracked: false })
+      const own = new OwnDeployment(env, identityOf({}))
       const session = new WorkerSession(env, {
         databaseUrl,
         clusterId,

@@ -25,18 +25,6 @@ describe.runIf(isPostgresNeeded)('the health of a worker', () => {
     expect(await workHealth(blog)).toMatchObject({ isHealthy: false, scheduledAt: null })
   })
 
-  it('lists a preview that has worked on its database', async () => {
-    const clusterId = newName()
-    const production = await workerOf('order', { clusterId })
-    await production.work(SCHEDULED)
-    const preview = await workerOf('order', { clusterId, deployment: { preview: true } })
-    await preview.work({ forMs: 60_000 })
-    expect(await workHealth(production)).toMatchObject({
-      isHealthy: true,
-      problems: [{ code: 'preview_shares_database', severity: 'warning' }],
-    })
-  })
-
   it('is an error while the database cannot be reached', async () => {
     await using worker = await connect('postgres://nobody@127.0.0.1:1/shop')
     await expect(workHealth(worker)).rejects.toMatchObject({ name: 'NotConnectedError' })

@@ -232,16 +232,6 @@ describe.skipIf(!isPostgresNeeded)('a command with only a database', { timeout: 
     expect([code, stdout.includes('hunter2')]).toEqual([1, false])
   })
 
-  it('names a preview that has worked on the database, at its first look', async () => {
-    const { readerUrl, url } = await workersDatabase(server)
-    const preview = await connect({ databaseUrl: url, deployment: { preview: true } })
-    onTestFinished(() => preview.close())
-    preview.workflow('draft', () => null)
-    await preview.work({ forMs: 5_000 })
-    const { stdout } = await project().mpreg('doctor', { DATABASE_URL: readerUrl })
-    expect(stdout).toContain('preview_shares_database')
-  })
-
   it('decrypts with keys from the environment, and does not miss them otherwise', async () => {
     const { readerUrl } = await workersDatabase(server, { isEncrypted: true })
     const { cwd, mpreg } = project()

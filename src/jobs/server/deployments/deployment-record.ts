@@ -15,8 +15,6 @@ export interface Deployment {
   readonly application: string
   readonly number?: number | undefined
   readonly triggers: string
-  /** Set if it holds ordinary leases instead. Its entry then serves only for warnings. */
-  readonly hasLeases?: true | undefined
 }
 
 export interface LiveDeployment extends Deployment {
@@ -26,6 +24,8 @@ export interface LiveDeployment extends Deployment {
   readonly isStaged?: true | undefined
   /** The time of a call of the scheduler within its last hour of such calls. */
   readonly scheduledMs?: number | undefined
+  /** A stored entry has this if its worker holds ordinary leases, which decide on its triggers. */
+  readonly hasLeases?: true | undefined
 }
 
 export interface DeploymentRecord {

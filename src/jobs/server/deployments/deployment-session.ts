@@ -1,6 +1,6 @@
 /**
  * Enters one session of a worker into the records of its queues, and acts on what they say. The
- * triggers of a record are also stored as a lease, which nodes and release 0.7.0 respect. A session
+ * triggers of a record are also stored as a lease, which nodes respect. A session
  * in which nothing changes needs one statement for all its queues.
  */
 import { backOff, type Env } from '../../../core/base/index.ts'
@@ -23,7 +23,6 @@ import {
   unionOf,
 } from '../events/trigger-leases.ts'
 import type { QueueRegistry } from '../registry/queue-registry.ts'
-import { storeNotice } from './deployment-notices.ts'
 import {
   type Deployment,
   type DeploymentRecord,
@@ -109,30 +108,30 @@ export class DeploymentSession {
     if (caller === undefined || own.identity.preview) return true
     if (!this.#entering.has(caller)) {
       const missing = [...own.queues].filter(([, one]) => !this.#entering.has(one))
-      const entering = own.isTracked ? this.#enterSoon(missing) : this.#enter(missing).catch(noop)
+      const entering = this.#enterSoon(missing)
       for (const [, one] of missing) this.#entering.set(one, entering)
     }
     await this.#entering.get(caller)
     const record = this.#entered.get(queue)?.record
-    if (own.isTracked && record && lacksScheduler(record, caller))
+    if (record === undefined) return true
+    if (lacksScheduler(record, caller))
       own.warnOnce(
         'no scheduler',
         `no scheduler has called any deployment of ${caller.application}, so earlier deployments keep their triggers and still take work. Let your scheduler call work({ forMs, scheduled: true }), or request the route for work in Next.js`,
       )
-    if (!record) return true
     const isReplaced = own.isReplacedIn(record, caller)
     if (isReplaced) {
       this.hasDeclined = true
       own.warnOfReplacement()
     }
-    const isForOwnEvents = isReplaced || (own.isTracked && isWithheld(record, caller))
+    const isForOwnEvents = isReplaced || isWithheld(record, caller)
     if (isForOwnEvents && caller.triggers !== NO_TRIGGERS) await this.#openForEvents(queue)
     return !isReplaced
   }
 
   /**
    * Gives an admitted queue the triggers that its record and its leases add up to. Only the
-   * scheduler's call removes any, because production may have gone back to release 0.7.0.
+   * scheduler's call removes any, because those of production may be in leases that have expired.
    */
   async applyTriggers(queue: string): Promise<void> {
     const stored = this.#deps.queues.get(queue)?.config.triggers
@@ -157,12 +156,9 @@ export class DeploymentSession {
   // The next three methods stand in for the `TriggerLeases` of a node.
 
   async renew(queue: string, lease: TriggerLease): Promise<void> {
-    const stored = () => this.#deps.queues.get(queue)?.config.triggers ?? undefined
-    const before = stored()
-    if (this.#holdsLeases && this.#renewals?.add(queue, lease, before)) return
-    if (this.#holdsLeases) await this.#leases.renew(queue, lease)
-    else await this.applyTriggers(queue)
-    if (!this.#deps.own.isTracked) await this.#reportUndone(queue, before, stored())
+    if (!this.#holdsLeases) return this.applyTriggers(queue)
+    const stored = this.#deps.queues.get(queue)?.config.triggers ?? undefined
+    if (!this.#renewals?.add(queue, lease, stored)) await this.#leases.renew(queue, lease)
   }
 
   async bridgeOutage(...given: Parameters<TriggerLeases['bridgeOutage']>): Promise<void> {
@@ -203,8 +199,7 @@ export class DeploymentSession {
   }
 
   get #holdsLeases(): boolean {
-    const { own } = this.#deps
-    return !own.isTracked || own.identity.preview === true || this.#call.isEndless
+    return this.#deps.own.identity.preview === true || this.#call.isEndless
   }
 
   get #nowMs(): number {
@@ -254,14 +249,13 @@ export class DeploymentSession {
 
   /** Notes the record that follows from this call, and returns the write if one is needed. */
   #plan(queue: string, caller: Deployment, rows: readonly DeploymentRow[]): RecordSwap | undefined {
-    const [{ declared, own }, call] = [this.#deps, this.#call]
+    const [{ declared }, call] = [this.#deps, this.#call]
     const [key, before] = [shortDigest(queue), rows.find(isRecord)?.value]
     const earlier = readRecord(before)
     const isScheduled = call.isScheduled || call.isEndless
     const record = recordAfter(earlier, caller, { ...call, isScheduled })
     // Another deployment may have changed the options since this one has declared them.
-    if (own.isTracked && isCurrent(record, caller) && !isCurrent(earlier, caller))
-      declared?.delete(queue)
+    if (isCurrent(record, caller) && !isCurrent(earlier, caller)) declared?.delete(queue)
 
     const leaseKey = `${key} ${HOLDER}`
     const held = rows.find((row) => row.key === leaseKey)
@@ -273,32 +267,13 @@ export class DeploymentSession {
     this.#entered.set(queue, { record, triggers: unionOf(lease ? [...others, lease] : others) })
 
     const [value, expiresMs] = [JSON.stringify(record), this.#nowMs + SILENCE_MS]
-    const renews = lease !== undefined && own.isTracked && isLive(record, caller)
+    const renews = lease !== undefined && isLive(record, caller)
     if (value === before && !(renews && expiresMs - (held?.expiresMs ?? 0) > RENEWAL_MS))
       return undefined
     const written = lease
       ? { key: leaseKey, value: JSON.stringify(lease), expiresMs }
       : held && { key: leaseKey, value: held.value, expiresMs: 0 }
-    // A deployment with leases must not revive the triggers of one that is gone.
-    return { key, before, value, ...((held || own.isTracked) && written && { lease: written }) }
-  }
-
-  /** Reports the triggers of later deployments that the lease of this one has ended. */
-  async #reportUndone(queue: string, before = '', after = ''): Promise<void> {
-    const { env, own, store } = this.#deps
-    const [caller, record] = [own.queues.get(queue), this.#entered.get(queue)?.record]
-    if (before === after || this.#call.isScheduled || !caller || !record) return
-    const undone = successorsOf(record, caller)
-      .flatMap(({ triggers }) => readTriggers(triggers) ?? [])
-      .find((one) => before.includes(JSON.stringify(one)) && !after.includes(JSON.stringify(one)))
-    if (undone === undefined) return
-    const about = { workflow: `${workflowOfQueue(queue)}`, event: undone.event }
-    own.warnOnce(
-      `undone ${queue}`,
-      `${own.name} has undone the trigger of workflow '${about.workflow}' for event '${about.event}', which a later deployment had set. Unless this is a rollback, such events may be lost until that deployment works again. Set defaults: '0.8' to prevent this`,
-    )
-    const notice = { kind: 'undone', deployment: own.name, ...about } as const
-    await storeNotice(env.clock, store.clusterKeys, notice).catch(noop)
+    return { key, before, value, ...(written && { lease: written }) }
   }
 }
 
@@ -309,5 +284,3 @@ function startsOn({ triggers }: Deployment, event: string | undefined): boolean 
 function isRecord({ kind }: DeploymentRow): boolean {
   return kind === 'record'
 }
-
-function noop(): void {}

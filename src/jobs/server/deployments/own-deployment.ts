@@ -23,18 +23,15 @@ const KEY_CHARACTERS = 8
 
 export class OwnDeployment {
   readonly identity: DeploymentIdentity
-  /** Whether the flag `tracksDeployments` is on. */
-  readonly isTracked: boolean
   /** Set once the database has turned out not to be for this preview. */
   isRefused = false
   readonly #log: LogScope
   readonly #queues = new Map<string, Deployment>()
   readonly #warned = new Set<string>()
 
-  constructor({ log }: Env, identity: DeploymentIdentity, { isTracked }: { isTracked: boolean }) {
+  constructor({ log }: Env, identity: DeploymentIdentity) {
     this.#log = log.scope('server')
     this.identity = identity
-    this.isTracked = isTracked
   }
 
   /** This deployment as the record of each of its queues has it. */
@@ -49,18 +46,15 @@ export class OwnDeployment {
 
   define(queue: string, triggers = NO_TRIGGERS): void {
     const { application, id, number } = this.identity
-    const text = JSON.stringify([application, id, triggers, this.isTracked])
+    // The keys in stored records were made with this `true`, unless their entries have `hasLeases`.
+    const text = JSON.stringify([application, id, triggers, true])
     const key = hash('sha256', text, 'base64url').slice(0, KEY_CHARACTERS)
-    const hasLeases = this.isTracked ? undefined : true
-    this.#queues.set(queue, { key, application, number, triggers, hasLeases })
+    this.#queues.set(queue, { key, application, number, triggers })
   }
 
-  /** Logs the first warning on each topic, and returns whether this one was the first. */
-  warnOnce(topic: string, text: string): boolean {
-    if (this.#warned.has(topic)) return false
+  warnOnce(topic: string, text: string): void {
+    if (!this.#warned.has(topic)) this.#log.warn(text)
     this.#warned.add(topic)
-    this.#log.warn(text)
-    return true
   }
 
   warnOfReplacement(): void {
@@ -94,7 +88,7 @@ export class OwnDeployment {
    * the form that they expect.
    */
   amend(stored: readonly QueueTriggers[]): readonly QueueTriggers[] {
-    if (!this.isTracked || this.isRefused) return stored
+    if (this.isRefused) return stored
     return stored.map((one) => {
       const own = this.#queues.get(one.name)?.triggers ?? one.triggers
       return own === one.triggers ? one : { ...one, triggers: mergedTriggers([one.triggers, own]) }
@@ -102,6 +96,6 @@ export class OwnDeployment {
   }
 
   get #isReplaceable(): boolean {
-    return this.isTracked && this.identity.id !== undefined && !this.identity.preview
+    return this.identity.id !== undefined && !this.identity.preview
   }
 }

@@ -282,23 +282,6 @@ describe('the doctor on queues', () => {
     },
   )
 
-  it.each([{ finds: ['warning preview_shares_database c', 'warning trigger_undone c/welcome'] }])(
-    'reports the notices of deployments that two replicas have read once',
-    ({ finds }) => {
-      const deployment_notices = [
-        { kind: 'preview', deployment: 'deployment 2', at: 0 },
-        { kind: 'undone', deployment: 'deployment 1', workflow: 'welcome', event: 'paid', at: 0 },
-      ]
-      const facts = { cluster_id: 'c', wall_clock: 60, deployment_notices }
-      const found = queueDoctor.examine(
-        examination(['a', 'b'].map((node_id) => ({ node_id, ...facts }))),
-      )
-      expect(found.map(({ code, severity, subject }) => `${severity} ${code} ${subject}`)).toEqual(
-        finds,
-      )
-    },
-  )
-
   it.each([{ finds: ['warning failure_hook_failing mails'] }])('judges a hook', ({ finds }) => {
     const failing_hooks = [{ queue: 'mails', job: 'j1', times: 3, since: 0 }]
     const found = queueDoctor.examine(

@@ -10,7 +10,6 @@ import { doctorOf, factsOf } from '../../../core/telemetry/index.ts'
 import { queueFactsCheck } from '../front/counts/fact-types.ts'
 import { type AbsenceFacts, absenceFacts, absenceRules } from './absence-doctor.ts'
 import { type BlockedRunFacts, blockedRunFacts, blockedRunRules } from './blocked-runs.ts'
-import { type DeploymentFacts, deploymentFacts, deploymentRules } from './deployment-doctor.ts'
 import { type DivisionFacts, divisionFacts, divisionRules } from './division-doctor.ts'
 import { type QueueListFacts, queueRules } from './doctor-rules.ts'
 import { type EncryptionFacts, encryptionFacts, encryptionRules } from './encryption-doctor.ts'
@@ -22,7 +21,6 @@ import { type StuckLineFacts, slotHeld, stuckLineFacts } from './stuck-lines.ts'
 export interface QueueNodeFacts
   extends AbsenceFacts,
     BlockedRunFacts,
-    DeploymentFacts,
     DivisionFacts,
     EncryptionFacts,
     EventFacts,
@@ -37,7 +35,6 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
   record<QueueNodeFacts>({
     ...absenceFacts,
     ...blockedRunFacts,
-    ...deploymentFacts,
     ...divisionFacts,
     ...encryptionFacts,
     ...eventFacts,
@@ -55,7 +52,6 @@ export const queueDoctor = doctorOf<QueueNodeFacts>(
     hookFailing,
     ...encryptionRules,
     ...eventRules,
-    ...deploymentRules,
     ...divisionRules,
     ...absenceRules,
   ],

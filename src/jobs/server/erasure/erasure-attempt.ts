@@ -256,7 +256,6 @@ export class ErasureAttempt {
   }
 
   #noteUnserved(awaited: readonly FamilyMember[]): void {
-    if (!this.#deps.access.flags.awaitsWorkersOnce) return
     for (const [name, own] of Map.groupBy(awaited, ({ queue }) => queue.name))
       if (own.every(({ isUntaken, stage }) => isUntaken && stage !== 'ended'))
         this.#unserved.add(name)

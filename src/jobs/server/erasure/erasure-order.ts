@@ -49,7 +49,7 @@ export interface StoredOrder {
   readonly touched: readonly string[]
   /** The queues outside the shared database that a node has seen. */
   readonly outside: readonly string[]
-  /** The id under which any replica records the success. Release 0.7.0 does not store it. */
+  /** The id under which any replica records the success. A stored order may lack it. */
   readonly recordId?: string | undefined
 }
 

@@ -39,8 +39,7 @@ interface Rewrite {
 interface RewriteRequest {
   readonly attempt: number
   readonly key: string
-  /** Nodes of release 0.7.0 do not send it, and take any answer for a success. */
-  readonly waitMs?: number
+  readonly waitMs: number
 }
 
 interface Instances {
@@ -207,15 +206,14 @@ export class ErasureSteps {
     if (this.#rewrites.size >= REWRITES_KEPT) this.#rewrites.clear()
     this.#rewrites.set(key, rewrite)
     const late = Promise.withResolvers<'late'>()
-    const cancel =
-      waitMs === undefined ? undefined : this.#env.timers.after(waitMs, () => late.resolve('late'))
+    const cancel = this.#env.timers.after(waitMs, () => late.resolve('late'))
     try {
       if ((await Promise.race([rewrite.done, late.promise])) === 'late') return false
     } catch (error) {
       rewrite.failedIn = attempt
       throw error
     } finally {
-      cancel?.()
+      cancel()
     }
     const problem = await this.#access.whyIncomplete(queue)
     if (problem !== undefined) throw new Error(problem)

@@ -48,7 +48,7 @@ export interface InspectedJob {
   readonly beganMs: number
   /** `hook` means that the job has ended, and its `onCancelled` or `onFailed` has not. */
   readonly stage: 'open' | 'hook' | 'ended'
-  /** Whether the job or its hook waits for a worker. Nodes of release 0.7.0 do not say. */
+  /** Whether the job or its hook waits for a worker. It is absent if nothing can run. */
   readonly isUntaken?: boolean
   readonly descendants: readonly Candidate[]
   /** The places of its steps in the lines of limits. */

@@ -133,7 +133,7 @@ function absorptionOf(placed: readonly PlacedEvent[]): Absorption {
   })
   const recipients = [...Map.groupBy(placed, ({ tally }) => tally.id)].map(([id, own]) => {
     const last = own.at(-1) as PlacedEvent
-    // With the seal, a node of any release starts the run if this one crashes first.
+    // With the seal, another node starts the run if this one crashes first.
     const parts = [tallyPart(last.tally), ...(fills(last) ? [SEAL] : [])]
     return { id, signals: own.map(({ event }) => collectedSignal(event)), parts }
   })

@@ -51,8 +51,6 @@ export interface CollectorParts {
   readonly runs: TriggeredRuns
   readonly order: DebounceOrder
   readonly retries: EventRetries
-  /** Whether the jobs that a delivery adds get flows. */
-  readonly usesFlows: boolean
 }
 
 const ROUNDING_SECONDS = 0.001
@@ -72,19 +70,17 @@ export class Collectors {
   readonly #runs: TriggeredRuns
   readonly #order: DebounceOrder
   readonly #retries: EventRetries
-  readonly #usesFlows: boolean
   readonly #claim: StepClaim
   /** When the delivery began, in Unix seconds. {@link ownPlaceFor} reads it. */
   #deliveredAt = 0
   /** No event in the lane's newest debounces is later than this, except this delivery's own. */
   #latest: EventMoment | undefined
 
-  constructor({ order, queue, retries, runs, usesFlows }: CollectorParts, claim: StepClaim) {
+  constructor({ order, queue, retries, runs }: CollectorParts, claim: StepClaim) {
     this.#queue = queue
     this.#runs = runs
     this.#order = order
     this.#retries = retries
-    this.#usesFlows = usesFlows
     this.#claim = claim
   }
 
@@ -122,7 +118,7 @@ export class Collectors {
   async nextPlaceFor(event: DeliveredEvent, submittedMs: number): Promise<Tally> {
     const now = { at: this.#deliveredAt, turn: 0 }
     // A clock can stand still or go back, so the stored moments decide.
-    if (this.#order.isEnforced && event.starts?.debounce)
+    if (event.starts?.debounce)
       this.#latest ??= await latestMoment(this.#queue.jobs, now, await this.#newest(event))
     return firstTally(event, submittedMs, this.#order.momentAfter(this.#latest ?? now))
   }
@@ -201,12 +197,9 @@ export class Collectors {
     await jobs.addParts([{ id, ...SEAL }])
     const events = await this.#eventsOf(id)
     const [first] = events
-    if (first === undefined || !isDebounce(id)) return this.#submit(id, events)
-    const tally = await readTally(jobs, id)
-    if (this.#order.isEnforced) await this.#startOlder(first, tally)
-    const effects = await this.#submit(id, events)
-    this.#order.noteStarted(first, tally)
-    return effects
+    if (first !== undefined && isDebounce(id))
+      await this.#startOlder(first, await readTally(jobs, id))
+    return this.#submit(id, events)
   }
 
   /** Starts the runs of the lane's debounces whose events are older than the last one of `own`. */
@@ -290,7 +283,7 @@ export class Collectors {
     )
     const payload: EventPayload = { delivery: { workflow: event.workflow, data: null } }
     const job = { id, topic: TOPICS.collector, payload, options, delivery: event }
-    const sent = await this.#queue.enqueue(this.#usesFlows ? inFlow(job, 'collector') : job)
+    const sent = await this.#queue.enqueue(inFlow(job, 'collector'))
     // An erased collector keeps nothing, and the other events of the lane must not wait for it.
     if (sent.error_message !== null && sent.error_code !== 'id_taken')
       throw new Error(sent.error_message)

@@ -42,10 +42,10 @@ export async function deliverEvent(
   const { runs } = parts
   const { event } = attempt
   const { signals, starts, workflow } = event
-  // Release 0.7.0 copies this form from the trigger, and drops the data. See `matchedFieldOf`.
+  // A stored job may have the trigger's mark for `match`, but no data. See `matchedFieldOf`.
   if ((signals ?? event.cancels) === false)
     throw new UndeliverableEventError(
-      `event '${event.origin.name}' was sent through release 0.7.0, which does not know the match of workflow '${workflow}'; upgrade all nodes and clients of mpreg/postgres, and then send it again with another id`,
+      `event '${event.origin.name}' was stored without the data for the match of workflow '${workflow}'; send it again with another id`,
     )
   const plan = await planOf(parts, attempt)
   const effects = await reachAll(parts, attempt, plan)

@@ -48,8 +48,7 @@ export interface EventDispatcherDeps {
 interface ReceivedJob {
   readonly queue: Queue
   readonly runs: TriggeredRuns
-  /** It is undefined if later events may pass a failed one. */
-  readonly lanes: FailedLanes | undefined
+  readonly lanes: FailedLanes
   readonly claim: StepClaim
   readonly message: ReceivedQueueMessage
   readonly content: EventPayload
@@ -82,7 +81,7 @@ export class EventDispatcher {
   readonly #deps: EventDispatcherDeps
   readonly #running: RunningDeliveries
   readonly #retries: EventRetries
-  readonly #order: DebounceOrder
+  readonly #order = new DebounceOrder()
   /** It is set while a queue is being consumed. */
   #consuming: AbortController | undefined
   #stopObserving: (() => void) | undefined
@@ -91,8 +90,7 @@ export class EventDispatcher {
   constructor(deps: EventDispatcherDeps) {
     this.#deps = deps
     this.#running = new RunningDeliveries(deps.env)
-    this.#retries = new EventRetries(deps.env, deps.access.flags)
-    this.#order = new DebounceOrder(deps.env, deps.access.flags)
+    this.#retries = new EventRetries(deps.env)
     const unreceived = new UnreceivedEvents(deps.env, deps.queues)
     this.watch = new EventWatch(deps.env.clock, deps.keys, unreceived)
   }
@@ -130,10 +128,10 @@ export class EventDispatcher {
   }
 
   async #consume(queue: Queue, signal: AbortSignal): Promise<void> {
-    const { asked, env, service } = this.#deps
+    const { asked, env, keys, service } = this.#deps
     const failed = new FailedRuns(env, this.#deps.access)
     const subscriberId = `dispatcher_${env.random.ulid()}`
-    const turns = new KeylessTurns(env, queue, this.#deps.access.flags)
+    const turns = new KeylessTurns(env, queue)
     for (let failures = 0; !signal.aborted;) {
       try {
         const max = await this.#running.room()
@@ -142,7 +140,7 @@ export class EventDispatcher {
         const request = { max, signal, subscriberId, waitSeconds: QUEUE_WAIT_SECONDS_MAX }
         const runs = new TriggeredRuns(env, service, failed)
         const messages = await turns.receive({ ...request, consumer: asked?.(subscriberId) })
-        const lanes = this.#failedLanesOf(queue)
+        const lanes = new FailedLanes(env.clock, keys(), queue)
         for (const message of messages) {
           const { attempt, message_id: id, token } = message
           const claim = { id, consumer: subscriberId, attempt, token }
@@ -171,11 +169,6 @@ export class EventDispatcher {
     this.#sweepAtMs = nowMs + SWEEP_MS.next
     // An outage of the storage is reported elsewhere, and the next sweep makes up for this one.
     new FailedLanes(env.clock, keys(), queue).sweep(signal).catch(() => {})
-  }
-
-  #failedLanesOf(queue: Queue): FailedLanes | undefined {
-    const { access, env, keys } = this.#deps
-    return access.flags.shedsRefusedEvents ? new FailedLanes(env.clock, keys(), queue) : undefined
   }
 
   #begin(job: ReceivedJob, signal: AbortSignal): void {
@@ -215,7 +208,7 @@ export class EventDispatcher {
     const isShed =
       topic !== TOPICS.collector && (await this.#retries.mustMakeRoom(queue, delivery, error))
     const holder = holderOf(job)
-    if (holder && (isShed || isLastRefusal(queue, message, error))) await lanes?.join(holder)
+    if (holder && (isShed || isLastRefusal(queue, message, error))) await lanes.join(holder)
     if (isShed || (await this.#isLost(workflow, sentAt))) return { detail, requeue: false }
     const delaySeconds = this.#retries.plan(workflow, sentAt)
     return {
@@ -234,7 +227,7 @@ export class EventDispatcher {
     const [{ lanes, queue }, holder] = [job, holderOf(job)]
     // This comes first, because a member that has yet to arrive would seem to have left its line.
     if (this.#deps.access.isMerging(queue)) throw new Error('the queue of events is being merged')
-    if (lanes === undefined || holder === undefined) return void (await this.#handle(job))
+    if (holder === undefined) return void (await this.#handle(job))
     const admission = await lanes.admit(holder)
     if (admission === 'free') await this.#handle(job)
     if (typeof admission === 'string') return
@@ -257,26 +250,18 @@ export class EventDispatcher {
     if (origin === undefined)
       throw new UndeliverableEventError('this message is no event: use events.send')
     const complete = async (outcome: EventOutcome): Promise<boolean> => {
-      if (member !== undefined) await lanes?.redriveBehind(member)
+      if (member !== undefined) await lanes.redriveBehind(member)
       return queue.jobs.complete(id, consumer, attempt, JSON.stringify(outcome), token)
     }
-    const usesFlows = this.#deps.access.flags.defersBulkEvents
-    const shared = {
-      queue,
-      runs,
-      usesFlows,
-      order: this.#order,
-      retries: this.#retries,
-      watch: this.watch,
-    }
+    const shared = { queue, runs, order: this.#order, retries: this.#retries, watch: this.watch }
     const { env } = this.#deps
     const collectors = new Collectors(shared, claim)
-    const matches = new Matches({ env, queue, runs, usesFlows, lanes, collectors })
+    const matches = new Matches({ env, queue, runs, lanes, collectors })
     const parts = { ...shared, collectors, matches }
     const turn = { claim, sentAt: message.created_at }
     if (message.topic === TOPICS.collector) {
       // An event in the line may cancel the collector, or belong to its run.
-      if (await lanes?.firstOf(`${message.options.order_key}`, claim)) return collectors.postpone()
+      if (await lanes.firstOf(`${message.options.order_key}`, claim)) return collectors.postpone()
       await matches.catchUpCollector(content, tagsIn(message.options.headers), turn)
       const started = await collectors.handle(message)
       return started && complete({ event: origin, effects: started })

@@ -96,7 +96,7 @@ export function jobsOfEvent(
   random: Pick<Random, 'ulid'>,
 ): EventJob[] {
   const { chain, id, name } = event
-  // A worker of release 0.7.0 passes the tags of its run on to the events that it sends.
+  // Tags for matches that the sender has passed on would give the event the values of another run.
   const tags = withoutMatchTags(event.tags)
   const matches = triggers.map((trigger) => match(trigger, event, random))
   const skipped = matches.filter((one) => 'effect' in one)
@@ -129,9 +129,8 @@ export function jobsOfEvent(
 }
 
 /**
- * Returns the job of a match, or of one of its copies. A node of release 0.7.0 must leave it to a
- * later release. It finds nothing to do in `delivery`, and then fails on `skipped`, which it
- * expects to be a list. So it gives the job back for a retry.
+ * Returns the job of a match, or of one of its copies. As in a collector, its `delivery` only names
+ * the workflow.
  */
 export function matchJob(
   id: string,
@@ -139,7 +138,7 @@ export function matchJob(
   { headers, tags }: Pick<OutgoingEvent, 'headers' | 'tags'>,
 ): EventJob {
   const { key, seeks, stamp, workflow } = delivery
-  const payload = { delivery: { workflow, data: null }, skipped: null, match: delivery }
+  const payload: EventPayload = { delivery: { workflow, data: null }, match: delivery }
   const options = jobOptions({
     ...withTagsHeader(EVENTS_QUEUE, { headers, tags: { ...tags, [MATCH_TAGS.stamp]: stamp } }),
     order_key: key === undefined ? seeks : laneOf(delivery),
@@ -175,8 +174,8 @@ export function isDebounce(collectorId: string): boolean {
 
 /**
  * Without a key, each tenant's debounces and batches get a lane of their own, so that a flood or a
- * missing encryption key holds up no other tenant. Release 0.7.0 derives the order key of a
- * collector from `key`, so the lane must be named there.
+ * missing encryption key holds up no other tenant. The lane is named in `key`, from which
+ * {@link laneOf} derives the order key.
  */
 function withOwnLane(delivery: Delivery, tags: Tags | undefined): Delivery {
   const [terms, fairKey] = [termsOf(tags).sort(), delivery.starts?.fairKey]

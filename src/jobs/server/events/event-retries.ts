@@ -21,16 +21,14 @@ const WARNING_INTERVAL_MS = 600_000
 
 export class EventRetries {
   readonly #env: Env
-  readonly #sheds: boolean
   readonly #backlog: BacklogSample
   readonly #warnings: ReturnType<typeof logOncePer>
   /** The time of each workflow's latest planned retry, in monotonic seconds. */
   readonly #plannedAt = new Map<string, number>()
 
-  constructor(env: Env, { shedsRefusedEvents }: { readonly shedsRefusedEvents: boolean }) {
+  constructor(env: Env) {
     this.#env = env
     this.#backlog = new BacklogSample(env.clock)
-    this.#sheds = shedsRefusedEvents
     this.#warnings = logOncePer({ clock: env.clock, intervalMs: WARNING_INTERVAL_MS })
   }
 
@@ -50,9 +48,12 @@ export class EventRetries {
       2 * queue.statistics().current_queue_size >= queue.config.max_size &&
       (await this.#backlog.isAmongLargest(queue, { workflow, fairKey }))
     if (isFilling)
-      this.#warn(workflow, `is ${isFull ? 'full' : 'unreachable'}, ${this.#crowdedText()}`)
+      this.#warn(
+        workflow,
+        `is ${isFull ? 'full' : 'unreachable'}, and ${EVENTS_QUEUE} is half full, so its events fail. Run ${commands.queueRedrive(EVENTS_QUEUE)} to repeat them once it has room`,
+      )
     else if (isFull) this.#warn(workflow, 'is full, so its events wait')
-    return isFilling && this.#sheds
+    return isFilling
   }
 
   /**
@@ -74,13 +75,6 @@ export class EventRetries {
   #warn(workflow: string, problem: string): void {
     const text = `workflow '${workflow}' ${problem}. Start workers for it. ${retirementAdvice(workflowQueue(workflow))}`
     this.#warnings.log(text, (more) => this.#env.log.scope('queue').warn(text + more))
-  }
-
-  #crowdedText(): string {
-    const consequence = this.#sheds
-      ? `, so its events fail. Run ${commands.queueRedrive(EVENTS_QUEUE)} to repeat them once it has room`
-      : ". Without defaults: '0.8', its events can fill that queue, which then refuses those of all workflows"
-    return `and ${EVENTS_QUEUE} is half full${consequence}`
   }
 }
 

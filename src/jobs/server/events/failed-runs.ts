@@ -44,7 +44,7 @@ export class FailedRuns {
         this.#log
           .scope('queue')
           .warn(
-            `run ${failed.job_id} of workflow ${workflow} has ${failed.state}, so it misses event '${origin.name}', and a retry would go on without it. With defaults: '0.8', such a run keeps its events${more}`,
+            `run ${failed.job_id} of workflow ${workflow} has ${failed.state}, so it misses event '${origin.name}', and a retry would go on without it. With queue: { keepFailedRuns: true }, such a run keeps its events${more}`,
           ),
       )
     const ids = new Set(runs.filter((run) => this.takes(event, run)).map(({ job_id }) => job_id))

@@ -1,8 +1,8 @@
 /**
  * Keeps a flood of events from delaying or locking out the others. Each job gets a flow, and the
  * queue shares its deliveries among the flows. The option `fair_share` cannot do this job: on
- * SQLite it loads the whole backlog into memory, and it would let the jobs of release 0.7.0, which
- * have no fair key, overtake those of their order key.
+ * SQLite it loads the whole backlog into memory, and it would let stored jobs without a fair key
+ * overtake those of their order key.
  *
  * Like a traffic policer, it also has small allowances. Events beyond that of their tenant get
  * separate flows. Only events within that of their workflow may use the last of the room.

@@ -4,7 +4,7 @@
  * met such an event, it looks at the queue first, and takes events only if it may be able to read
  * one. A process with other keys does so only for recent events, because a key may be destroyed.
  */
-import { type DefaultFlags, type Env, pause } from '../../../core/base/index.ts'
+import { type Env, pause } from '../../../core/base/index.ts'
 import type { ReceivedQueueMessage, WaitingQueueMessage } from '../../wire/index.ts'
 import { ciphertextOf, isEncrypted } from '../front/encryption/encrypted-content.ts'
 import type { Queue } from '../front/queue.ts'
@@ -22,14 +22,12 @@ const ROTATION_SECONDS = 600
 export class KeylessTurns {
   readonly #env: Env
   readonly #queue: Queue
-  readonly #flags: DefaultFlags
   /** When it last met an event that it leaves to others, in Unix seconds. */
   #metAt: number | undefined
   /** The events whose keys were missing at its last look at the queue. */
   #missedAtLook = ''
 
-  constructor(env: Env, queue: Queue, flags: DefaultFlags) {
-    this.#flags = flags
+  constructor(env: Env, queue: Queue) {
     this.#env = env
     this.#queue = queue
   }
@@ -42,7 +40,7 @@ export class KeylessTurns {
     if (encryption.cipher.keyring === undefined) {
       if (this.#missed !== '') this.#metAt = this.#env.clock.wall()
       if (this.#metAt !== undefined) return this.#receiveIf(this.#mayFindPlain(), request)
-    } else if (this.#flags.leavesForeignEvents && (this.#isRotating || this.#hasMissedAnother))
+    } else if (this.#isRotating || this.#hasMissedAnother)
       return this.#receiveWithOtherKeys(request)
     return this.#queue.receive(request)
   }

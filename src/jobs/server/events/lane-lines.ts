@@ -33,7 +33,7 @@ const KEYS = {
   swept: 'swept',
 }
 const DAY_MS = 86_400_000
-/** This limit applies if nothing sweeps any longer, as after a rollback. */
+/** This limit applies if no process sweeps the lines. */
 const KEPT_MS = 365 * DAY_MS
 const READ_AT_ONCE = 6
 const PAGE_SIZE = 1_000

@@ -29,8 +29,8 @@ export const MATCH_TAGS = {
 } as const
 
 /**
- * The job of a starting event has other names than its collector and its run. Release 0.7.0 passes
- * a job's tags on to the run without waiting for earlier matches, so none may find such a run.
+ * The job of a starting event has other names than its collector and its run. A stored run may have
+ * a job's tags without having waited for earlier matches, so no match may find it by those.
  */
 type Bearer = 'event' | 'run'
 

@@ -23,7 +23,7 @@ export async function matchTargets(
   return jobs.flatMap((job) => targetOf(workflow, job) ?? [])
 }
 
-/** A worker of release 0.7.0 lets children inherit the values, but not the lane of their key. */
+/** A stored child may have inherited the values of its parent, but never the lane of its key. */
 function targetOf(workflow: string, { job_id, tags }: ListedJob): MatchTarget | undefined {
   const key = tags?.[MATCH_TAGS.key]
   if (key === undefined || tags?.[EVENT_KEY_TAG] !== laneOf({ workflow, key, data: null }))

@@ -51,10 +51,9 @@ import { matchTargets } from './match-targets.ts'
 import { storeEvents } from './store-events.ts'
 import { type DeliveredEvent, UndeliverableEventError } from './triggered-runs.ts'
 
-export interface MatchesDeps
-  extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs' | 'usesFlows'> {
+export interface MatchesDeps extends Pick<DeliveryParts, 'collectors' | 'queue' | 'runs'> {
   readonly env: Env
-  readonly lanes: FailedLanes | undefined
+  readonly lanes: FailedLanes
 }
 
 /** Says when an event was stored. The stamp decides between equal orders, as after a merge. */
@@ -133,7 +132,7 @@ export class Matches {
   async countClear(waiting: readonly WaitingEvent[]): Promise<number> {
     const { operations } = this.#deps.queue
     for (let count = waiting.length; count > 0; count >>= 1) {
-      // An event has no stamp if it was sent through release 0.7.0, or without the option `match`.
+      // An event has no stamp if its workflow had no `match` when it was sent.
       const last = waiting.slice(0, count).findLast((one) => one.event.stamp !== undefined)
       if (last === undefined) return count
       const { event, message } = last
@@ -154,7 +153,7 @@ export class Matches {
       : (await this.#positionOf(claim.id, stamp)).order
     // An event becomes a collector or a run before it is settled, so one of the lists has it.
     const waiting = await queue.operations.unsettled(valueTag('event', seeks))
-    const failed = (await this.#deps.lanes?.keysWith(seeks)) ?? new Set<string>()
+    const failed = await this.#deps.lanes.keysWith(seeks)
     const targets = await matchTargets(this.#deps, workflow, valueTag('run', seeks))
     const found = new Set([
       ...waiting.flatMap((one) => (one.order <= order && one.tags[MATCH_TAGS.key]) || []),
@@ -176,10 +175,7 @@ export class Matches {
       const copies = keys.slice(at, at + COPIES_AT_ONCE).map(copyFor)
       await storeEvents(
         queue,
-        copies.map((job) => ({
-          jobs: [this.#deps.usesFlows ? inFlow(job, 'copy') : job],
-          isUnique: false,
-        })),
+        copies.map((job) => ({ jobs: [inFlow(job, 'copy')], isUnique: false })),
       )
     }
     const effects = keys.length === 0 ? [noEffect(workflow, NO_MATCHING_RUN)] : []

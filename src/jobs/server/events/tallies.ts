@@ -1,4 +1,4 @@
-/** The parts in which a collector counts its events. Release 0.7.0 reads and writes them too. */
+/** The parts in which a collector counts its events. */
 import { encodeJson } from '../../../core/wire/index.ts'
 import { type JobPart, numberedPart } from '../../storage/index.ts'
 import { JOB_STEPS_MAX } from '../../wire/index.ts'
@@ -24,7 +24,7 @@ export interface Tally {
   readonly latestAt: number
   /** The earlier collector that had no room for the first event. */
   readonly follows?: string | undefined
-  /** The last event. Release 0.7.0 copies this unchanged, so it is valid only for its `count`. */
+  /** The last event. A stored tally may lack it, or have one from an earlier `count`. */
   readonly last?: EventMoment & { readonly count: number }
 }
 

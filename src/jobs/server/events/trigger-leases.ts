@@ -1,7 +1,7 @@
 /**
  * Decides which triggers a workflow has while its workers disagree, as in a rolling deploy. Each
  * worker holds a lease on its own. The workflow has the union of all leases, and for each event
- * the trigger of the latest worker. When no lease is left, it keeps what it has. The tracked
+ * the trigger of the latest worker. When no lease is left, it keeps what it has. The
  * deployments of workers without a node share one long lease, which ../deployments/ writes.
  */
 import type { Env } from '../../../core/base/index.ts'

@@ -25,7 +25,7 @@ import {
 import { wasKeptFrom } from '../front/jobs/kept-ids.ts'
 import type { StepClaim } from '../front/jobs/step-store.ts'
 import { scheduledMsOf } from '../front/ticks.ts'
-import { isUnfinished, jobsOfPages, type ListQuery } from '../jobs/job-inspection.ts'
+import { jobsOfPages, type ListQuery } from '../jobs/job-inspection.ts'
 import type { SubmitAnswer } from '../jobs/node-jobs.ts'
 import { tokenOfEvent } from '../jobs/parent-delivery.ts'
 import type { StartOrSignalAnswer } from '../jobs/start-or-signal.ts'
@@ -75,7 +75,6 @@ interface CancelAnswer {
 const CALL = { timeoutMs: 15_000 }
 /** Failed runs do not count, or an outage would make the key's open runs miss their events too. */
 const RUNS_PER_KEY_MAX = 500
-const FIRST_PAGE_SIZE = 50
 const FINAL_REFUSALS: ReadonlySet<string | undefined> = new Set<QueueRefusalCode>([
   'duplicate_message',
   'message_too_large',
@@ -137,19 +136,13 @@ export class TriggeredRuns {
     return runs
   }
 
-  /**
-   * Yields the open and the failed runs. Release 0.7.0 refuses the filter `unfinished`, and this
-   * process may learn of `keep_failed_runs` only through its first request. So a short first page
-   * has all states. Without that option, its failed runs are enough for a warning.
-   */
-  async *list(workflow: string, filter: ListQuery): AsyncGenerator<ListedJob> {
-    const all = jobsOfPages((page) => {
-      const states = this.#failed.areKept({ workflow }) ? { unfinished: true } : { open: true }
-      const more = page.cursor === undefined ? { limit: FIRST_PAGE_SIZE } : { ...page, ...states }
-      const kwargs = { queue_name: workflowQueue(workflow), query: { ...filter, ...more } }
+  /** Yields the open and the failed runs. */
+  list(workflow: string, filter: ListQuery): AsyncGenerator<ListedJob> {
+    return jobsOfPages((page) => {
+      const query = { ...filter, ...page, unfinished: true }
+      const kwargs = { queue_name: workflowQueue(workflow), query }
       return this.#service.call('queue_job_list', kwargs, CALL) as Promise<JobPage>
     })
-    for await (const run of all) if (isUnfinished(run)) yield run
   }
 
   async start(event: DeliveredEvent, runId: string): Promise<EventEffect> {

@@ -300,7 +300,7 @@ function matcherOf(
     (text === undefined || isSought(formOf(listedError(job))))
 }
 
-export function isUnfinished({ state }: { readonly state: string }): boolean {
+function isUnfinished({ state }: { readonly state: string }): boolean {
   return isOpenJob(state as JobState) || isFailure(state)
 }
 
