@@ -179,7 +179,8 @@ export const { ${exports.join(', ')} } = entry;
 function isExternal(id: string, importer?: string): boolean {
   // Not every package manager installs this peer dependency, and `mpreg mcp` traces nothing.
   if (id === OPEN_TELEMETRY_API && importer?.includes('@modelcontextprotocol')) return false
-  if (id.startsWith('.') || path.isAbsolute(id))
+  // A name with `#` is private to the bundled library that imports it.
+  if (id.startsWith('.') || id.startsWith('#') || path.isAbsolute(id))
     return path.basename(id) === path.basename(VERSION_CHECK)
   return !Object.keys(INCLUDED).some((name) => id === name || id.startsWith(`${name}/`))
 }
