@@ -2,7 +2,6 @@
  * Chooses the async context in which work runs. Applications keep the user of a request there, so
  * work must never begin in the context of whichever code has happened to set it off.
  */
-import type { DefaultFlags } from './default-flags.ts'
 
 /** Runs a function in one particular async context. */
 export type InContext = <T>(work: () => T) => T
@@ -58,11 +57,6 @@ export function detachedContext(): InContext {
 /** Runs work with no store at all, not even one of MPREG itself. */
 export function withoutContext<T>(work: () => T): T {
   return EMPTY(() => contained(work))
-}
-
-/** Returns the context for the handlers and subscribers that the calling code defines. */
-export function contextForWork({ isolatesWork }: Partial<DefaultFlags> = {}): InContext {
-  return isolatesWork ? detachedContext() : currentContext()
 }
 
 /** Marks a storage of MPREG itself, which must last as long as its module. */

@@ -28,8 +28,7 @@ interface NodeProcess {
 }
 
 const { process } = globalThis as unknown as { process: NodeProcess }
-/** It is created on first use, because it slows every promise on Node.js 22. */
-let storage: TracingStorage | undefined
+const storage = /* @__PURE__ */ createStorage()
 
 /** The monitor event only observes errors, and does not keep the process from ending. */
 const monitor = /* @__PURE__ */ sharedPatch('uncaught-exceptions', (patch) => {
@@ -41,13 +40,17 @@ const monitor = /* @__PURE__ */ sharedPatch('uncaught-exceptions', (patch) => {
   patch.onUndo(() => process.off('uncaughtExceptionMonitor', listener))
 })
 
+function createStorage(): TracingStorage | undefined {
+  const hooks = process?.getBuiltinModule?.('async_hooks')
+  return hooks && new hooks.AsyncLocalStorage()
+}
+
 export function createUncaughtErrors(log: LogScope): UncaughtErrors | undefined {
-  if (process?.getBuiltinModule === undefined) return undefined
+  if (storage === undefined) return undefined
   const tracings = new WeakMap<ErrorListener, Tracing>()
   return {
     areSurvived: () => process.listenerCount('uncaughtException') > 0,
     trace(work, onError) {
-      storage ??= new (process.getBuiltinModule('async_hooks').AsyncLocalStorage)()
       const tracing = tracings.get(onError) ?? { onError, release: monitor(log) }
       tracings.set(onError, tracing)
       return storage.run(tracing, work)

@@ -37,14 +37,11 @@ const { process } = globalThis as unknown as { process?: NodeProcess }
 const hooks = process?.getBuiltinModule?.('async_hooks')
 /** Whether code can tell after an `await` which work it belongs to. Browsers cannot. */
 export const HAS_ASYNC_CONTEXT: boolean = hooks !== undefined
-/** It is created on first use, because it slows every promise of the process on Node.js 22. */
-let links: LinkStorage | undefined
+const links = hooks && /* @__PURE__ */ new hooks.AsyncLocalStorage()
 
 /** Runs `work`, and gives the link to all that it starts. */
 export function runLinked<T>(link: WorkLink, work: () => T): T {
-  if (hooks === undefined) return work()
-  links ??= new hooks.AsyncLocalStorage()
-  return links.run(link, work)
+  return links ? links.run(link, work) : work()
 }
 
 /** Until the returned function is called, links hear of the unhandled rejections of their work. */

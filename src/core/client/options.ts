@@ -84,8 +84,8 @@ export interface ClientOptions {
    */
   readonly release?: string | undefined
   /**
-   * Whether the calls, sends and publications of a queue's handler are linked to that queue. On
-   * Node.js 22 this slows the promises of the whole process. Default true.
+   * Whether the calls, sends and publications of a queue's handler are linked to that queue.
+   * Default true.
    */
   readonly callGraph?: boolean | undefined
   /**

@@ -792,7 +792,7 @@ const monitoring = {
   callGraph: setting(
     boolean(),
     true,
-    'Link calls, sends and publications to the function or handler that makes them. On Node.js 22 this slows the promises of the whole process.',
+    'Link calls, sends and publications to the function or handler that makes them.',
   ),
   detectDependencies: setting(
     boolean(),

@@ -1,5 +1,5 @@
 /** The fields that tie a log record to its trace, in MPREG's log and in that of the application. */
-import { currentWorkIds, followAllScopes } from '../base/index.ts'
+import { currentWorkIds } from '../base/index.ts'
 import { workflowOfQueue } from '../wire/browser.ts'
 
 /** The names are those that log collectors expect, and a field is absent if it does not apply. */
@@ -17,38 +17,11 @@ export interface LogFields {
 
 /**
  * Returns the ids of the route, call, job or run that the present code belongs to. The object is
- * empty outside such work. Call it once at the start, so that no function loses its ids after an
- * `await`.
+ * empty outside such work.
  *
  * @example console.log(JSON.stringify({ message: 'charged', ...logFields() }))
  */
 export function logFields(): LogFields {
-  followAllScopes()
-  return workFields()
-}
-
-/**
- * Gives the records of Pino the fields of {@link logFields}.
- *
- * @example const log = pino({ mixin: pinoMixin() })
- */
-export function pinoMixin(): () => LogFields {
-  followAllScopes()
-  return workFields
-}
-
-/**
- * Gives the records of Winston the fields of {@link logFields}. A record's own fields stay.
- *
- * @example const log = createLogger({ format: format.combine(winstonFormat(), format.json()) })
- */
-export function winstonFormat(): { transform<Info extends object>(info: Info): Info } {
-  followAllScopes()
-  return { transform: (info) => Object.assign(info, { ...workFields(), ...info }) }
-}
-
-/** Like {@link logFields}, but it does not make the process follow every function. */
-export function workFields(): LogFields {
   const { job, node, traceId } = currentWorkIds() ?? {}
   const fields: LogFields = {}
   if (node !== undefined) fields.node = node
@@ -59,4 +32,22 @@ export function workFields(): LogFields {
     fields,
     workflow === undefined ? { queue: job.queue, job_id: job.id } : { workflow, run_id: job.id },
   )
+}
+
+/**
+ * Gives the records of Pino the fields of {@link logFields}.
+ *
+ * @example const log = pino({ mixin: pinoMixin() })
+ */
+export function pinoMixin(): () => LogFields {
+  return logFields
+}
+
+/**
+ * Gives the records of Winston the fields of {@link logFields}. A record's own fields stay.
+ *
+ * @example const log = createLogger({ format: format.combine(winstonFormat(), format.json()) })
+ */
+export function winstonFormat(): { transform<Info extends object>(info: Info): Info } {
+  return { transform: (info) => Object.assign(info, { ...logFields(), ...info }) }
 }

@@ -32,7 +32,7 @@ import {
 } from '../base/index.ts'
 import type { LogLine } from '../wire/index.ts'
 import { type ApplicationLogger, writeTo } from './application-logger.ts'
-import { workFields } from './log-fields.ts'
+import { logFields } from './log-fields.ts'
 import { severity } from './log-levels.ts'
 import { createLogRing, type LogExcerpt, type LogFilter, type LogLinesQuery } from './log-ring.ts'
 import { createLogScopes, type DiagnosticChannel, type LogScopes, moduleName } from './scopes.ts'
@@ -131,7 +131,7 @@ export function createLog(options: LogOptions): Log {
       scopesOn.some((configured) => names.selects(configured, scope)),
     write(recordLevel, scope, message, cause) {
       lines[recordLevel]++
-      const { node: _, ...ids } = workFields()
+      const { node: _, ...ids } = logFields()
       const line: LogLine = {
         timestamp: clock.wall(),
         level: recordLevel,

@@ -4,7 +4,7 @@
  */
 
 import {
-  contextForWork,
+  detachedContext,
   type Env,
   macroTurn,
   withoutSpans,
@@ -230,7 +230,7 @@ export abstract class QueueClient extends SendingClient {
     const [handler, given] = checked ?? ([handle, options] as const)
     const start = () => new QueueConsumer<T>(deps, queue, handler, given)
     // Its polls go on after the request that may have started it.
-    const consumer = contextForWork(this.flags)(() => withoutSpans(start))
+    const consumer = detachedContext()(() => withoutSpans(start))
     this.#running.add(consumer)
     void consumer.stopped.then(() => {
       this.#running.delete(consumer)

@@ -49,7 +49,7 @@ export interface Consumer extends AsyncDisposable {
    * Stops receiving messages. Resolves when the messages in progress have been handled and
    * acknowledged. Never rejects.
    *
-   * Inside the consumer's own handler, it does not wait for them. In browsers and on Node.js 22,
+   * Inside the consumer's own handler, it does not wait for them. In browsers,
    * that holds only before the handler's first `await`, so call it there without awaiting it.
    */
   stop(): Promise<void>

@@ -104,12 +104,12 @@ class HandlerReports {
   /** What the node has turned out to accept. Earlier releases refuse attributes, or any report. */
   #accepted: 'attributes' | 'steps' | 'nothing' = 'attributes'
 
-  constructor({ call, env, flags }: HandlerScopesDeps, queue: string) {
+  constructor({ call, env }: HandlerScopesDeps, queue: string) {
     this.#call = call
     this.#now = env.clock.monotonic
     this.#queue = queue
     this.#isOfRuns = workflowOfQueue(queue) !== undefined
-    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env, flags)
+    this.#site = new WorkSite(callerLabel({ kind: 'message', name: queue }), env)
     this.#claims = claimsOf(env)
     this.#successes = new TokenBucket(env.clock, DESCRIBING_RATE)
     this.#failures = new TokenBucket(env.clock, DESCRIBING_RATE)

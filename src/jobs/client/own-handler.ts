@@ -10,7 +10,6 @@ interface HandlerCall {
 }
 
 interface NodeProcess {
-  readonly versions?: { readonly node?: string }
   getBuiltinModule?(name: 'async_hooks'): {
     AsyncLocalStorage: new () => {
       run<T>(run: HandlerCall, work: () => T): T
@@ -20,9 +19,7 @@ interface NodeProcess {
 }
 
 const { process } = globalThis as { process?: NodeProcess }
-/** Before Node.js 24, the storage slows every promise of the process once it has been used. */
-const isStorageCheap = Number.parseInt(process?.versions?.node ?? '', 10) >= 24
-const hooks = isStorageCheap ? process?.getBuiltinModule?.('async_hooks') : undefined
+const hooks = process?.getBuiltinModule?.('async_hooks')
 const storage = hooks && new hooks.AsyncLocalStorage()
 
 export class OwnHandler {
@@ -33,7 +30,7 @@ export class OwnHandler {
     return this.#isOnStack || (run?.owner === this && !run.isOver)
   }
 
-  /** Wraps a handler. Without the storage, it is recognised only until its first `await`. */
+  /** Wraps a handler. In a browser, it is recognised only until its first `await`. */
   track<Args extends unknown[]>(handle: (...args: Args) => unknown): typeof handle {
     return (...args) => {
       const run = { owner: this, isOver: true }

@@ -8,9 +8,9 @@ import type { CacheOptions } from '../../cache/client/cache-api.ts'
 import {
   type Cancel,
   consoleLogWith,
-  contextForWork,
   createRealEnv,
   DeadlineQueue,
+  detachedContext,
   type Env,
   type LogScope,
   maskCredentials,
@@ -193,7 +193,7 @@ export class NodeClient extends ClientBase {
     const program = options.program && { ...options.program, release }
     const dialOptions: DialOptions = { apiKey, connectTimeoutMs, program, tls }
     // Subscribers run in the context of the connection, and any request may cause a dial.
-    const inContext = contextForWork(this.flags)
+    const inContext = detachedContext()
     const shared = {
       send: (text: string) => this.#sendUntracked(text),
       callbacks: this.#callbacks,

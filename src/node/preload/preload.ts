@@ -51,14 +51,21 @@ export async function preload(): Promise<void> {
 
 async function watch(isChild: boolean, servers: ApplicationServers): Promise<Watch | undefined> {
   try {
-    const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-    if (major < 24 && !(major === 22 && minor >= 18))
-      throw new Error(`it needs Node.js 22.18 or a later 22, or 24, and this is ${process.version}`)
+    refuseOldNode()
     return await (await import('./watching-node.ts')).startWatchingNode({ isChild, servers })
   } catch (error) {
     say(`the application runs without being watched: ${Object(error).message}`)
     return undefined
   }
+}
+
+/** The check of node-version.ts would end the application's process. */
+function refuseOldNode(): void {
+  const { bun, deno, node } = process.versions
+  if (bun === undefined && deno === undefined && Number.parseInt(node, 10) < 26)
+    throw new Error(
+      `MPREG needs Node.js 26 or later, but this is ${process.version}: install it from nodejs.org`,
+    )
 }
 
 /** Most child processes are short helpers, whose parent may read their output. */

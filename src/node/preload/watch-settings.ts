@@ -48,7 +48,6 @@ export function watchSettings(
   const token = hasToken ? undefined : randomBytes(32).toString('hex')
   const environment: Record<string, string | undefined> = {
     MPREG_DEFAULTS__NODE_MONITORING_TOKEN: token,
-    MPREG_DEFAULTS__DEFAULTS: '0.8',
     MPREG_DEFAULTS__NAME: program,
     MPREG_DEFAULTS__MONITORING_HOST: '127.0.0.1',
     MPREG_DEFAULTS__INSPECT_LOCKS: 'true',

@@ -115,12 +115,7 @@ export class WorkerSession implements OwnNode {
       this.#evidence = new WorkerEvidence({ env, storage, examples: work.examples, name, budgets })
     }
     this.#detectsDependencies = options.detectDependencies !== false
-    this.dependencies = new DependencyMeters(
-      env,
-      work,
-      release,
-      defaultFlagsOf(options.program.defaults),
-    )
+    this.dependencies = new DependencyMeters(env, work, release)
     this.#origin = work.origins.of({ program: program.program, release })
     this.#tracer = options.program.tracer
     this.queues = new WorkerQueues({ ...options, clusterId, env, name, storage, work })

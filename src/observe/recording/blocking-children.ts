@@ -24,9 +24,9 @@ export function watchBlockingChildren(watch: DriverWatch, patch: Patch): void {
   const binding = spawnBinding()
   if (binding === undefined) return
   wrapMethod(patch, binding, 'spawn', (self, args, spawn) => {
-    const scope = watch.describesRequests ? currentScope() : undefined
+    const scope = currentScope()
     const caller = scope && watch.caller(scope)
-    if (!caller?.node.describesRequests) return spawn.apply(self, args)
+    if (caller === undefined) return spawn.apply(self, args)
     const file = String(Object(args[0]).file)
     const end = beginChild(caller, file, { exists: existsSync(file) })
     try {

@@ -26,12 +26,9 @@ export function watchChildProcesses(watch: DriverWatch, patch: Patch): void {
   })
   // The channel is published by the constructor, before the child knows its program.
   listenTo<{ process: ChildProcess }>(patch, 'child_process', ({ process: child }) => {
-    // Asking for the scope may switch on the tracking of all promises.
-    if (!watch.describesRequests) return
     const scope = currentScope()
     if (scope === undefined || running.size >= CHILDREN_MAX) return
     const caller = watch.caller(scope)
-    if (!caller.node.describesRequests) return
     const restore = shadowMethod(child, 'spawn', (self, args, spawn) => {
       restore()
       const result = spawn.apply(self, args)

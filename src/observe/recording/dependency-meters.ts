@@ -4,7 +4,6 @@
 import {
   type Cancel,
   currentScope,
-  type DefaultFlags,
   type Env,
   POOL_STEP,
   type WorkScope,
@@ -80,9 +79,7 @@ interface BeginDetails {
   readonly agoMs?: number
 }
 
-interface DependencyOptions
-  extends Pick<DefaultFlags, 'describesRequests'>,
-    Partial<Pick<DefaultFlags, 'readsSpans'>> {
+interface DependencyOptions {
   /** The setting of this name. */
   readonly traceStatements?: boolean | undefined
   /** The setting of this name. */
@@ -108,9 +105,7 @@ function noteFailure({ nested }: WorkScope, meter: WorkMeter): void {
 
 export class DependencyMeters {
   readonly env: Env
-  readonly describesRequests: boolean
   readonly keepsStatements: boolean
-  readonly readsSpans: boolean
   readonly #lines: CallingLines
   readonly #locks: ApplicationLocks | undefined
   readonly #statements: StatementMeters
@@ -128,8 +123,6 @@ export class DependencyMeters {
   constructor(env: Env, work: WorkTable, release: string | undefined, options?: DependencyOptions) {
     this.env = env
     this.keepsStatements = options?.traceStatements === true
-    this.describesRequests = options?.describesRequests === true || this.keepsStatements
-    this.readsSpans = options?.readsSpans === true
     this.#lines = new CallingLines(env)
     if (options?.inspectLocks === true) this.#locks = new ApplicationLocks(env)
     this.#statements = new StatementMeters(work)
@@ -206,8 +199,7 @@ export class DependencyMeters {
   /** @param shared The origin of the request that a driver is continuing. */
   callerIn(scope: WorkScope | undefined, shared?: CallOrigin): Caller {
     const label = scope?.site?.label
-    const isTraced = this.describesRequests && label !== undefined
-    const origin = isTraced ? (shared ?? new CallOrigin(this.#lines, label)) : undefined
+    const origin = label === undefined ? undefined : (shared ?? new CallOrigin(this.#lines, label))
     return new Caller(this, scope, this.#labelsOf(label), origin)
   }
 
@@ -278,9 +270,8 @@ export class DependencyMeters {
     if (operation === 'hold' || begun?.isStep === false || scope?.site === undefined)
       return undefined
     const summary = operation === 'acquire' ? POOL_SUMMARY : begun?.summary
-    const shown = this.describesRequests ? summary : undefined
     const agoMs = begun?.agoMs ?? 0
-    const step = new RequestStep(scope, stepName(name, operation), shown, agoMs)
+    const step = new RequestStep(scope, stepName(name, operation), summary, agoMs)
     if (origin === undefined) return step
     if (begun?.statement !== undefined) step.setStatement(begun.statement)
     begun?.onStep?.(step)
@@ -296,7 +287,7 @@ export class DependencyMeters {
     outcome: string | undefined,
     answer: string | undefined,
   ): WorkMeter | undefined {
-    if (!this.describesRequests || begun?.isQuery !== true) return undefined
+    if (begun?.isQuery !== true) return undefined
     const meter = this.#statements.meter(server, begun.summary)
     count(meter, ms, outcome)
     if (outcome === undefined && answer !== undefined) meter.answered(answer)

@@ -7,7 +7,6 @@ import {
   type Cancel,
   type Clock,
   callerLabel,
-  defaultFlagsOf,
   type Env,
   postgresServers,
   recordClaims,
@@ -119,7 +118,6 @@ export class Meters implements RequestObserver {
   /** Returns the storage with its operations measured. */
   readonly measuredStorage: (storage: QueueStorage) => QueueStorage
   readonly #waitingFunctions: ReadonlySet<string>
-  readonly #keepsPolls: boolean
   readonly #clusterId: Settings['clusterId']
   readonly #clock: Clock
   readonly #work: WorkTable
@@ -141,13 +139,11 @@ export class Meters implements RequestObserver {
     this.#clusterId = clusterId
     this.admissions = new AdmissionMeters(work, release)
     this.connections = new ConnectionMeters(clock, work, this.admissions)
-    const flags = defaultFlagsOf(settings.defaults)
     this.dependencies = new DependencyMeters(env, work, release, {
-      ...flags,
       traceStatements: settings.traceStatements,
       inspectLocks: settings.inspectLocks,
     })
-    this.routes = new RouteMeters(env, work, { ...flags, callGraph: settings.callGraph, release })
+    this.routes = new RouteMeters(env, work, { callGraph: settings.callGraph, release })
     work.addLevels(() => openCallLevels(deps))
     const claims = new OpenClaims(clock)
     const databaseServers = postgresServers(settings.persistenceConfig?.postgresUrl)
@@ -166,8 +162,7 @@ export class Meters implements RequestObserver {
     this.#published = work.meter('topic_operation', 'publish')
     this.#delivered = work.meter('topic_operation', 'deliver')
     this.#subscribed = work.meter('topic_operation', 'subscribe')
-    this.events = new EventLog(env, { bytesMax: flags.boundsEvents ? EVENT_BYTES_MAX : undefined })
-    this.#keepsPolls = !flags.boundsEvents
+    this.events = new EventLog(env, { bytesMax: EVENT_BYTES_MAX })
     this.links = new FederationLinks({
       clock,
       work,
@@ -238,8 +233,7 @@ export class Meters implements RequestObserver {
       for (const command of cmds) this.hangs.took(command.fun, durationMs)
     const failure = isFailed ? errorLine(error) : undefined
     // A poll that was forwarded has a timeline already, which needs its end.
-    const isOnlyCounted =
-      !this.#keepsPolls && !isFailed && isConsumerPoll(fun) && !this.events.isKept(u)
+    const isOnlyCounted = !isFailed && isConsumerPoll(fun) && !this.events.isKept(u)
     if (isOnlyCounted) this.events.counts.correlationSeen()
     else this.events.answered(u, 'rpc', fun, durationMs, nowMs, failure)
   }
@@ -345,8 +339,7 @@ export class Meters implements RequestObserver {
   /** A simulated node must not do this, because the thread pool and the heap are real. */
   watchRuntime(): void {
     this.#work.waits.add(new ThreadPoolProbe())
-    if (this.dependencies.describesRequests && !this.#isClosed)
-      this.#stopCollections ??= watchGarbageCollections(this.#clock, this.#work)
+    if (!this.#isClosed) this.#stopCollections ??= watchGarbageCollections(this.#clock, this.#work)
   }
 
   close(): void {

@@ -191,7 +191,7 @@ interface Outcome {
 }
 
 /**
- * Release 0.2.0 posted to a URL with a path of its own as it was given. So after a 404 the other of
+ * A URL with a path of its own may be the collector's whole address. So after a 404 the other of
  * the two URLs is tried, and the one that the collector knows is kept.
  */
 function createFallingBack(appended: URL, given: URL): (batch: SpanBatch) => Promise<Outcome> {

@@ -61,8 +61,7 @@ const markAsyncActivity = () => {
   hasAsyncActivity = true
 }
 const hook = createHook({
-  // This option exists in Node.js 24.11 and later, but is missing from the type definitions.
-  ...({ trackPromises: false } as object),
+  trackPromises: false,
   init(_id, type) {
     hasAsyncActivity = true
     const owner = running.getStore()

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
+import { DatabaseSync } from 'node:sqlite'
 import { Scrubber } from '../../../src/core/storage/sqlite/scrub/scrubber.ts'
 
 export const MARKER = '#secret'

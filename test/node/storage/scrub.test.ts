@@ -11,9 +11,9 @@ import fs, {
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { pragma, withDatabase } from '../../../src/core/storage/sqlite/database.ts'
-import { DatabaseSync } from '../../../src/core/storage/sqlite/node-sqlite.ts'
 import { LockedPages } from '../../../src/core/storage/sqlite/scrub/locked-pages.ts'
 import { TemporaryLog } from '../../../src/core/storage/sqlite/scrub/temporary-log.ts'
 import {

@@ -9,7 +9,7 @@ export function installSdks(): string {
     '@opentelemetry/instrumentation-http': '0.303.0',
     '@opentelemetry/instrumentation-pg': '0.80.0',
     '@opentelemetry/sdk-node': '0.303.0',
-    '@sentry/node': '11.27.0',
+    '@sentry/node': '11.31.0',
     pg: '8.23.1',
   })
 }

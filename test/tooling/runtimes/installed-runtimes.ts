@@ -3,7 +3,7 @@ import { globSync } from 'node:fs'
 import path from 'node:path'
 import { installCached } from '../tools/installed-tools.ts'
 
-export const RUNTIME_VERSIONS = { bun: '1.5.0', deno: '2.9.6' }
+export const RUNTIME_VERSIONS = { bun: '1.5.0', deno: '2.9.10' }
 export const RUNTIME_NAMES = ['bun', 'deno'] as const
 /** These variables turn off crash reports and update checks. */
 export const QUIET = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' }

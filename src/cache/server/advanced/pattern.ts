@@ -16,15 +16,6 @@ const TIME_MAX_MS = 100
 const TRIES_MAX = 5
 
 /**
- * Returns the CPU usage of this thread. On Node.js 22.18, which cannot measure a thread, it returns
- * that of the whole process.
- */
-function cpuUsage(since?: NodeJS.CpuUsage): NodeJS.CpuUsage {
-  const newer: { threadCpuUsage?: typeof process.cpuUsage; pid: number } = process
-  return newer.threadCpuUsage?.(since) ?? process.cpuUsage(since)
-}
-
-/**
  * Returns a function that tests whether the expression, with the `u` flag, matches anywhere in a
  * string.
  * @throws {CacheInputError} If the expression is invalid, or the runtime cannot interrupt a match.
@@ -36,14 +27,14 @@ export function compilePattern(source: string): (text: string) => boolean {
       `the regular expression cannot be used: ${RUNTIME} cannot limit the time of a match. Send this request to a node on Node.js`,
     )
   const run = (text: string, triesLeft = TRIES_MAX - 1): boolean => {
-    const before = cpuUsage()
+    const before = process.threadCpuUsage()
     try {
       return runInThisContext(
         `new RegExp(${JSON.stringify(source)}, 'u').test(${JSON.stringify(text)})`,
         { timeout: TIME_MAX_MS },
       )
     } catch (error) {
-      const { system, user } = cpuUsage(before)
+      const { system, user } = process.threadCpuUsage(before)
       const isStarved =
         (error as { code?: unknown }).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT' &&
         (system + user) / 1000 < TIME_MAX_MS / 2

@@ -1,6 +1,6 @@
 /** The attributes with which the application describes the work that it is doing. */
 import { copiedText } from '../text/copied-text.ts'
-import { currentScope, followAllScopes } from './work-scope.ts'
+import { currentScope } from './work-scope.ts'
 
 export type AttributeValue = string | number | boolean
 
@@ -18,8 +18,6 @@ export const ATTRIBUTE_CHARACTERS_MAX = 100
  */
 export function setAttribute(name: string, value: AttributeValue | null | undefined): void {
   const scope = currentScope()
-  // Otherwise an attribute that only rare cases set after an await would nearly always be lost.
-  followAllScopes()
   if (scope === undefined || typeof name !== 'string' || !isAttributeValue(value)) return
   scope.attributes ??= new Map()
   const key = name.slice(0, ATTRIBUTE_CHARACTERS_MAX)

@@ -3,25 +3,16 @@
  * makes can be linked to it.
  *
  * Until the function first awaits, a variable is enough. After that it takes `AsyncLocalStorage`,
- * which on Node.js 22 slows every promise of the process while it is enabled. So the storage
- * follows only functions that were seen to start work after an await. All others are probed now and
- * then, and the storage is disabled whenever it follows nothing.
+ * which is skipped for functions that have never returned a promise.
  *
  * The state belongs to the process, because a function may use any client or node in it. Browsers
  * have no such storage, and measure no work.
  */
-import type { DefaultFlags } from '../default-flags.ts'
 import type { TraceSpan } from '../env/tracer.ts'
 import type { Cancel } from '../env.ts'
 import { isThenable } from '../thenable.ts'
 import { claimsOf } from './claims.ts'
 import type { NestedWork } from './nested-work.ts'
-
-/** The first runs of a function are all probed. After that, one run in each interval is. */
-const FIRST_PROBES = 32
-const PROBE_INTERVAL_MS = 1_000
-
-type SiteFlags = Partial<Pick<DefaultFlags, 'keepsTraceIds'>>
 
 /** A function or a handler, and what its earlier runs have shown. */
 export class WorkSite {
@@ -29,16 +20,11 @@ export class WorkSite {
   readonly label: string
   /** The environment of the node or client that runs it. It tells the nodes of a process apart. */
   readonly env: object | undefined
-  /** Whether a run has started work after an await, or all runs are followed anyway. */
-  nestsLate: boolean
   /** Whether a run has returned a promise. It is undefined before the first run. */
   isAsync: boolean | undefined
-  #probes = 0
-  #probedMs = 0
 
-  constructor(label: string, env?: object, { keepsTraceIds = false }: SiteFlags = {}) {
+  constructor(label: string, env?: object) {
     this.env = env
-    this.nestsLate = keepsTraceIds
     this.label = label
   }
 
@@ -47,15 +33,6 @@ export class WorkSite {
     const claims = claimsOf(this.env)
     if (job) return claims?.begin(scope, 'wait', { kind: 'job', name: job.queue, id: job.id })
     return id ? claims?.begin(scope, 'wait', { kind: 'call', name, id }) : undefined
-  }
-
-  wantsFollowing(scope: WorkScope): boolean {
-    if (this.nestsLate) return true
-    if (this.#probes >= FIRST_PROBES && scope.startedMs - this.#probedMs < PROBE_INTERVAL_MS)
-      return false
-    this.#probes++
-    this.#probedMs = scope.startedMs
-    return true
   }
 }
 
@@ -114,7 +91,6 @@ interface ScopeStorage {
   run<T>(cell: ScopeCell | undefined, work: () => T): T
   enterWith(cell: ScopeCell): void
   getStore(): ScopeCell | undefined
-  disable(): void
 }
 
 interface NodeProcess {
@@ -129,10 +105,6 @@ function createStorage(): ScopeStorage | undefined {
 const storage = /* @__PURE__ */ createStorage()
 /** The scope whose function is on the stack now. */
 let running: WorkScope | undefined
-let followedCount = 0
-/** Once any function needs the storage, switching it on and off would cost more than it saves. */
-let staysEnabled = false
-let followsAll = false
 
 /** Runs a function in its scope. Call {@link closeScope} when the function has ended. */
 export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): T {
@@ -140,7 +112,7 @@ export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): 
   scope.site = site
   running = scope
   try {
-    const result = needsStorage(scope, site) ? follow(scope, work) : work()
+    const result = site.isAsync === false ? work() : follow(scope, work)
     if (site.isAsync !== true) site.isAsync = isThenable(result)
     return result
   } finally {
@@ -153,7 +125,6 @@ export function runInScope<T>(scope: WorkScope, site: WorkSite, work: () => T): 
  * for work whose function cannot be wrapped. Call {@link closeScope} when the work has ended.
  */
 export function enterScope(scope: WorkScope): void {
-  if (!scope.isFollowed) followedCount++
   scope.isFollowed = true
   storage?.enterWith(cellOf(scope))
 }
@@ -164,30 +135,17 @@ export function closeScope(scope: WorkScope, hasSucceeded = false): void {
   scope.site = undefined
   scope.cell?.empty()
   scope.cell = undefined
-  if (!scope.isFollowed) return
   scope.isFollowed = false
-  if (--followedCount === 0 && !staysEnabled) storage?.disable()
 }
 
 /** Returns the open scope that the present code runs in, if there is one. */
 export function currentScope(): WorkScope | undefined {
-  if (running !== undefined) return running.site && running
-  const scope = followedCount === 0 ? undefined : storage?.getStore()?.scope
-  if (scope?.site === undefined) return undefined
-  scope.site.nestsLate = true
-  staysEnabled = true
-  return scope
-}
-
-/** From now on, the storage follows every function that returns a promise. */
-export function followAllScopes(): void {
-  followsAll = true
-  staysEnabled = true
+  const scope = running ?? storage?.getStore()?.scope
+  return scope?.site && scope
 }
 
 /** Runs code that is not part of the present scope, although that scope has set it off. */
 export function outsideScopes<T>(work: () => T): T {
-  if (running === undefined && followedCount === 0) return work()
   const outer = running
   running = undefined
   try {
@@ -204,26 +162,17 @@ export function resumeScope<T>(scope: WorkScope | undefined, work: () => T): T {
   running = scope
   try {
     // After an await, the callback would otherwise continue in the scope that the library is in.
-    const isElsewhere =
-      followedCount > 0 && storage !== undefined && storage.getStore()?.scope !== scope
+    const isElsewhere = storage !== undefined && storage.getStore()?.scope !== scope
     return isElsewhere ? storage.run(scope.site && cellOf(scope), work) : work()
   } finally {
     running = outer
   }
 }
 
-function needsStorage(scope: WorkScope, site: WorkSite): boolean {
-  if (storage === undefined || site.isAsync === false) return false
-  if (followsAll) return true
-  // Without a context of its own, the function would continue in that of its caller.
-  const inherits = followedCount > 0 && storage.getStore()?.scope?.site !== undefined
-  return inherits || scope.span?.context.hops !== undefined || site.wantsFollowing(scope)
-}
-
 function follow<T>(scope: WorkScope, work: () => T): T {
+  if (storage === undefined) return work()
   scope.isFollowed = true
-  followedCount++
-  return (storage as ScopeStorage).run(cellOf(scope), work)
+  return storage.run(cellOf(scope), work)
 }
 
 function cellOf(scope: WorkScope): ScopeCell {

@@ -98,7 +98,7 @@ export const PATCHES = {
   'child-processes': {
     group: 'dependencies',
     replaces: ["process.binding('spawn_sync').spawn"],
-    also: "It wraps `spawn` and `emit` of each child that work starts. Both need `defaults: '0.8'`.",
+    also: 'It wraps `spawn` and `emit` of each child that work starts.',
     without: '[Child processes](measurements.md#child-processes) are not measured.',
   },
   opentelemetry: {
@@ -199,11 +199,6 @@ export const PATCHES = {
     replaces: ['Error.stackTraceLimit'],
     without:
       'A slow request may lack its calling line. If the application has set that limit to 0, an open `waitFor` may be taken for the loser of a `Promise.race`, so that a newer wait gets its signal.',
-  },
-  'sqlite-warning': {
-    group: 'moment',
-    replaces: ['process.emitWarning'],
-    without: 'Node.js 22 warns that `node:sqlite` is experimental.',
   },
 } as const satisfies Readonly<Record<string, PatchEntry>>
 

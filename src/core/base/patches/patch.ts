@@ -132,25 +132,16 @@ export function sharedPatch<Log extends PatchLog = LogScope>(
   }
 }
 
-/** Replaces a value for one synchronous call. The work runs even if the object is frozen. */
-export function withReplaced<T>(
-  name: PatchName,
-  [owner, key, value]: readonly [object, string, unknown],
-  work: () => T,
-): T {
-  if (!isPatchOn(name)) return work()
-  const original = Reflect.get(owner, key)
-  Reflect.set(owner, key, value)
+/** Runs work whose stack traces have up to this many frames. It runs even if `Error` is frozen. */
+export function withStackDepth<T>(frames: number, work: () => T): T {
+  if (!isPatchOn('stack-depth')) return work()
+  const original = Reflect.get(Error, 'stackTraceLimit')
+  Reflect.set(Error, 'stackTraceLimit', frames)
   try {
     return work()
   } finally {
-    Reflect.set(owner, key, original)
+    Reflect.set(Error, 'stackTraceLimit', original)
   }
-}
-
-/** Runs work whose stack traces have up to this many frames. */
-export function withStackDepth<T>(frames: number, work: () => T): T {
-  return withReplaced('stack-depth', [Error, 'stackTraceLimit', frames], work)
 }
 
 function isPatchOn(name: PatchName): boolean {

@@ -100,9 +100,8 @@ function filterGlobalEvents(
  * another name, and the only listener that Bun sees emits the event as Node.js does.
  */
 export function routeThroughEmit(patch: Patch, target: EmittingProcess): void {
-  const holder = target as { [ROUTING]?: Routing | true }
-  // Another copy of this module may have done it already. Those of 0.7.0 never undo it.
-  if (holder[ROUTING] === true) return
+  const holder = target as { [ROUTING]?: Routing }
+  // Another copy of this module may have done it already.
   const routing = holder[ROUTING] ?? { users: 0, undo: beginRouting(target) }
   Object.defineProperty(target, ROUTING, { value: routing, configurable: true })
   routing.users++

@@ -206,9 +206,9 @@ export class CallMeters {
   }
 
   #add(fn: RegisteredFunction): MeasuredFunction | null {
-    const { callGraph, env, flags, isMeasured } = this.#options
+    const { callGraph, env, isMeasured } = this.#options
     const site = callGraph
-      ? new WorkSite(callerLabel({ kind: 'call', name: fn.name }), env, flags)
+      ? new WorkSite(callerLabel({ kind: 'call', name: fn.name }), env)
       : undefined
     const measured = isMeasured(fn.name) ? { series: this.#seriesOf(fn.versionText), site } : null
     this.#functions.set(fn, measured)

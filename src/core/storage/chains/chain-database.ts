@@ -4,10 +4,10 @@
  */
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { StorageError, type StorageErrorCode } from '../errors.ts'
 import { isEmptyFile, prepared, withDatabase } from '../sqlite/database.ts'
 import { makeDirectory } from '../sqlite/directory-lock.ts'
-import { DatabaseSync } from '../sqlite/node-sqlite.ts'
 import { createSizeLimit } from '../sqlite/size-limit.ts'
 import { CORRUPT, primaryCode, storageError } from '../sqlite/sqlite-error.ts'
 import {

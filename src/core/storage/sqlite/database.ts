@@ -1,7 +1,7 @@
 /** Helpers for opening a database briefly and for preparing named statements. */
 import { statSync } from 'node:fs'
 import type { DatabaseSyncOptions, StatementSync } from 'node:sqlite'
-import { DatabaseSync } from './node-sqlite.ts'
+import { DatabaseSync } from 'node:sqlite'
 
 /** Opens a database, runs `work`, and closes the database even if `work` throws. */
 export function withDatabase<T>(

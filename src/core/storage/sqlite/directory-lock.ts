@@ -5,9 +5,9 @@
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../errors.ts'
 import { withDatabase } from './database.ts'
-import { DatabaseSync } from './node-sqlite.ts'
 import { isBusy, storageError } from './sqlite-error.ts'
 
 const LOCK_FILE = 'node.lock'

@@ -9,11 +9,9 @@
 
 import { stat } from 'node:fs/promises'
 import { isIP } from 'node:net'
-// The module is imported as a namespace. A named import that an older Node.js lacks would fail at
-// load time, before an error message could name the required version.
-import * as tls from 'node:tls'
 import {
   createSecureContext,
+  getCACertificates,
   type SecureContext,
   type SecureContextOptions,
   type TLSSocket,
@@ -149,7 +147,7 @@ function clientContext(options: TlsOptions, material: TlsMaterial): SecureContex
   if (known?.material === text) return known.context
   const { ca, ...own } = material
   // Add the system's CAs explicitly, because the configured ones would otherwise replace them.
-  const trusted = ca && { ca: [...tls.getCACertificates('default'), ...ca] }
+  const trusted = ca && { ca: [...getCACertificates('default'), ...ca] }
   const context = contextOf({ ...own, ...trusted, minVersion: TLS_VERSION_MIN }, options)
   clientContexts.set(options, { material: text, context })
   return context

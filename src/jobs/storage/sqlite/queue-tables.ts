@@ -113,9 +113,8 @@ const STATEMENTS = {
   dropFingerprints:
     'DELETE FROM fingerprint WHERE queue = ? AND text IN (SELECT value FROM json_each(?))',
   pruneFingerprints: 'DELETE FROM fingerprint WHERE queue = ? AND ends <= ?',
-  // The queue is bound twice, because Node.js 22.18 cannot bind numbered parameters.
-  removeFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND (ends, text) IN (
-     SELECT ends, text FROM fingerprint WHERE queue = ? AND ends <= ? ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
+  removeFingerprints: `DELETE FROM fingerprint WHERE queue = ?1 AND (ends, text) IN (
+     SELECT ends, text FROM fingerprint WHERE queue = ?1 AND ends <= ?2 ORDER BY ends, text LIMIT ${FINGERPRINTS_REMOVED_AT_ONCE})`,
   trimFingerprints: `DELETE FROM fingerprint WHERE queue = ? AND ends <= ? AND ${IS_NO_TOMBSTONE}`,
   lastOfTooMany: `SELECT max(ends) AS ends FROM (SELECT ends, sum(length(text)) OVER (ORDER BY ends DESC) AS characters FROM fingerprint
      WHERE queue = ? AND ${IS_NO_TOMBSTONE})
@@ -408,7 +407,7 @@ export class SqliteQueueTables implements QueueStore {
 
   removeFingerprints(queue: string, nowMs: number): number {
     const { number } = this.#find(queue)
-    return Number(this.#sql.removeFingerprints.run(number, number, nowMs).changes)
+    return Number(this.#sql.removeFingerprints.run(number, nowMs).changes)
   }
 
   /** Whether deleted queues may have left rows to clean up. */

@@ -32,7 +32,7 @@ export async function startPassiveNode(options: PassiveNodeOptions): Promise<Pas
   try {
     const node = await createNode(
       {
-        ...{ name: 'database', clusterId: cluster, defaults: '0.8', enableDefaultQueue: true },
+        ...{ name: 'database', clusterId: cluster, enableDefaultQueue: true },
         persistenceConfig: { mode: 'postgres', postgresUrl: url },
         ...{ host: '127.0.0.1', port: 0, authTokens: { 'command-line': token } },
         ...{ peerAuthTokens: { none: peerToken }, peerAuthToken: peerToken },

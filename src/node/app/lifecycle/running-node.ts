@@ -20,7 +20,6 @@ import { Logins, UserAccess } from '../../../cluster/users/index.ts'
 import {
   type Cancel,
   contained,
-  contextForWork,
   type DefaultFlags,
   defaultFlagsOf,
   detachedContext,
@@ -218,8 +217,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     this.#inForce = new SettingsInForce(env.clock, init.given)
     this.#env = env
     this.#flags = defaultFlagsOf(settings.defaults)
-    this.#network =
-      init.network ?? createSocketNetwork({ env, inContext: contextForWork(this.#flags) })
+    this.#network = init.network ?? createSocketNetwork({ env, inContext: detachedContext() })
     this.instanceId = env.random.ulid()
     const nodeId = () => this.url
     this.#tracing = createNodeTracing({ env, settings, nodeId })
@@ -460,7 +458,6 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
 
   /** A publisher or a member in this process calls it directly, in the context of its request. */
   #contextOfSubscriber(): InContext {
-    if (!this.#flags.isolatesWork) return contained
     const inContext = detachedContext()
     return (work) => inContext(() => contained(work))
   }
@@ -638,7 +635,7 @@ export class RunningNode implements Omit<Node, keyof NamedSystems> {
     if (this.#state !== 'created')
       return Promise.reject(new Error(`a node starts once; this one is ${this.#state}`))
     this.#state = 'starting'
-    this.#starting = contextForWork(this.#flags)(() => withoutSpans(() => this.#startUp()))
+    this.#starting = detachedContext()(() => withoutSpans(() => this.#startUp()))
     return this.#starting
   }
 

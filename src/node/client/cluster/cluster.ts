@@ -7,9 +7,9 @@ import type { CacheOptions } from '../../../cache/client/cache-api.ts'
 import {
   type CallEnding,
   consoleLogWith,
-  contextForWork,
   createRealEnv,
   describeThrown,
+  detachedContext,
   type Env,
   type LogScope,
   unlessAborted,
@@ -205,7 +205,7 @@ class ClusterNodesClient extends ClientBase {
       preferredUrls: options.preferredUrls ?? [],
     })
     // Subscribers run in the context of a connection, and any request may cause a dial.
-    const inContext = contextForWork(this.flags)
+    const inContext = detachedContext()
     this.#links = createClusterLinks({
       clock: env.clock,
       dial: (...given) => inContext(() => dial(...given)),

@@ -12,9 +12,7 @@ const bytes = Buffer.alloc(128)
 export function threadTimes(): ThreadTimes {
   const processMs = usedMs(process.cpuUsage())
   const scheduled = schedulerTimes()
-  // Without the scheduler's figures, Node.js 22.18 can only measure the whole process.
-  const newer: { threadCpuUsage?: typeof process.cpuUsage; pid: number } = process
-  const ranMs = scheduled?.ranMs ?? usedMs(newer.threadCpuUsage?.() ?? process.cpuUsage())
+  const ranMs = scheduled?.ranMs ?? usedMs(process.threadCpuUsage())
   return { ranMs, waitedMs: scheduled?.waitedMs, othersMs: processMs - ranMs }
 }
 

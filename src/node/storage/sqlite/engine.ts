@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
 import { networkOf } from '../../../core/storage/disk-space.ts'
 import { isNothingToReplace, StorageError } from '../../../core/storage/errors.ts'
 import { isEmptyFile } from '../../../core/storage/sqlite/database.ts'
@@ -16,7 +17,6 @@ import {
 } from '../../../core/storage/sqlite/format.ts'
 import { createKeyValueTable } from '../../../core/storage/sqlite/key-value-table.ts'
 import { createLogTable } from '../../../core/storage/sqlite/log-table.ts'
-import { DatabaseSync } from '../../../core/storage/sqlite/node-sqlite.ts'
 import { Scrubber } from '../../../core/storage/sqlite/scrub/scrubber.ts'
 import { useRollbackJournal } from '../../../core/storage/sqlite/scrub/temporary-log.ts'
 import { createSizeLimit } from '../../../core/storage/sqlite/size-limit.ts'

@@ -80,14 +80,6 @@ export class DriverWatch {
     return this.#continued ? this.continuing(caller, callback) : (callback as Method<unknown>)
   }
 
-  get describesRequests(): boolean {
-    return this.nodes.some((node) => node.describesRequests)
-  }
-
-  get readsSpans(): boolean {
-    return this.nodes.some((node) => node.readsSpans)
-  }
-
   /** Returns the `onStep` of a request whose client is not connected to its server. */
   unconnected(server: string): (step: RequestStep) => void {
     return (step) => this.connections.waitFor(server, step)

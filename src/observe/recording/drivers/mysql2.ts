@@ -60,7 +60,7 @@ export function wrapMysqlConnection(watch: DriverWatch, prototype: object, patch
     const end = caller.begin(name, 'request', {
       connection,
       isQuery: true,
-      summary: queries.summary(caller, sql),
+      summary: queries.summary(sql),
       statement: queries.text(caller, sql),
       onStep: connection.stream?.connecting ? watch.unconnected(name) : undefined,
     })

@@ -47,7 +47,7 @@ export function wrapPgClient(watch: DriverWatch, prototype: object, patch: Patch
     const end = caller.begin(nameOf(client), 'request', {
       connection: client,
       isQuery: true,
-      summary: queries.summary(caller, sql),
+      summary: queries.summary(sql),
       statement: queries.text(caller, sql),
       onStep: client.connection?.stream?.connecting ? watch.unconnected(nameOf(client)) : undefined,
     })

@@ -207,7 +207,7 @@ class MeasuredOperation {
       name,
       agoMs: sent ? performance.now() - sent : 0,
       isQuery: !this.#isTransaction,
-      summary: queries.summary(this.#caller, query),
+      summary: queries.summary(query),
       statement: queries.text(this.#caller, query),
     }
     const isInTransaction = !this.#isTransaction && held.has(connection)

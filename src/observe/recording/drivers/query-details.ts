@@ -13,8 +13,8 @@ export class QueryDetails {
     this.#texts = new StatementTexts(dialect)
   }
 
-  summary({ node }: Caller, sql: unknown): string | undefined {
-    return node.describesRequests ? this.#summaries.of(sql) : undefined
+  summary(sql: unknown): string | undefined {
+    return this.#summaries.of(sql)
   }
 
   text({ node, scope }: Caller, sql: unknown): string | undefined {

@@ -47,7 +47,7 @@ export class RedisCommands {
     onStep?: (step: RequestStep) => void,
   ): EndOperation {
     if (mayBlock(command)) return this.#block(connection, caller)
-    const summary = caller.node.describesRequests ? redisSummary(command.name) : undefined
+    const summary = redisSummary(command.name)
     const end = caller.begin(server.name, 'request', {
       waitsFor: server.waitsFor,
       summary,

@@ -23,17 +23,11 @@ import { watchPostgresJs } from './postgres-js.ts'
 import { wrapSequelizePool, wrapTarn } from './resource-pools.ts'
 
 let running: DriverWatch | undefined
-const watchingChildren = new WeakSet<DriverWatch>()
 
 export function watchDrivers(node: DependencyMeters): Cancel {
   running?.nodes.push(node)
   running ??= startWatch(node)
   const watch = running
-  if (node.describesRequests && !watchingChildren.has(watch)) {
-    watchingChildren.add(watch)
-    watch.patch('child-processes', watchChildProcesses)
-    watch.patch('child-processes', watchBlockingChildren)
-  }
   return () => {
     const index = watch.nodes.indexOf(node)
     if (index === -1) return
@@ -63,9 +57,11 @@ function startWatch(first: DependencyMeters): DriverWatch {
   watch.patch('node-redis', watchNodeRedis)
   watch.patch('postgres-js', watchPostgresJs)
   watch.patch('opentelemetry', (_, patch) =>
-    watchSdkSpans(patch, [new ClientSpans(watch), new InnerSpans(watch)]),
+    watchSdkSpans(patch, [new ClientSpans(watch), new InnerSpans()]),
   )
   watch.patch('sockets', watchSockets)
   watch.patch('dns', watchNameLookups)
+  watch.patch('child-processes', watchChildProcesses)
+  watch.patch('child-processes', watchBlockingChildren)
   return watch
 }

@@ -95,7 +95,7 @@ export function unansweredRequests(recorder: RouteRecorder): ServedRequest[] {
 function began({ request, response }: RequestStart, names: RouteNames): void {
   const [recorder] = recorders
   if (recorder === undefined) return
-  if (recorder.readsSpans) lookForSdk()
+  lookForSdk()
   const served = new ServedRequest(recorder, names, request)
   requests.set(request, served)
   listen(response, 'close', closed)
@@ -185,7 +185,7 @@ function wrapSending(
     if (served.isOfApplication) nest.answering(response.statusCode)
     express.findIn(Reflect.get(response, 'app'))
     const { req: request, statusCode: status } = response
-    if (served.recorder.readsSpans && served.isOfApplication)
+    if (served.isOfApplication)
       served.sending({ request, response, status, chunk: args[0], isWhole: method === 'end' })
     answered(served, status)
     return result

@@ -40,7 +40,6 @@ import { UncheckedRoutes } from './unchecked-routes.ts'
 
 interface RouteOptions {
   readonly callGraph: boolean
-  readonly readsSpans?: boolean
   readonly release: string | undefined
 }
 
@@ -55,7 +54,6 @@ const SITES_MAX = 5_000
 export class RouteMeters implements RouteRecorder {
   readonly env: Env
   readonly callGraph: boolean
-  readonly readsSpans: boolean
   readonly unchecked: UncheckedRoutes
   readonly #work: WorkTable
   readonly #series: WorkSeries
@@ -67,10 +65,9 @@ export class RouteMeters implements RouteRecorder {
   readonly #sites = new Map<string, WorkSite>()
   #stops: readonly Cancel[] = []
 
-  constructor(env: Env, work: WorkTable, { callGraph, readsSpans = false, release }: RouteOptions) {
+  constructor(env: Env, work: WorkTable, { callGraph, release }: RouteOptions) {
     this.env = env
     this.callGraph = callGraph
-    this.readsSpans = readsSpans
     this.unchecked = new UncheckedRoutes(env)
     this.#work = work
     this.#series = work.series('route')

@@ -34,8 +34,6 @@ export interface RouteRecorder {
   readonly env: Env
   /** Whether the work that requests start is linked to them. */
   readonly callGraph: boolean
-  /** Whether spans and the bodies of answers count towards the outcome of a request. */
-  readonly readsSpans: boolean
   siteOf(name: string): WorkSite
   /** @param status It is undefined if the client has left before any answer. */
   answered(served: ServedRequest, status: number | undefined): void

@@ -68,7 +68,7 @@ export function watchSockets(watch: DriverWatch, patch: Patch): void {
     if (observer === undefined) return
     observer.leaveOut()
     // Only now is it known that the first connection of mysql2 to a server is that of a driver.
-    if (socket instanceof Socket && socket.connecting && watch.describesRequests)
+    if (socket instanceof Socket && socket.connecting)
       watch.connections.follow(socket, observer.conversation.peer, Boolean(Object(socket)._host))
   })
   listenTo<{ connectParams: Fields }>(patch, 'undici:client:beforeConnect', ({ connectParams }) => {
@@ -102,7 +102,7 @@ function followIfOfHttp(socket: Socket, options: Fields, announced?: Fields): Ca
 }
 
 function followIfOfDriver(socket: Socket, options: Fields, watch: DriverWatch): void {
-  if (!watch.describesRequests || !isOfOtherProtocol(socket, options)) return
+  if (!isOfOtherProtocol(socket, options)) return
   const host = options.host || 'localhost'
   const server = peerName(host, options.port)
   if (server !== '' && watch.measures(server))

@@ -22,11 +22,9 @@ export class ClientSpans implements SpanReader {
   }
 
   onStart(span: SdkSpan): void {
-    const isSend = span.kind === SPAN_KINDS.producer && this.#watch.readsSpans
-    if ((span.kind !== SPAN_KINDS.client && !isSend) || MEASURED_TRACER.test(tracerOf(span))) return
+    const isRequest = span.kind === SPAN_KINDS.client || span.kind === SPAN_KINDS.producer
+    if (!isRequest || MEASURED_TRACER.test(tracerOf(span))) return
     const caller = this.#watch.caller()
-    const { readsSpans } = caller.node
-    if (isSend && !readsSpans) return
     // Some instrumentations set the address just after the start.
     queueMicrotask(() => {
       const { attributes } = span
@@ -40,8 +38,8 @@ export class ClientSpans implements SpanReader {
       const isPart = this.#open.has(span.parentSpanContext?.spanId ?? span.parentSpanId)
       if (name === '' || span.ended || isPart || isMeasured() || this.#open.size >= OPEN_MAX) return
       const end: EndOperation = caller.beginReported(name, {
-        summary: readsSpans ? spanSummary(span) : undefined,
-        isQuery: readsSpans && ('db.system.name' in attributes || 'db.system' in attributes),
+        summary: spanSummary(span),
+        isQuery: 'db.system.name' in attributes || 'db.system' in attributes,
       })
       const unwrap = caller.node.markWrapped(caller.scope)
       this.#open.set(span.spanContext().spanId, (ended) => {

@@ -6,7 +6,6 @@
 import { currentScope, NestedWork, type WorkScope } from '../../../core/base/index.ts'
 import { EXAMPLE_MS_MIN } from '../../../core/telemetry/index.ts'
 import { callingLine } from '../../../core/wire/index.ts'
-import type { DriverWatch } from '../drivers/driver-watch.ts'
 import { refusedErrorText } from '../routes/refused-error.ts'
 import { ServedRequest } from '../routes/served-request.ts'
 import { type SdkSpan, SPAN_KINDS, type SpanReader, tracerOf } from './sdk-spans.ts'
@@ -25,18 +24,13 @@ const REPEATING_TRACER =
   /^mpreg$|instrumentation-(?:pg|ioredis|redis(?:-4)?|mysql2|net|dns|knex|sequelize|typeorm|generic-pool|express|router|connect|koa)$/
 
 export class InnerSpans implements SpanReader {
-  readonly #watch: DriverWatch
   readonly #open = new WeakMap<SdkSpan, Begun>()
 
-  constructor(watch: DriverWatch) {
-    this.#watch = watch
-  }
-
   onStart(span: SdkSpan): void {
-    if (span.kind !== SPAN_KINDS.internal || !this.#watch.readsSpans) return
+    if (span.kind !== SPAN_KINDS.internal) return
     const tracer = tracerOf(span)
     const scope = REPEATING_TRACER.test(tracer) ? undefined : currentScope()
-    if (scope === undefined || !this.#watch.nodeOf(scope).readsSpans) return
+    if (scope === undefined) return
     // The trace of a run lists what its steps have done.
     const outermost = scope.outer ?? scope
     if (scope instanceof ServedRequest && GRAPHQL_TRACER.test(tracer)) scope.graphql()?.began(span)

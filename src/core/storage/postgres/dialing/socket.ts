@@ -66,7 +66,7 @@ export async function startTls(
 function watched<T extends Socket>(socket: T, signal: AbortSignal): T {
   // An error also rejects whatever waits for the socket.
   socket.on('error', () => {})
-  // A TLS socket takes the place of the one beneath it, and closes that too. Node.js 24 crashes
+  // A TLS socket takes the place of the one beneath it, and closes that too. Node.js may crash
   // with SIGSEGV if the lower socket is destroyed while the end of the handshake is being handled.
   signal.onabort = () => socket.destroy(signal.reason)
   return socket

@@ -1,8 +1,8 @@
 /** One pass over the pages of a database that changes between its steps. See README.md. */
 import { closeSync, fdatasyncSync, openSync, readSync, statSync } from 'node:fs'
+import { DatabaseSync } from 'node:sqlite'
 import { StorageError } from '../../errors.ts'
 import { pragma } from '../database.ts'
-import { DatabaseSync } from '../node-sqlite.ts'
 import { FRAME_HEADER_BYTES, HEADER_BYTES } from '../wal-damage.ts'
 import { WORD } from './btree-page.ts'
 import { LockedPages, TYPED_PAGES_MAX } from './locked-pages.ts'
