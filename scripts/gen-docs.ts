@@ -1,10 +1,9 @@
 /**
  * Writes the generated parts of the documentation: the API reference, all of
  * docs/reference/settings.md and docs/reference/metrics.md, the log tables in
- * docs/reference/log-scopes.md, the flags in docs/reference/defaults.md, the tables of
- * docs/reference/patches.md, the actions in docs/reference/cli.md, the tables of the layout in
- * docs/architecture.md and src/, the tools in docs/advanced/debug-tools.md, the files of
- * examples/nextjs in the tutorial, and llms.txt.
+ * docs/reference/log-scopes.md, the tables of docs/reference/patches.md, the actions in
+ * docs/reference/cli.md, the tables of the layout in docs/architecture.md and src/, the tools in
+ * docs/advanced/debug-tools.md, the files of examples/nextjs in the tutorial, and llms.txt.
  *
  *     node scripts/gen-docs.ts           writes the files
  *     node scripts/gen-docs.ts --check
@@ -12,7 +11,6 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { DEFAULT_FLAGS } from '../src/core/base/default-flags.ts'
 import { PATCHES } from '../src/core/base/patches/patch-table.ts'
 import { renderSettingsGuide } from '../src/core/settings/guide.ts'
 import { createLogScopes, diagnosticChannels } from '../src/core/telemetry/index.ts'
@@ -44,10 +42,6 @@ const pages = [
     file: join(docs, 'reference/log-scopes.md'),
     render: (old: string) =>
       fill(fill(old, 'components', componentTable()), 'channels', channelList()),
-  },
-  {
-    file: join(docs, 'reference/defaults.md'),
-    render: (old: string) => fill(old, 'flags', flagTable()),
   },
   { file: join(docs, 'reference/patches.md'), render: withPatchTables },
   {
@@ -111,19 +105,6 @@ function componentTable(): string {
     return `| \`${scope}\` | ${component} | ${aliases.map((alias) => `\`${alias}\``).join(', ')} |`
   })
   return ['| scope | component | also known as |', '| --- | --- | --- |', ...rows].join('\n')
-}
-
-function flagTable(): string {
-  const rows = Object.entries(DEFAULT_FLAGS).map(([name, flag]) => {
-    const option =
-      'option' in flag ? ` The option ${flag.option} of \`workflow()\` overrides this.` : ''
-    return `| ${flag.subject} (\`${name}\`) | \`'${flag.since}'\` | ${flag.on}${option} | ${flag.off} |`
-  })
-  return [
-    '| Subject and flag | Since | With the flag | Without it |',
-    '| --- | --- | --- | --- |',
-    ...rows,
-  ].join('\n')
 }
 
 function withPatchTables(old: string): string {

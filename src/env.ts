@@ -1,6 +1,6 @@
 /**
  * Adds the variables of the working directory's `.env` files to `process.env`. A worker imports it
- * before its own modules. See docs/reference/defaults.md#env-files.
+ * before its own modules. See docs/reference/development.md#env-files.
  *
  * ```ts
  * import 'mpreg/env'
