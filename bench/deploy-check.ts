@@ -75,7 +75,7 @@ export async function benchDeployCheck({ runs }: BenchOptions): Promise<void> {
 }
 
 async function openRuns(node: Node, count: number): Promise<void> {
-  const options = { cancellation: 'unwind', concurrency: 200 } as const
+  const options = { concurrency: 200 }
   await using worker = node.workflow('order', (run) => order(run, 'line-10'), options)
   await worker.ready
   await mapConcurrently([...Array(count).keys()], 64, (n) => node.workflows.start('order', { n }))

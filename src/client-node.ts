@@ -27,7 +27,7 @@ import {
   substituteFor,
 } from './core/base/index.ts'
 import { connectOptions } from './core/client/check-options.ts'
-import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
+import type { WhereNamed } from './core/client/contract/api-types.ts'
 import { ownProgram, releaseIn } from './core/platform/program-name.ts'
 import { errorForms, withErrorForms } from './core/telemetry/index.ts'
 import { createSocketNetwork, type SocketNetwork } from './core/transport/index.ts'
@@ -48,9 +48,9 @@ let network: SocketNetwork | undefined
  * messages against it.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<C extends Contract, D extends DefaultsName = undefined>(
-  options: ClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClient<WithDefaults<C, D>> & ServerMethods<C>>
+export function connect<C extends Contract>(
+  options: ClientOptions & { readonly contract: C },
+): Promise<TypedClient<C> & ServerMethods<C>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
@@ -81,9 +81,9 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  * queue messages against it.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
-export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
-  options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClusterClient<WithDefaults<C, D>> & ServerMethods<C>>
+export function connectCluster<C extends Contract>(
+  options: ClusterClientOptions & { readonly contract: C },
+): Promise<TypedClusterClient<C> & ServerMethods<C>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.

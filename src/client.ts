@@ -5,12 +5,7 @@
  */
 
 import { connectOptions } from './core/client/check-options.ts'
-import type {
-  Api,
-  DefaultsName,
-  WhereNamed,
-  WithDefaults,
-} from './core/client/contract/api-types.ts'
+import type { Api, WhereNamed } from './core/client/contract/api-types.ts'
 import type { Contract } from './core/client/contract/contract.ts'
 import type { ClientOptions } from './core/client/options.ts'
 import { dialNativeWebSocket } from './core/transport/browser.ts'
@@ -250,9 +245,9 @@ export type { TypedClient, TypedClusterClient } from './node/client/typed-client
  * messages against it.
  * @throws {TransportError} If the connection cannot be established.
  */
-export function connect<C extends Contract, D extends DefaultsName = undefined>(
-  options: ClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClient<WithDefaults<C, D>> & RunListing<C>>
+export function connect<C extends Contract>(
+  options: ClientOptions & { readonly contract: C },
+): Promise<TypedClient<C> & RunListing<C>>
 /**
  * Connects to a node. The client takes its types from an {@link Api}: `connect<Shop>(url)`.
  * @throws {TransportError} If the connection cannot be established.
@@ -278,9 +273,9 @@ export async function connect(target: string | ClientOptions, second?: unknown):
  * queue messages against it.
  * @throws {NotConnectedError} If no seed node can be reached.
  */
-export function connectCluster<C extends Contract, D extends DefaultsName = undefined>(
-  options: ClusterClientOptions & { readonly contract: C; readonly defaults?: D },
-): Promise<TypedClusterClient<WithDefaults<C, D>> & RunListing<C>>
+export function connectCluster<C extends Contract>(
+  options: ClusterClientOptions & { readonly contract: C },
+): Promise<TypedClusterClient<C> & RunListing<C>>
 /**
  * Connects to a cluster. The client takes its types from an {@link Api}: `connectCluster<Shop>({
  * seeds })`.

@@ -93,6 +93,6 @@ export function connect(target: string | DatabaseWorkerOptions): Promise<Untyped
 /** A mock of this function takes its type from the last overload, which therefore never grows. */
 export function connect(target: string | DatabaseClientOptions): Promise<DatabaseClient>
 export async function connect(target: string | DatabaseWorkerOptions): Promise<unknown> {
-  const { contract, defaults = '0.8', encryption }: DatabaseWorkerOptions = Object(target)
+  const { contract, defaults, encryption }: DatabaseWorkerOptions = Object(target)
   return substituteFor({ contract, defaults, encryption }) ?? connectWorker(target)
 }

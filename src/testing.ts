@@ -23,7 +23,7 @@
 
 import './core/platform/node-version.ts'
 import { type Api, type Client, type Contract, connectWith } from './client.ts'
-import type { DefaultsName, WhereNamed, WithDefaults } from './core/client/contract/api-types.ts'
+import type { WhereNamed } from './core/client/contract/api-types.ts'
 import {
   type ReplayReport,
   type RunExport,
@@ -129,17 +129,16 @@ export async function exportRun(
  * @param run The file that `mpreg workflow export` has written, or what `exportRun` has returned.
  * @param setup Defines the workflow on its argument. Whatever else it does with it has no effect.
  * @param options.contract The contract of your node, if it has one.
- * @param options.defaults The `defaults` of your node, or null. By default, they are inferred from
- *   the export.
+ * @param options.defaults Has no effect. Any other value is refused.
  * @throws {RunExportError} If the file is missing, damaged or not an export.
  * @throws {InvalidOptionError} If `setup` does not define the run's workflow.
  */
 export async function replay<N = Node>(
   run: string | URL | RunExport,
   setup: (node: N) => unknown,
-  options: { readonly contract?: Contract | undefined; readonly defaults?: DefaultsName } = {},
+  options: { readonly contract?: Contract | undefined; readonly defaults?: '0.8' | undefined } = {},
 ): Promise<ReplayReport> {
-  const { contract, defaults = 'as exported' } = options
+  const { contract, defaults } = options
   const exported = await readExport(run)
   const code = new WorkflowCode()
   await setup(code.createNode({ contract, defaults }) as N)
@@ -165,12 +164,11 @@ export function createTestFabric<
   P extends Flag,
   M extends Urls,
   R extends Urls,
-  D extends DefaultsName = undefined,
 >(
-  options: TestOptions<SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D }> & {
+  options: TestOptions<SettingsWith<Q, C, L, P, M, R>> & {
     readonly contract: A
   },
-): Promise<TypedTestFabric<WithDefaults<A, D>, SwitchedOn<Q, C, L, P, M, R>>>
+): Promise<TypedTestFabric<A, SwitchedOn<Q, C, L, P, M, R>>>
 /** Creates a simulated fabric whose node type includes the systems that the settings enable. */
 export function createTestFabric<
   Q extends Flag,

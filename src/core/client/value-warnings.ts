@@ -11,7 +11,6 @@ export type ValueSite =
   | 'an event on'
   | 'a message for queue'
   | 'a job result of queue'
-  | 'a step result of workflow'
 
 /**
  * Inspecting every value would slow a busy application. So the first values are all inspected,
@@ -72,10 +71,8 @@ export class ValueWarnings {
     const change = this.#hasWarned ? undefined : firstChangeIn(value)
     if (change === undefined || this.#isCovered(site, name)) return
     this.#hasWarned = true
-    const types =
-      site === 'a step result of workflow' ? 'pass exactTypes: true to workflow(), ' : ''
     this.#log.warn(
-      `${site} ${name} contains ${change} when it travels as JSON. Convert the value yourself, ${types}or declare ${name} in a contract with richValues: true. Further such values are not reported`,
+      `${site} ${name} contains ${change} when it travels as JSON. Convert the value yourself, or declare ${name} in a contract with richValues: true. Further such values are not reported`,
     )
   }
 }

@@ -5,7 +5,6 @@ import type { WorkflowWorker } from '../../client.ts'
 import type { User } from '../../core/base/index.ts'
 import type { Call } from '../../core/rpc/index.ts'
 import { InvalidOptionError } from '../../core/wire/index.ts'
-import { WRITTEN_FOR } from '../../jobs/workflows/workflow-defaults.ts'
 import { lifecycleOf, type Node } from '../../node/app/index.ts'
 import { DEFAULT_CHAT_NAME } from '../ai-client/index.ts'
 import { checkAnswerOptions } from './answer-options.ts'
@@ -72,11 +71,11 @@ function serve(node: Node, options: ChatOptions): ChatWorker {
   for (const [action, target] of Object.entries(functions))
     node.register(`${name}.${action}`, target, { withCall: true })
   const deps = { answers, chats, emptyAnswer: new EmptyAnswerWarning(log, name), options }
-  const writtenFor = { [WRITTEN_FOR]: '0.6' }
   const worker = node.workflow(
     name,
     (run, input: RunInput) => new ChatRun(deps, run, input).execute(),
-    { concurrency, queue, ...writtenFor },
+    // A chat relies on having one run for each id.
+    { concurrency, queue: { ...queue, keepFailedRuns: queue?.keepFailedRuns ?? false } },
   )
   const closeAnswers = () => answers.closeAll()
   cleanUps.add(closeAnswers)

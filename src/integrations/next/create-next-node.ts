@@ -1,4 +1,3 @@
-import type { Defaults } from '../../client.ts'
 import {
   optionRules as is,
   type OptionRules,
@@ -33,8 +32,8 @@ const OPTIONS: OptionRules<KeptOptions> = {
 
 /** The node takes its types from the contract, and validates against it. */
 export function createNextNode<A extends Contract>(
-  options: NextNodeOptions<TypedNode<A & Defaults> & ServerMethods<A>> & { readonly contract: A },
-): NextNode<TypedNode<A & Defaults> & ServerMethods<A>>
+  options: NextNodeOptions<TypedNode<A> & ServerMethods<A>> & { readonly contract: A },
+): NextNode<TypedNode<A> & ServerMethods<A>>
 /**
  * Describes the one node of a Next.js server. Call it at the top level of one module. It starts
  * nothing, so `next build` can load that module.

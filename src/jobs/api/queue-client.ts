@@ -44,7 +44,6 @@ import type { Definition } from '../workflows/run-driver.ts'
 import { Worker } from '../workflows/worker.ts'
 import type { WorkerLease } from '../workflows/worker-lease.ts'
 import type { StepLimits, WorkflowOptions, WorkflowWorker } from '../workflows/workflow-api.ts'
-import { resolveWorkflow } from '../workflows/workflow-defaults.ts'
 import { type ProgramOptions, SendingClient } from './sending-client.ts'
 
 type Handler<T> = (message: QueuedMessage<T>) => unknown
@@ -69,7 +68,7 @@ export abstract class QueueClient extends SendingClient {
     super(env, options)
     const { callGraph = true, program, tracer } = options
     this.#poisonRuns = new PoisonRunDetector(env)
-    this.rejectionLease = new RejectionLease(env, this.flags)
+    this.rejectionLease = new RejectionLease(env)
     this.#env = env
     this.#hookSlot = options[HOOK_SLOT] ?? {}
     this.#program = program
@@ -132,22 +131,19 @@ export abstract class QueueClient extends SendingClient {
   workflow(
     name: string,
     define: (run: never, input: never) => unknown,
-    given: WorkflowOptions<never, boolean, StepLimits> = {},
+    options: WorkflowOptions<never, StepLimits> = {},
   ): WorkflowWorker {
-    const options = given as WorkflowOptions
-    checkWorkflow(this.flags, name, define, given)
-    const { flags, options: resolved } = resolveWorkflow(options, this.flags)
+    checkWorkflow(name, define, options)
     const worker = new Worker(
       {
         env: this.#env,
         client: this,
-        flags,
         workflow: name,
         poisonRuns: this.#poisonRuns,
         rejectionLease: this.rejectionLease,
       },
       define as Definition,
-      resolved,
+      options as WorkflowOptions,
     )
     this.workflows.declaring(name, worker.ready)
     return worker

@@ -2,7 +2,6 @@
 import {
   activeTraceContext,
   currentScope,
-  type DefaultFlags,
   depthIn,
   depthOfSend,
   TRACE_DEPTH_MAX,
@@ -21,24 +20,23 @@ interface SendTrace {
 
 export function traceOfSend(
   tracer: Tracer | undefined,
-  { boundsTraces, keepsTraceIds }: DefaultFlags,
   queue: string,
   given: MessageHeaders | undefined,
 ): SendTrace {
   const scope = currentScope()
-  const around = boundsTraces && tracer ? activeTraceContext() : undefined
+  const around = tracer ? activeTraceContext() : undefined
   const inherited = depthIn(around?.tracestate) ?? 0
-  const depth = boundsTraces ? Math.max(depthOfSend(scope), inherited + 1) : 1
+  const depth = Math.max(depthOfSend(scope), inherited + 1)
   const isNew = depth > TRACE_DEPTH_MAX
   const span = sendSpan(tracer, queue, isNew ? around : undefined)
   // A handler may pass on the headers of its message, which would keep that message's depth.
   const own = depth > 1 ? withoutTrace(given, scope?.traceKey) : given
   // Without these headers, a message has its own id, and its kept trace is linked to its sender's.
-  const traceKey = keepsTraceIds && !isNew ? scope?.traceKey : undefined
+  const traceKey = isNew ? undefined : scope?.traceKey
   const trace = span ? traceHeaders(span.context) : traceKey && keptTraceHeaders(traceKey)
   if (!trace || (!span && own?.traceparent !== undefined)) return { span, headers: own }
   // With a span, even a depth of 1 is stated, because the tracer passes it on through calls.
-  if (!boundsTraces || (!span && depth === 1)) return { span, headers: { ...trace, ...own } }
+  if (!span && depth === 1) return { span, headers: { ...trace, ...own } }
   const tracestate = withDepth(trace.tracestate, isNew ? 1 : depth)
   return { span, headers: { ...trace, tracestate, ...own } }
 }

@@ -143,7 +143,7 @@ export abstract class SendingClient {
     options: O,
     send: (options: O) => Promise<T>,
   ): Promise<T> {
-    const { headers, span } = traceOfSend(this.#tracer, this.flags, queue, options?.headers)
+    const { headers, span } = traceOfSend(this.#tracer, queue, options?.headers)
     const start = () => send(headers === options?.headers ? options : { ...options, headers })
     return inCurrentScope(`send to queue ${queue}`, undefined, () =>
       span === undefined ? start() : endedWith(span, span.within(start)),

@@ -84,7 +84,7 @@ export interface JobWaitOptions {
 }
 
 export interface JobCancelOptions {
-  /** Ends a run with `cancellation: 'unwind'` at once, without its cleanup. */
+  /** Ends a run at once, without its cleanup. */
   readonly force?: boolean | undefined
 }
 
@@ -144,7 +144,7 @@ export interface Job<Result = unknown, Chunk = unknown, Report = string> extends
   /**
    * Cancels the job. A waiting job is removed, and a running job has the `signal` of its handler
    * aborted. The job is not delivered again, and its result is discarded. A run of a workflow
-   * with `cancellation: 'unwind'` cleans up first, and ends later.
+   * cleans up first, and ends later.
    * @param reason The reason reported to callers that are waiting for the job.
    * @returns False if the job had already ended or is unknown. With `defaults: '0.6'`, cancelling
    *   an unknown run rejects with `JobNotFoundError`.

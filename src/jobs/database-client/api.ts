@@ -9,7 +9,7 @@ import type { WorkflowClient } from '../workflows/start-api.ts'
 
 /** Give either `databaseUrl` or `pool`. */
 export interface DatabaseClientOptions
-  extends Pick<ClientOptions, 'contract' | 'tracer' | 'withholdErrorMessages'> {
+  extends Pick<ClientOptions, 'contract' | 'defaults' | 'tracer' | 'withholdErrorMessages'> {
   /** The URL of the workers' database, or of a pooler in front of it. */
   readonly databaseUrl?: string | undefined
   /** The application's `Pool` of `pg`. The client borrows one connection at a time. */
@@ -18,8 +18,6 @@ export interface DatabaseClientOptions
   readonly clusterId?: string | undefined
   /** Encrypts the values of runs, jobs and messages before they are stored. */
   readonly encryption?: EncryptionOptions | undefined
-  /** This client has these defaults even without the option. */
-  readonly defaults?: '0.6' | '0.7' | '0.8' | undefined
 }
 
 /** Hands work to the workers of a database, and follows it. */

@@ -3,8 +3,8 @@
 import {
   consoleLogWith,
   createRealEnv,
-  DEFAULTS_RELEASES,
   defaultFlagsOf,
+  defaultsRule,
   optionRules as is,
   isOpenTelemetryRegistered,
   type OptionRules,
@@ -26,7 +26,7 @@ const RULES: OptionRules<DatabaseClientOptions> = {
   encryption: is.anything,
   tracer: is.object,
   withholdErrorMessages: is.flag,
-  defaults: is.wordOf(...DEFAULTS_RELEASES),
+  defaults: defaultsRule,
 }
 
 export async function connectToDatabase(

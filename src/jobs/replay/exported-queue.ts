@@ -89,7 +89,7 @@ export class ExportedQueue {
       }
       case 'queue_job_restart':
         this.lastRequest = 'continues'
-        return { stored: true, is_over: true }
+        return { stored: true }
       case 'queue_job_unwound':
         this.lastRequest = 'cancelled'
         return { cancelled: true }

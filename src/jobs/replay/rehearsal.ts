@@ -144,7 +144,7 @@ export class Rehearsal {
       askedBefore = asked
       if (ticks * TICK_MS > this.#plan.patienceMs) stuck.resolve({ is: 'stuck' })
     })
-    const rejectionLease = new RejectionLease(ENV, this.#workflow.flags)
+    const rejectionLease = new RejectionLease(ENV)
     const driver = this.#createDriver(rejectionLease)
     const drive = () => driver.handle(message)
     // The contract strips and encodes the result, as it does in a worker.
@@ -169,7 +169,7 @@ export class Rehearsal {
   }
 
   #createDriver(rejectionLease: RejectionLease): RunDriver {
-    const { checks, define, flags, options } = this.#workflow
+    const { checks, define, options } = this.#workflow
     const refuse = () => Promise.reject(new Error('a replay sends no request'))
     const requests = { callFunction: refuse, callWith: refuse, submit: refuse }
     const { reads } = this
@@ -178,8 +178,7 @@ export class Rehearsal {
       {
         env: ENV,
         workflow: this.#run.workflow,
-        client: { ...requests, checks, valueWarnings: undefined },
-        flags,
+        client: { ...requests, checks },
         poisonRuns: new PoisonRunDetector(ENV),
         rejectionLease,
         report() {},

@@ -91,8 +91,7 @@ export class ReplayExecution extends Execution {
   /** The steps that wait or are held. */
   get open(): AskedStep[] {
     return [...this.#unsettled].filter(
-      ({ step, wouldAct }) =>
-        (step.latest?.record.state ?? 'waiting') === 'waiting' && (wouldAct || !step.isLeft),
+      ({ step }) => (step.latest?.record.state ?? 'waiting') === 'waiting',
     )
   }
 
@@ -156,8 +155,7 @@ export class ReplayExecution extends Execution {
       return { to: 'record', change: { state: 'completed', started_at: this.store.now() } }
     // The answer to a request may contain a placeholder, which cannot be stored.
     const isGuess = step instanceof AnswerStep && this.#assumed.size > 0
-    if (isGuess && step.cancellation === undefined && !step.isLeft)
-      return { to: 'pause', until: NEVER }
+    if (isGuess && step.cancellation === undefined) return { to: 'pause', until: NEVER }
     const move = super.moveOf(step)
     if (move.to !== 'act') return move
     const asked = this.asked.get(step)

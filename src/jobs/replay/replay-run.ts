@@ -56,9 +56,7 @@ export async function replayRun(
   if (thrown && isSettled && first.frontier === undefined) return { first, findings: [thrown] }
   const { finding, missed } = await stepFinding(run, all, rehearse)
   const judged = reconciled(thrown, finding, missed)
-  const cleanup = finding?.isCertain
-    ? undefined
-    : await cleanupAtRisk(run, workflow, first, rehearse)
+  const cleanup = finding?.isCertain ? undefined : await cleanupAtRisk(run, first, rehearse)
   const findings = [...judged, cleanup, stalled].flatMap((one) => one ?? [])
   const edited = editedSteps(first)
   if (findings.length > 0 || edited.size === 0) return { first, findings }
@@ -132,12 +130,10 @@ function missedBy(missed: PlacedRecord[], rehearsal: Rehearsal): PlacedRecord[] 
 /** Compares the cleanup of a run that is cancelled before an inserted step, and after it. */
 async function cleanupAtRisk(
   run: RunExport,
-  { options }: DefinedWorkflow,
   first: Rehearsal,
   rehearse: Rehearse,
 ): Promise<Finding | undefined> {
-  if (!hasInserted(first) || options.cancellation !== 'unwind' || !isOpen(run) || isCancelled(run))
-    return undefined
+  if (!hasInserted(first) || !isOpen(run) || isCancelled(run)) return undefined
   const later = await rehearse({ cancels: 'later' })
   if (later.inserted === undefined) return undefined
   const early = new Set(cleanupOf(await rehearse({ cancels: 'at once' })))

@@ -80,8 +80,7 @@ export interface QueueConfig {
   /** How many ended jobs are kept. If null or absent, the setting `job_outcomes_max` applies. */
   readonly keep_jobs_max?: number | null | undefined
   /**
-   * If true, a run that has begun cleans up before it ends as cancelled. `workflow()` sets this
-   * for `cancellation: 'unwind'`.
+   * If true, a run that has begun cleans up before it ends as cancelled. `workflow()` sets this.
    */
   readonly unwind_cancelled_jobs?: boolean | undefined
   /**

@@ -20,10 +20,6 @@ const TEXTS = {
     `run ${run} was cancelled before its new code had come to the stored step '${stored}', so its cleanup may be incomplete. Put new steps behind run.patched`,
   'cancelled while stuck': ({ run, seconds }) =>
     `run ${run} is cancelled without the rest of its cleanup, because its function has awaited something that is not a step for ${seconds} s. Move that work into run.step`,
-  'cancelled without cleanup': () =>
-    "a run was cancelled, and its catch and finally blocks did not run. Pass cancellation: 'unwind' to workflow() if it must clean up",
-  'child is not cancelled': ({ step }) =>
-    `cancelling a run does not reach its child '${step}'. Pass cancellation: 'unwind' to workflow()`,
   'code does not fit': ({ change, reason, run }) =>
     `this worker hands run ${run} back, because the run depends on the change '${change}' and ${reason}. The run waits for a worker whose code has that step. After a rollback, that is the code that calls run.patched('${change}')`,
   'code may not fit': ({ change, reason, run }) =>
@@ -36,37 +32,23 @@ const TEXTS = {
     `run ${run} has asked for a step inside step '${step}' after that was aborted, so the inner step does not run. If it is a cleanup, begin it outside of '${step}'`,
   'late branch': ({ run }) =>
     `a branch of run ${run} has asked for a step after its race or shield had ended, so that step does not run. A branch should await only the steps that it has begun itself`,
-  'left step': ({ run, step }) =>
-    `run ${run} ends only when step '${step}' has, although its function no longer awaits that step. Use run.race to abort the losers of a race`,
   'limit is unavailable': ({ reason }) => `${reason}`,
   'lost wait': ({ run, step }) =>
     `the wait '${step}' of run ${run} has used a signal, although the function did not seem to await it. A wait that loses a Promise.race stays open, and uses up the next signal. Use run.race, a list of signals or timeoutMs instead`,
   'matched field is missing': ({ event, field, reason, run }) =>
     `no event reaches run ${run} by match: '${field}', because its starting event '${event}' had no number or non-empty string in that field${reason || '. Send the field with both events'}`,
-  'mixed keys': ({ reason }) =>
-    `a starting event has different values in two fields that are used as its key, so events can reach the wrong runs: ${reason}`,
-  'node without events': () =>
-    'its queue is on a node of an earlier release, so no event reaches it. Its triggers begin within ten seconds of the upgrade of that node',
-  'node without option': ({ change: option }) =>
-    `its queue is on a node of an earlier release, which cannot store the option ${option}. Upgrade that node, and then restart a worker`,
-  'old node': () =>
-    'its queue is on a node of an earlier release, which cancels runs without their cleanup and without onCancelled. Upgrade that node, and then restart a worker',
   'open runs are not limited': () =>
     'maxInFlightPerKey counts only the runs that are on a worker, so any number of runs of one key can be open while they sleep or wait. Set maxOpenPerKey to limit the open runs, or set it to null if that is intended',
   'patched inside a step': ({ change, step }) =>
     `run.patched('${change}') is first called inside step '${step}'. A replay does not enter a step that has ended, so a later call may give a run that has passed that step on other code the cleanup of the wrong path. Call it before the step too`,
   'replaced step': ({ run, step, stored }) =>
     `run ${run} has executed step '${step}' in place of the stored step '${stored}', which may have repeated an effect. Put such a change behind run.patched`,
-  'Retry-After is ignored': ({ step }) =>
-    `step '${step}' has failed with a Retry-After, which counts as an ordinary failure, so it may use up its retries too early. To let it wait without using a retry, give this node or client defaults: '0.6' or later`,
   'returned a generator': ({ step }) =>
     `step '${step}' returned a generator, whose code never runs. To stream, use an async function that calls output.write(chunk)`,
   'shield ignores its argument': () =>
     'a shield protects only the steps that begin through its own argument, as in run.shield((run) => run.step(…))',
   'sleeps for a timestamp': ({ step }) =>
     `step '${step}' sleeps for decades, because its number of milliseconds looks like a timestamp. To sleep until that time, write run.sleep('${step}', { until: time })`,
-  'unparsed field': ({ event, field }) =>
-    `the schema of event '${event}' has changed the field '${field}', but its trigger sees the value as it was sent. To use the parsed value, give the sender defaults: '0.8', and upgrade all nodes`,
   'waits for a timestamp': ({ step }) =>
     `the wait '${step}' times out only after decades, because its timeoutMs looks like a timestamp. Subtract the time that run.now returns`,
 } satisfies Record<string, (facts: AdviceFacts) => string>

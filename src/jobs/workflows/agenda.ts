@@ -105,14 +105,11 @@ export class Agenda {
     return this.#paused.keys()
   }
 
-  /** Returns when the next read is due, and whether a signal could bring it forward. */
-  pauses(): { readonly until: number; readonly wantsSignal: boolean } {
-    let [until, wantsSignal] = [NEVER, false]
-    for (const move of this.#paused.values()) {
-      until = Math.min(until, move.until)
-      wantsSignal ||= move.wantsSignal === true
-    }
-    return { until, wantsSignal }
+  /** When the next read is due. */
+  get pausedUntil(): number {
+    let until = NEVER
+    for (const move of this.#paused.values()) until = Math.min(until, move.until)
+    return until
   }
 
   addDue(step: OpenStep, { at, signal = NEVER }: MoveTo<'decide'>): void {

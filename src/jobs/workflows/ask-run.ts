@@ -6,13 +6,11 @@
 import { type Env, unlessAborted, withTimeLimit } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { requestInput } from '../../core/client/contract/run-requests.ts'
-import { OperationRefusedError, RequestTimeoutError } from '../../core/client/errors.ts'
+import { CommandNotFoundError, RequestTimeoutError } from '../../core/client/errors.ts'
 import { copyValue, thrownClassOf } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import type { JobId } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
-import { lacksJobs } from '../client/job-followers.ts'
-import { problemText } from '../client/problem-texts.ts'
 import type { RequestReport } from '../wire/browser.ts'
 import { checkWorkflowOptions } from './check-workflow-options.ts'
 import type { RunClient } from './open-step.ts'
@@ -52,10 +50,7 @@ export async function askRun(
 
   function notAsked(error: unknown): RequestReport {
     // All functions of queues are missing while their only node restarts.
-    if (lacksJobs(error) && !isSent)
-      throw new OperationRefusedError(problemText('node is too old', request), {
-        cause: error,
-      })
+    if (error instanceof CommandNotFoundError && !isSent) throw error
     const thrown = thrownClassOf(error)
     if (!mayPass(error) || thrown === 'QueueNotFoundError') throw error
     // A run that may have the request can still handle it, so its caller goes on waiting.

@@ -1,6 +1,6 @@
 /** Validates the options of workflows and of their steps. */
 
-import { type DefaultFlags, optionRules as is, type OptionRules } from '../../core/base/index.ts'
+import { optionRules as is, type OptionRules } from '../../core/base/index.ts'
 import {
   checkByRules,
   checkCallback,
@@ -10,7 +10,6 @@ import {
 } from '../../core/client/check-options.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'
 import { NEEDS_CRON, SUBMIT, tags, transaction } from '../client/check-job-options.ts'
-import type { ScheduleOptions } from '../client/management-api.ts'
 import { START_RULES, STEP_LIMIT_RULES } from '../wire/browser.ts'
 import type { TriggerOptions } from './event-api.ts'
 import type {
@@ -47,8 +46,6 @@ const RULES = {
     concurrency: is.count,
     steps: is.object,
     queue: is.object,
-    cancellation: is.wordOf('stop', 'unwind'),
-    exactTypes: is.flag,
     onError: is.callback,
     onFailed: is.callback,
     onCancelled: is.callback,
@@ -71,10 +68,7 @@ const RULES = {
     input: is.anything,
     ...EACH_RUN,
     replaceKey: is.text,
-    // Release 0.5.0 took these too, although its types lacked them.
-    topic: is.text,
-    orderKey: is.text,
-  } satisfies OptionRules<WorkflowScheduleOptions & Omit<ScheduleOptions, 'payload'>>,
+  } satisfies OptionRules<WorkflowScheduleOptions>,
   child: { ...START, detached: is.flag } satisfies OptionRules<ChildOptions>,
   step: {
     retries: {
@@ -153,17 +147,30 @@ function refuseMisplaced(options: object): void {
   }
 }
 
+/** The upgrade step for each option that `workflow` refuses. */
+const REMOVED_OPTIONS = {
+  cancellation:
+    'remove it. A cancelled run always runs its catch and finally blocks, and cancels its jobs and children. To end a run without its cleanup, call cancel(reason, { force: true })',
+  exactTypes: 'remove it. The result of a step always has the type of the stored value',
+}
+
+function refuseRemoved(options: object): void {
+  for (const [name, step] of Object.entries(REMOVED_OPTIONS))
+    if (Object(options)[name] !== undefined)
+      throw new InvalidOptionError(`workflow has no option '${name}'; ${step}`)
+}
+
 /** Checks the arguments of `workflow`. */
 export function checkWorkflow(
-  flags: DefaultFlags,
   name: string,
   define: unknown,
-  options: WorkflowOptions<never, boolean, StepLimits> & TriggerOptions = {},
+  options: WorkflowOptions<never, StepLimits> & TriggerOptions = {},
 ): void {
   checkName('the name of a workflow', name)
   checkCallback('the second argument of workflow', define)
+  refuseRemoved(options)
   refuseMisplaced(options)
   checkWorkflowOptions('workflow', options)
   checkStepOptions(options.steps ?? {})
-  checkTriggers(name, options, flags)
+  checkTriggers(name, options)
 }

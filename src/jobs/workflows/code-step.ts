@@ -116,8 +116,7 @@ export class CodeStep extends OpenStep {
 
   nextMove(waiting: StepRecord | undefined): StepMove {
     const earlier = this.host.deps.attempts.get(this.#key)
-    if (earlier !== undefined && !this.isLeft)
-      return { to: 'act', act: () => this.#outwait(earlier) }
+    if (earlier !== undefined) return { to: 'act', act: () => this.#outwait(earlier) }
     const isUntried = waiting === undefined || waiting.is_begun === true
     const isFirst = isUntried && earlier === undefined && this.#gate === undefined
     const withdrawal = this.withdrawal(waiting)
@@ -261,10 +260,10 @@ export class CodeStep extends OpenStep {
     const idempotencyKey = this.#key
     const attempt = deps.attempts.begin(idempotencyKey, store.history.retryKey)
     this.#attempt = attempt
-    const step = withSignal({ idempotencyKey, attempt: number, output: output.writer }, () => {
-      host.watchRun()
-      return attempt.signal
-    })
+    const step = withSignal(
+      { idempotencyKey, attempt: number, output: output.writer },
+      () => attempt.signal,
+    )
     const owner = new OuterAttempt(host, {
       step: this,
       running: attempt,
@@ -330,7 +329,7 @@ export class CodeStep extends OpenStep {
     const retry = output.isRefusedForGood
       ? undefined
       : (retryAfterTimeLimit(failed, hasProgressed) ??
-        retryAfterFailure(deps, this.#options, failed))
+        retryAfterFailure(deps.env, this.#options, failed))
     const { cause: _, stack: __, ...brief } = storedError(thrown, 1)
     if (retry !== undefined && hasProgressed) {
       const error = { ...brief, message: 'it continues in the next call of work' }
@@ -373,11 +372,9 @@ export class CodeStep extends OpenStep {
   /** @throws {WorkflowDefinitionError} If the value cannot be stored. */
   #encoded(value: unknown): RawJson | undefined {
     if (value === undefined) return undefined
-    const { client, hasExactTypes, workflow } = this.host.deps
+    const { client, workflow } = this.host.deps
     if (Object.prototype.toString.call(value).endsWith('Generator]'))
       this.host.deps.adviseOnce('returned a generator', { step: this.name })
-    else if (!hasExactTypes)
-      client.valueWarnings?.sample('a step result of workflow', workflow, value)
     return storedResult(
       this.name,
       () => client.checks?.encodeFor(workflowQueue(workflow), value) ?? value,

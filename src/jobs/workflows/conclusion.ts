@@ -17,16 +17,16 @@ const PENDING_PAUSE_SECONDS = 1
 
 /** Returns the verdict for the consumer. A run that is going to be replayed counts as suspended. */
 export async function conclude(execution: Execution, end: RunEnd): Promise<Verdict> {
-  const { deps, store } = execution
+  const { store } = execution
   if ('cancelled' in end) {
-    // Release 0.4.0 refuses a retry if the last record has `followed_by`.
-    if (deps.unwinds) store.note('unwound', { followed_by: 'cleanup' })
+    // A node refuses to retry a run whose last record has `followed_by`.
+    store.note('unwound', { followed_by: 'cleanup' })
     await store.endAsCancelled(end.cancelled)
     return end
   }
   if ('error' in end) noteFailure(store, end.error)
   else if (end.result instanceof NextGeneration) return restart(execution, end.result)
-  else if (deps.flags.cancelsReturnedRuns && store.history.cancelRequest) {
+  else if (store.history.cancelRequest) {
     // The run is treated as if the request had come during its last step, so that it can clean up.
     const { place: signal, reason: result } = store.history.cancelRequest
     store.note('cancellation', { result, signal, before: execution.lastOutcome })

@@ -23,7 +23,7 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
 
   async function fork(name: string, id: string, options: ForkOptions, isDryRun: boolean) {
     checkName("the option 'from' of a fork", options?.from)
-    const { copySignals = false, from, id: forkId = null, user } = options
+    const { copySignals = false, from, id: forkId = null, replace = false, user } = options
     return (await ask(name, 'queue_job_fork', {
       job_id: get(name, id, { user }).id,
       step: from,
@@ -32,8 +32,7 @@ export function controlOf({ ask, get }: ControlledWorkflows): WorkflowControl {
       timeout_ms: Number.isFinite(options.timeoutMs) ? options.timeoutMs : null,
       headers: copyValue(options.headers) ?? null,
       dry_run: isDryRun,
-      // Earlier releases refuse an argument that they do not know.
-      ...(options.replace && { replace: true }),
+      replace,
     })) as ForkAnswer
   }
 

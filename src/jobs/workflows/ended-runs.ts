@@ -32,7 +32,7 @@ export async function handleEndedRun(
   const history = await readHistory(ask, job)
   // A function that ends cancels its own jobs. These are left by a crash, a mistake or force.
   const open = history.steps().filter(({ is_tied, state }) => is_tied && state === 'waiting')
-  for (const { job: tied } of deps.unwinds ? open : [])
+  for (const { job: tied } of open)
     try {
       if (tied !== undefined) await cancelTiedJob(ask, tied)
     } catch (refusal) {

@@ -27,8 +27,7 @@ import type { EventObserver } from './open-step.ts'
 import { parsedFields, watching } from './parsed-fields.ts'
 import type { WorkflowsClient } from './workflows.ts'
 
-export interface EventsClient
-  extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'flags' | 'job'> {
+export interface EventsClient extends Pick<WorkflowsClient, 'callWith' | 'checks' | 'job'> {
   readonly workflows: { declared(): Promise<unknown> }
   /** Calls `send` inside a new span, with the headers that carry its trace. */
   traced<T>(queue: string, send: (headers: OutgoingEvent['headers']) => Promise<T>): Promise<T>
@@ -99,30 +98,16 @@ export class ClientEvents implements Events {
     })
   }
 
-  async #call(
-    given: readonly OutgoingEvent[],
-    options: Sending,
-    isParsed: boolean = this.#client.flags.triggersOnParsedEvents,
-  ): Promise<EventsAnswer> {
+  async #call(events: readonly OutgoingEvent[], options: Sending): Promise<EventsAnswer> {
     const { token = null, transaction: pinned } = options
-    const events = given.map(({ parsed, ...one }) =>
-      isParsed && parsed ? { ...one, parsed } : one,
-    )
     const request = {
       kwargs: { queue_name: EVENTS_QUEUE, events, prepare_only: pinned !== undefined, token },
       idempotent: true,
       [PREPARED_FOR]: pinned,
     }
-    try {
-      const answer = (await this.#client.callWith(request, 'queue_event_send')) as EventsAnswer
-      for (const observer of this.observers)
-        for (const { name, parsed } of given) observer.sent(name, isParsed ? undefined : parsed)
-      return answer
-    } catch (error) {
-      // A node of release 0.7.0 refuses the member, and has stored nothing.
-      if (!isParsed || !/has no option 'parsed'/.test(Object(error).message)) throw error
-      return this.#call(given, options, false)
-    }
+    const answer = (await this.#client.callWith(request, 'queue_event_send')) as EventsAnswer
+    for (const observer of this.observers) for (const { name } of events) observer.sent(name)
+    return answer
   }
 
   /** It copies the event before its first `await`. */

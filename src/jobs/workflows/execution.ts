@@ -30,7 +30,7 @@ import { Idling, microtasksDone } from './idling.ts'
 import { LastWaits } from './last-waits.ts'
 import {
   NEVER,
-  OpenStep,
+  type OpenStep,
   type RunDeps,
   type StepChange,
   type StepHost,
@@ -87,8 +87,6 @@ export class Execution implements StepHost {
   #seen = 0
   /** The number of the latest read of which the paused steps know. */
   #readsKnown = 0
-  /** Whether the function has ended and left a step, which a shield may await for ever. */
-  #hasLeftSteps = false
   #state: ExecutionState = { is: 'running' }
 
   constructor(deps: RunDeps, store: RunStore, reading: Reading) {
@@ -174,10 +172,6 @@ export class Execution implements StepHost {
     this.#idling.noteActivity()
   }
 
-  watchRun(): void {
-    this.#idling.watchRun()
-  }
-
   /**
    * Runs until the run has ended or is suspended. After a suspension it can be called again, once
    * the store has been continued.
@@ -195,8 +189,7 @@ export class Execution implements StepHost {
         if (this.hasHalted) break
         if ((await this.#advance()) || this.hasHalted) continue
         const state = this.#state
-        const hasGroups = this.#groups.size > 0 && !this.#hasLeftSteps
-        if (state.is === 'ending' && agenda.size === 0 && !hasGroups)
+        if (state.is === 'ending' && agenda.size === 0 && this.#groups.size === 0)
           return await this.#verdictAfter(state)
         const limitMs = Math.min(this.#haltIfStuck(), this.#haltIfStopping())
         if (this.hasHalted || !(await this.#idling.wait(agenda, limitMs))) continue
@@ -283,17 +276,13 @@ export class Execution implements StepHost {
     const noted = history.note('cancellation')
     if (noted === undefined && !this.#isCancelRequested) return false
     const reason = String(noted?.record.result ?? history.cancelRequest?.reason)
-    const { unwinds } = this.deps
-    // The code for which the run is meant may have a cleanup, even if this code has none.
-    const { needsCheck } = this.fit
-    if (!unwinds && !needsCheck) return this.#haltWith({ cancelled: reason })
     const isNext =
       (this.#agenda.nextOutcome?.place ?? history.length) >=
       (noted?.record.before ?? noted?.place ?? history.length)
     // A function with nothing open awaits something else, and learns of it at its next step.
     if (!isNext || (this.root.members.size === 0 && state.is === 'running')) return false
-    if (needsCheck && (noted === undefined || !unwinds) && this.#haltIfUnfit()) return true
-    if (!unwinds) return this.#haltWith({ cancelled: reason })
+    // The code for which the run is meant may have a cleanup, even if this code has none.
+    if (this.fit.needsCheck && noted === undefined && this.#haltIfUnfit()) return true
     const signal = history.cancelRequest?.place
     this.#see(noted ?? this.store.note('cancellation', { result: reason, signal }))
     this.#state = { ...state, cancelReason: reason }
@@ -308,8 +297,7 @@ export class Execution implements StepHost {
     const outcome = agenda.takeOutcome()
     const { step } = outcome
     const { begun } = agenda
-    if (step.isLeft && !this.#mayBeInsideAttempt(step)) this.#close(step)
-    else if (await this.#settle(step, outcome)) this.#close(step)
+    if (await this.#settle(step, outcome)) this.#close(step)
     else agenda.review(step)
     if (!(step instanceof WaitStep && step.mayHaveWastedSignal)) return true
     await this.#react()
@@ -345,7 +333,7 @@ export class Execution implements StepHost {
 
   /** A cleanup does not begin beside the work that it is meant to undo. */
   #nextMoveOf(step: OpenStep): StepMove {
-    const mustWait = step.cancellation === undefined && !step.isLeft && step.branch.isAborting
+    const mustWait = step.cancellation === undefined && step.branch.isAborting
     if (mustWait) step.isDeferred = true
     else if (step.isDeferred) step.release()
     return mustWait ? { to: 'pause', until: NEVER } : this.moveOf(step)
@@ -368,11 +356,6 @@ export class Execution implements StepHost {
           break
         case 'pause':
           agenda.pause(step, move)
-          break
-        case 'leave':
-          step.outer?.running.abort(ENDED.error)
-          this.#untraced?.afterGrace(() => this.#untraced?.abandon([step], ENDED.error))
-          this.#close(step)
           break
         default:
           move satisfies never
@@ -536,7 +519,7 @@ export class Execution implements StepHost {
         if (!paused.isDeferred || outer.step.cancellation === undefined) waiting.add(outer.step)
       }
     if (![...agenda.acting].every((step) => waiting.has(step))) return NEVER
-    const isLong = agenda.pauses().until - this.store.now() > INNER_PAUSE_SECONDS_MAX
+    const isLong = agenda.pausedUntil - this.store.now() > INNER_PAUSE_SECONDS_MAX
     if (isLong && this.store.message.isConsumerStopping) this.#haltWith({ handBack: 'stopping' })
     return STOP_CHECK_MS
   }
@@ -561,26 +544,8 @@ export class Execution implements StepHost {
     this.#state = { ...this.#state, is: 'ending', ending }
     root.hasEnded = true
     this.#idling.noteActivity()
-    if (!this.deps.unwinds) {
-      root.isClosed = true
-      for (const member of root.members)
-        if (member instanceof OpenStep && !member.isAlwaysTied) this.#leave(member)
-    }
     if (root.members.size > 0) root.cancel(endOf('the run'))
     else root.cancellation ??= ENDED
-  }
-
-  #leave(step: OpenStep): void {
-    if (this.#agenda.acting.has(step) && !this.#isFailing)
-      this.deps.adviseOnce('left step', { run: this.store.message.messageId, step: step.name })
-    step.isLeft = true
-    this.#hasLeftSteps = true
-    step.branch.members.delete(step)
-    this.#agenda.review(step)
-  }
-
-  get #isFailing(): boolean {
-    return this.#state.is === 'ending' && 'error' in this.#state.ending
   }
 
   /** An error outranks a cancellation, because it may mean that the cleanup is not complete. */

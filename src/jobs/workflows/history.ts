@@ -234,7 +234,7 @@ export class History {
   }
 
   #noteLenders(signal: PlacedSignal): void {
-    // A node of release 0.5.0 lets any sender use this name.
+    // A stored signal may have this name from before it was reserved, and so any value.
     const { lenders, relay = '' } = (signal.value ?? {}) as Partial<LendersSignal>
     this.lendersPlace = signal.place
     if (Array.isArray(lenders) && lenders.length > 0) this.#lenders.set(relay, signal)

@@ -16,8 +16,6 @@ const SUSPENDED_MS_MIN = 100
 const POLLING_MS_MAX = 1_000
 /** Watching a run costs a request, so a delivery that is over within this time does without. */
 const WATCHED_AFTER_MS = 100
-/** A node of release 0.4.0 does not announce signals, so a run that wants one also asks. */
-const SIGNAL_POLL_SECONDS = 1
 
 const { nextTick } = (globalThis as { process?: { nextTick?(fn: () => void): void } }).process ?? {}
 
@@ -41,12 +39,10 @@ export class Idling {
   /** When the delivery began, and when the function last did something, in monotonic ms. */
   #begunMs = 0
   #activeMs = 0
-  #wantsWatching: boolean
 
   constructor(deps: RunDeps, store: RunStore) {
     this.#deps = deps
     this.#store = store
-    this.#wantsWatching = deps.unwinds
   }
 
   /** It is false from the request for a suspension on. */
@@ -74,12 +70,6 @@ export class Idling {
     this.#endWait?.()
   }
 
-  watchRun(): void {
-    if (this.#wantsWatching) return
-    this.#wantsWatching = true
-    this.wake()
-  }
-
   /** The function has been given something, or has done something. */
   noteActivity(): void {
     const nowMs = this.#deps.env.clock.monotonic()
@@ -97,8 +87,8 @@ export class Idling {
     // Whatever woke the execution may have come after it had looked.
     if (this.#isWoken) return this.changed()
     const { isConsumerStopping: isStopping } = store.message
-    const pauses = agenda.pauses()
-    const until = agenda.planned.size > 0 && isStopping ? 0 : pauses.until
+    const { pausedUntil } = agenda
+    const until = agenda.planned.size > 0 && isStopping ? 0 : pausedUntil
     const nowMs = this.#deps.env.clock.monotonic()
     const lingerMs = this.#activeMs + store.history.lingerMs - nowMs
     const isBusy = agenda.acting.size > 0 || agenda.nextOutcome !== undefined || store.isReading
@@ -108,11 +98,9 @@ export class Idling {
       leftMs >= SUSPENDED_MS_MIN || (leftMs > 0 && this.#keepsSiblingsOut(agenda, nowMs))
     if (onlyPauses && (isStopping || (isLong && lingerMs <= 0))) return this.#suspend(until, agenda)
 
-    const pollAt = pauses.wantsSignal ? store.readAt + SIGNAL_POLL_SECONDS : NEVER
-    const readMs = 1000 * (Math.min(pauses.until, pollAt) - store.now())
+    const readMs = 1000 * (pausedUntil - store.now())
     if (readMs <= 0) void store.read()
-    const watchMs =
-      this.#wantsWatching || pauses.wantsSignal ? this.#begunMs + WATCHED_AFTER_MS - nowMs : NEVER
+    const watchMs = this.#begunMs + WATCHED_AFTER_MS - nowMs
     if (watchMs <= 0) store.message.watch()
     return this.changed(Math.min(limitMs, ...[readMs, watchMs, lingerMs].filter((ms) => ms > 0)))
   }
@@ -145,8 +133,7 @@ export class Idling {
   }
 
   #waitOf({ pausedSteps }: Agenda): RunWait | undefined {
-    const mayYield = Boolean(this.#store.fairKey) && !this.#deps.hasStrictTurns
-    return waitAmong(pausedSteps, { mayYield })
+    return waitAmong(pausedSteps, { mayYield: Boolean(this.#store.fairKey) })
   }
 
   async #suspend(until: number, agenda: Agenda): Promise<boolean> {
@@ -164,7 +151,6 @@ export class Idling {
       return false
     }
     this.#state = 'suspended'
-    this.#wantsWatching = this.#deps.unwinds
     if (this.#activeMs !== activeMs) this.#resume(this.#activeMs - activeMs)
     return true
   }

@@ -29,7 +29,6 @@ import {
   type JobReport,
   type JobState,
   jobWaiterHeaders,
-  RETRY_LATER,
   STARTER_HEADER,
   type StepRecord,
   TAGS_HEADER,
@@ -120,10 +119,6 @@ export class ChildJobStep extends OpenStep {
     if (this.#dueOffer() !== undefined) this.host.reconsider(this)
   }
 
-  override get isAlwaysTied(): boolean {
-    return this.#init.isChild
-  }
-
   nextMove(waiting: StepRecord | undefined): StepMove {
     const { history, readAt } = this.host.store
     const mustCancel = this.cancellation !== undefined && !this.#init.isDetached
@@ -152,10 +147,10 @@ export class ChildJobStep extends OpenStep {
     if (withdrawal?.to === 'record' && isSubmitted === true)
       return { to: 'record', change: { ...withdrawal.change, relay } }
     if (withdrawal !== undefined) return withdrawal
-    if (readAt < until) return { to: 'pause', until, wantsSignal: isSubmitted === true }
+    if (readAt < until) return { to: 'pause', until }
     if (mustCancel && refusals !== undefined)
       return { to: 'act', act: () => this.#persist(planned, () => this.#cancel(planned)) }
-    if (isSubmitted === true) return { to: 'pause', until: NEVER, wantsSignal: true }
+    if (isSubmitted === true) return { to: 'pause', until: NEVER }
     return { to: 'act', act: () => this.#begin(planned) }
   }
 
@@ -198,10 +193,7 @@ export class ChildJobStep extends OpenStep {
     }
   }
 
-  /**
-   * The first offer belongs to the same move as the submission. A worker that stopped between the
-   * two could leave the run to one of release 0.5.0, which would never make it.
-   */
+  /** The first offer belongs to the same move as the submission, so both share one record. */
   #begin(planned: PlannedRecord): Promise<StepChange | undefined> {
     const submit = () => (planned.is_resumed ? this.#resume(planned) : this.#submit(planned))
     // The child gets this offer in its headers, so it must be withdrawn if the step is left
@@ -248,7 +240,7 @@ export class ChildJobStep extends OpenStep {
     const waiter = jobWaiterHeaders({ queue_name: workflowQueue(workflow), job_id: planned.relay })
     const headers = {
       ...options.headers,
-      // Inherited tags travel as a header, so that release 0.6.0 does not refuse the job.
+      // The node merges the inherited tags in this header with those of the options.
       ...(tags && { [TAGS_HEADER]: JSON.stringify(tags) }),
       ...starter,
       ...waiter,
@@ -268,13 +260,13 @@ export class ChildJobStep extends OpenStep {
   /** A cancelled child keeps its lenders, because the run waits for its cleanup. */
   #dueOffer(record: StepChange | undefined = this.latest?.record): SlotOffer | undefined {
     if (record?.state !== 'waiting' || !record.is_submitted || record.refusals) return undefined
-    const isGivenUp = this.isLeft || (this.cancellation !== undefined && this.#init.isDetached)
+    const isGivenUp = this.cancellation !== undefined && this.#init.isDetached
     return this.#lending?.dueOffer(record, !isGivenUp)
   }
 
   async #lend(planned: StepChange, { lenders, lent }: SlotOffer): Promise<StepChange> {
     const { job, relay } = planned as PlannedRecord
-    await this.host.store.lend(job, { relay, lenders }, this.#init.options.fairKey)
+    await this.host.store.lend(job, { relay, lenders })
     return { ...waitingFor(planned), lent }
   }
 
@@ -413,7 +405,7 @@ function triesAfter(error: unknown): number {
 
 function isTemporary(refusal: unknown): boolean {
   const { explanation } = refusal as { readonly explanation?: { readonly is_temporary?: boolean } }
-  return explanation?.is_temporary ?? describeThrown(refusal).message.includes(RETRY_LATER)
+  return explanation?.is_temporary === true
 }
 
 /** Names the present delivery of a run, for the requests that must not outlive it. */

@@ -45,18 +45,13 @@ export class Lending {
 
   /**
    * Returns the headers of the child. With the first offer among them, the child can pass it on at
-   * once. If it had to wait for the signal, a worker of release 0.5.0 might get that and ignore it.
+   * once.
    */
   headers(): Record<string, string> {
     const { fairKey, message } = this.#store
-    const slots = new Set(message.headers[RUN_ANCESTORS_HEADER]?.split('\n'))
-    if (fairKey) slots.add(JSON.stringify([message.queue, fairKey.toWellFormed()]))
-    if (slots.size === 0) return {}
-    const ancestors = { [RUN_ANCESTORS_HEADER]: [...slots].slice(-LENDERS_MAX).join('\n') }
-    // A node of release 0.5.0 gives no token, and may not let this worker signal later lenders.
-    if (message.token === undefined) return ancestors
+    if (!fairKey && !(RUN_ANCESTORS_HEADER in message.headers)) return {}
     const { lenders } = this.isAwaited ? this.#offer() : WITHDRAWAL
-    return { ...ancestors, [RUN_LENT_HEADER]: JSON.stringify(lenders) }
+    return { [RUN_ANCESTORS_HEADER]: 'true', [RUN_LENT_HEADER]: JSON.stringify(lenders) }
   }
 
   #offer(): SlotOffer {
@@ -103,7 +98,10 @@ function firstLenders(headers: Readonly<Record<string, string>>): Lender[] {
   }
 }
 
-/** A worker of release 0.5.0 names only the queues and keys. Any sender can set that header. */
+/**
+ * Reads the stored form of a child that has no first offer. Its header has one line for each
+ * ancestor, with only the queue and the key. Any sender can set that header.
+ */
 function unnamedAncestors(headers: Readonly<Record<string, string>>): Lender[] {
   if (headers[RUN_LENT_HEADER] !== undefined) return []
   return (headers[RUN_ANCESTORS_HEADER]?.split('\n') ?? []).flatMap((line) => {

@@ -6,7 +6,7 @@
 import { defined, describeThrown, unlessAborted } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import { workflowQueue } from '../../core/wire/browser.ts'
-import { isUnknownToNode, mayPass } from '../client/delivery-requests.ts'
+import { mayPass } from '../client/delivery-requests.ts'
 import {
   CLEANUP_LANE,
   JOB_RELAY_PREFIX,
@@ -50,8 +50,8 @@ export class LimitGate {
   #asking: AbortController | undefined
 
   /**
-   * Returns undefined if nothing can hold the step back. Such a step does not ask, so that it waits
-   * neither for a node that is down, nor for one of release 0.5.0, which pauses every lane.
+   * Returns undefined if nothing can hold the step back. Such a step does not ask, so that it does
+   * not wait for a node that is down.
    */
   static of(host: StepHost, { limit, skipsPause = false }: GateOptions): LimitGate | undefined {
     if (limit === undefined) return undefined
@@ -73,7 +73,7 @@ export class LimitGate {
     const wait = waiting?.limit
     const signal = wait && history.unusedSignal(JOB_RELAY_PREFIX + wait.ticket)?.place
     if (wait && this.#placeOf(waiting) >= 0 && signal === undefined && readAt < wait.ask_at)
-      return { to: 'pause', until: wait.ask_at, wantsSignal: true }
+      return { to: 'pause', until: wait.ask_at }
     const act = async () => {
       const change = await this.#pass(waiting, attempt)
       return change && { ...change, signal }
@@ -185,9 +185,8 @@ export class LimitGate {
     } catch (cause) {
       if (cause instanceof ClientClosedError) throw cause
       const problem = `limit '${name}' cannot be used (${describeThrown(cause).message})`
-      const remedy = isUnknownToNode(cause) ? ': limits need nodes of release 0.5.0 or later' : ''
-      if (!mayPass(cause)) throw new WorkflowDefinitionError(problem + remedy, { cause })
-      const reason = `${problem}, so its steps wait until it can${remedy}`
+      if (!mayPass(cause)) throw new WorkflowDefinitionError(problem, { cause })
+      const reason = `${problem}, so its steps wait until it can`
       deps.adviseOnce('limit is unavailable', { reason })
       return undefined
     }

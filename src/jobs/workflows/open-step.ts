@@ -1,16 +1,14 @@
 /** What all kinds of step have in common while the function waits for them. */
 
-import type { DefaultFlags, Env } from '../../core/base/index.ts'
+import type { Env } from '../../core/base/index.ts'
 import type { ContractChecks } from '../../core/client/contract/checks.ts'
 import type { CallOptions } from '../../core/client/options.ts'
-import type { ValueWarnings } from '../../core/client/value-warnings.ts'
 import type { Job, SubmitOptions } from '../client/job-api.ts'
 import type { EventChain, RunWait, StepKind, StepRecord } from '../wire/browser.ts'
 import type { AdviceFacts, AdviceTopic } from './advice.ts'
 import type { Branch, Cancellation, Member } from './branches.ts'
 import type { NamedEvent, SentEvent } from './event-api.ts'
 import type { PlacedRecord } from './history.ts'
-import type { LateRejections } from './late-rejections.ts'
 import type { RejectionLease } from './rejection-lease.ts'
 import type { RunRejections } from './run-rejections.ts'
 import type { RunStore } from './run-store.ts'
@@ -20,15 +18,13 @@ import { StepFailedError } from './workflow-errors.ts'
 
 /** Hears of the events that its own client has sent. */
 export interface EventObserver {
-  /** @param ignoredFields What the event's schema has changed, if triggers do not see that. */
-  sent(event: string, ignoredFields?: object): void
+  sent(event: string): void
 }
 
 /** What steps need of their client. */
 export interface RunClient {
   readonly release?: string | undefined
   readonly checks: ContractChecks | undefined
-  readonly valueWarnings: ValueWarnings | undefined
   /** A replay has none, because no step acts in it. */
   readonly eventSender?: {
     readonly observers: Set<EventObserver>
@@ -47,16 +43,11 @@ export interface RunDeps {
   readonly env: Env
   readonly client: RunClient
   readonly workflow: string
-  readonly flags: DefaultFlags
-  readonly defaults: StepOptions<StepLimits> | undefined
-  readonly unwinds: boolean
+  /** The option `steps` of the workflow. */
+  readonly stepOptions: StepOptions<StepLimits> | undefined
   /** A replay of exported histories has none. */
   readonly triggerWatch?: { awaits(signal: string): void } | undefined
-  readonly hasExactTypes: boolean
-  /** The worker applies this option of its queue too, because an older node does not. */
-  readonly hasStrictTurns?: boolean | undefined
   readonly attempts: RunningStepAttempts
-  readonly lateRejections: LateRejections
   readonly rejectionLease: RejectionLease
   /** The changes for which the code of this worker has asked in any run. */
   readonly knownChanges: Set<string>
@@ -82,8 +73,6 @@ export interface StepHost {
   review(step: OpenStep): void
   /** The function has done something that changes the step's next move. */
   reconsider(step: OpenStep): void
-  /** A running step needs to know at once if the run is cancelled. */
-  watchRun(): void
 }
 
 export type StepChange = Omit<StepRecord, 'after' | 'at' | 'kind' | 'name'>
@@ -103,9 +92,7 @@ export type StepMove =
       decide(): Promise<StepChange | undefined>
     }
   /** The step is asked again after each read. That is due when the storage's time is `until`. */
-  | { readonly to: 'pause'; readonly until: number; readonly wantsSignal?: boolean }
-  /** The function has ended, and the step is left as it is. */
-  | { readonly to: 'leave' }
+  | { readonly to: 'pause'; readonly until: number }
 
 export type StepWait = Pick<RunWait, 'kind' | 'names'>
 
@@ -151,8 +138,6 @@ export abstract class OpenStep implements Member {
   storesBeginning = false
   /** Once it is set, the step ends as soon as it can, and rejects whatever its outcome is. */
   cancellation: Cancellation | undefined
-  /** Set if the function has ended without cancelling the step. */
-  isLeft = false
   /** The place up to which the step's records belong to an earlier try that was cancelled. */
   #forgottenPlace = -1
   /** Whether the step is a cleanup that has had to wait. The execution sets it. */
@@ -203,11 +188,6 @@ export abstract class OpenStep implements Member {
     return { kind: 'timer', names: [] }
   }
 
-  /** Whether the step is cancelled when the function ends, even if the run does not unwind. */
-  get isAlwaysTied(): boolean {
-    return false
-  }
-
   /** Called when the step is accepted. Returns the promise for the function. */
   open(): Promise<unknown> {
     return this.#settled.promise
@@ -245,7 +225,7 @@ export abstract class OpenStep implements Member {
   }
 
   protected failureOf(error: NonNullable<StepRecord['error']>): Error {
-    return new StepFailedError(this.name, error, this.host.deps.flags)
+    return new StepFailedError(this.name, error)
   }
 
   /** Rejects the promise of a step that will get no outcome. */
@@ -259,7 +239,7 @@ export abstract class OpenStep implements Member {
     this.time = this.host.store.timeFromNowOn()
   }
 
-  /** Called when the step has ended or has been left. */
+  /** Called when the step has ended. */
   close(): void {}
 
   protected cancelled(waiting: Pick<StepRecord, 'job' | 'started_at'> | undefined): StepChange {
@@ -271,7 +251,6 @@ export abstract class OpenStep implements Member {
 
   /** Returns the move of a step without effects that the function no longer waits for. */
   protected withdrawal(waiting: StepRecord | undefined): StepMove | undefined {
-    if (this.cancellation !== undefined) return { to: 'record', change: this.cancelled(waiting) }
-    return this.isLeft ? { to: 'leave' } : undefined
+    return this.cancellation && { to: 'record', change: this.cancelled(waiting) }
   }
 }

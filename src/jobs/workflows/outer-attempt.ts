@@ -44,7 +44,7 @@ export class OuterAttempt implements RejectionOwner {
     const { deps, store } = this.host
     const { place = -1 } = this.step.latest ?? {}
     const isStored = place >= this.endPlace && store.storedLength > place
-    if (deps.flags.leavesLateRejections && isStored) return false
+    if (isStored) return false
     if (this.#aborted === undefined || error !== this.running.signal.reason)
       deps.report(error, store.message.messageId)
     return true
@@ -76,7 +76,6 @@ export class OuterAttempt implements RejectionOwner {
         run: store.message.messageId,
         step: this.step.name,
       })
-    this.host.watchRun()
     const promise = signal.aborted ? this.#aborted : Promise.race([this.#aborted, begin()])
     promise.catch(() => {})
     return promise

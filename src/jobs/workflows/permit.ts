@@ -1,6 +1,6 @@
 /** The right to make one attempt under a limit. The worker renews it while the attempt runs. */
 import { backOff, type Cancel, type Env } from '../../core/base/index.ts'
-import { retryAfterMs, tooManyRequestsMs } from '../../core/wire/browser.ts'
+import { retryAfterMs } from '../../core/wire/browser.ts'
 import { mayPass } from '../client/delivery-requests.ts'
 import {
   type LimitAnswer,
@@ -22,20 +22,16 @@ export class Permit {
   readonly #client: RunClient
   readonly #limit: StepLimit
   readonly #id: string
-  readonly #pauseAskedBy: (error: unknown, nowMs: number) => number
   /** Both times are in monotonic milliseconds. */
   readonly #askedMs: number
   #pausedUntilMs = Number.NEGATIVE_INFINITY
   #cancelRenewal: Cancel | undefined
   #isReleased = false
 
-  constructor({ client, env, flags }: RunDeps, limit: StepLimit) {
+  constructor({ client, env }: RunDeps, limit: StepLimit) {
     this.#env = env
     this.#client = client
     this.#limit = limit
-    this.#pauseAskedBy = flags.waitsForRetryAfter
-      ? (error, nowMs) => retryAfterMs(error, nowMs, flags)
-      : tooManyRequestsMs
     this.#id = env.random.ulid()
     this.#askedMs = env.clock.monotonic()
   }
@@ -44,7 +40,7 @@ export class Permit {
     return this.#ask({ to: 'take', permit: this.#id, ...waiter })
   }
 
-  /** Never rejects. A node that knows no reservations gets the permit back. */
+  /** Never rejects. If the reservation fails, the permit is given back. */
   async reserve(waiter: LimitWaiter): Promise<void> {
     await this.#ask({ to: 'reserve', permit: this.#id, ...waiter }).catch(() => void this.release())
   }
@@ -77,7 +73,7 @@ export class Permit {
     const { clock } = this.#env
     this.#renewAfter(TRAVEL_MS)
     work.catch((error: unknown) => {
-      this.#pausedUntilMs = clock.monotonic() + this.#pauseAskedBy(error, clock.wall() * 1000)
+      this.#pausedUntilMs = clock.monotonic() + retryAfterMs(error, clock.wall() * 1000)
     })
     void over.then(() => this.release())
   }

@@ -152,7 +152,7 @@ function openKeyOf(history: History, request: PlacedSignal): string | undefined 
   return typeof key === 'string' && !history.answeredKeys?.has(key) ? key : undefined
 }
 
-/** A node of release 0.5.0 lets any sender use the name of a request, with any value. */
+/** A stored signal may have a request's name from before it was reserved, and so any value. */
 function requestIn({ value }: PlacedSignal): Partial<RequestSignal> | undefined {
   return (value ?? undefined) as Partial<RequestSignal> | undefined
 }

@@ -18,7 +18,6 @@ import { CHECKPOINT_CHARACTERS_MAX, type CheckpointAnswer } from '../wire/browse
 import { CodeStep } from './code-step.ts'
 import type { GateOptions } from './limit-gate.ts'
 import type { StepHost, StepInit } from './open-step.ts'
-import { tooOldFor } from './run-requests.ts'
 import type { Step, StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -134,18 +133,12 @@ class Checkpoint {
     const kwargs = { ...this.#address, ...change }
     try {
       return await requests.confirming(async () => {
-        const tooOld = tooOldFor(`the checkpoint of step '${this.#step}'`)
-        const answer = await requests.askNewer<CheckpointAnswer>(
-          'queue_job_checkpoint',
-          kwargs,
-          tooOld,
-        )
+        const answer = await requests.ask<CheckpointAnswer>('queue_job_checkpoint', kwargs)
         return answer.is_held && answer
       })
     } catch (error) {
       const { store } = this.#host
-      const isFatal = isPassingOrLost(error) || error instanceof WorkflowDefinitionError
-      if (isFatal && requests.message === store.message) store.fail(error)
+      if (isPassingOrLost(error) && requests.message === store.message) store.fail(error)
       throw error
     }
   }

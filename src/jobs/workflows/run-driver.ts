@@ -6,7 +6,6 @@ import { copyValue, InvalidOptionError, SchemaError } from '../../core/wire/brow
 import type { HandlerScope } from '../client/handler-reports.ts'
 import type { AroundEnded } from '../client/hooks/work-hooks.ts'
 import type { FailedJob } from '../client/job-api.ts'
-import { JobCancelledError } from '../client/job-errors.ts'
 import { JobMessage } from '../client/job-message.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { HandledMessage, type QueuedMessage } from '../client/queued-message.ts'
@@ -17,7 +16,6 @@ import { handleEndedRun } from './ended-runs.ts'
 import type { Execution, Verdict } from './execution.ts'
 import type { HandBack } from './execution-state.ts'
 import { HISTORY_CHARACTERS_MAX } from './history.ts'
-import { LateRejections } from './late-rejections.ts'
 import type { Misfit } from './misfit.ts'
 import type { RunDeps } from './open-step.ts'
 import type { Reading } from './patch-answers.ts'
@@ -33,14 +31,7 @@ import { WorkflowCrashError, WorkflowDefinitionError } from './workflow-errors.t
 export interface DriverDeps
   extends Pick<
     RunDeps,
-    | 'adviseOnce'
-    | 'client'
-    | 'env'
-    | 'flags'
-    | 'rejectionLease'
-    | 'report'
-    | 'triggerWatch'
-    | 'workflow'
+    'adviseOnce' | 'client' | 'env' | 'rejectionLease' | 'report' | 'triggerWatch' | 'workflow'
   > {
   readonly poisonRuns: PoisonRunDetector
   /** A replay has its own kind of execution. */
@@ -71,11 +62,7 @@ export class RunDriver {
   constructor(deps: DriverDeps, define: Definition, options: WorkflowOptions) {
     this.#deps = {
       ...deps,
-      lateRejections: new LateRejections({ ...deps, hasOnError: options.onError !== undefined }),
-      defaults: options.steps,
-      unwinds: options.cancellation === 'unwind',
-      hasExactTypes: Boolean(options.exactTypes),
-      hasStrictTurns: options.queue?.strictTurns,
+      stepOptions: options.steps,
       attempts: new RunningStepAttempts(deps.env.timers),
       knownChanges: new Set(),
       missedInside: new Set(),
@@ -105,8 +92,6 @@ export class RunDriver {
     } catch (error) {
       if (error instanceof DeliveryEndedError) message.seal('withdrawn')
       if (FINAL_ERRORS.some((kind) => error instanceof kind)) message.seal('hopeless')
-      if (error instanceof JobCancelledError && !this.#deps.unwinds)
-        this.#deps.adviseOnce('cancelled without cleanup')
       throw error
     }
     if (verdict === 'suspended') message.seal('settled')

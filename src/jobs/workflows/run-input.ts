@@ -11,15 +11,16 @@ import { WorkflowDefinitionError } from './workflow-errors.ts'
 
 export type NextInput = { readonly input: unknown } | { readonly json: unknown }
 
-type InputDeps = Pick<RunDeps, 'client' | 'unwinds' | 'workflow'>
+type InputDeps = Pick<RunDeps, 'client' | 'workflow'>
 
 /**
- * Returns the input for the function, and notes the start of a new run where that is needed.
+ * Returns the input for the function, and notes the start of a new run.
  * @throws {SchemaError} If the run has not begun, and its input does not fit the contract.
  */
 export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown> {
-  const { client, unwinds, workflow } = deps
+  const { client, workflow } = deps
   const { history, message } = store
+  // A stored run may have steps without a `start` note.
   const hasBegun = history.size > 0 || history.start !== undefined
   if (hasBegun) return storedInputOf(deps, history, message.payload)
   store.keepInput()
@@ -27,7 +28,7 @@ export async function inputOf(deps: InputDeps, store: RunStore): Promise<unknown
   const { validated, value } = (client.checks &&
     (await startInput(client.checks, workflow, json))) ?? { value: json }
   // A node cancels a run that has no records without a cleanup, so this precedes the first step.
-  if (unwinds || validated !== undefined) store.note('start', { result: fitting({ validated }) })
+  store.note('start', { result: fitting({ validated }) })
   await store.flush()
   return value
 }

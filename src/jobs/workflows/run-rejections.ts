@@ -11,7 +11,6 @@ import {
   type WorkLink,
 } from '../../core/base/index.ts'
 import { storedError, storedErrorText } from '../../core/wire/browser.ts'
-import type { LateRejections } from './late-rejections.ts'
 import type { RejectionLease } from './rejection-lease.ts'
 import type { RunningAttempt } from './running-attempts.ts'
 import { isCancellation, StepFailedError } from './workflow-errors.ts'
@@ -25,17 +24,15 @@ export interface RejectionOwner {
 
 interface RejectionDeps {
   readonly env: Env
-  readonly lateRejections: LateRejections
   readonly rejectionLease: RejectionLease
+  report(error: unknown, runId: string): void
 }
 
 /** All that the links of one execution keep once it is over. */
 interface Owners {
   byLink: WeakMap<RunLink, RejectionOwner> | undefined
   readonly runId: string
-  readonly late: LateRejections
-  /** The rejections of the process are intercepted for as long as anything refers to it. */
-  readonly lease: object
+  readonly report: RejectionDeps['report']
 }
 
 export class RunLink implements WorkLink {
@@ -53,9 +50,9 @@ export class RunLink implements WorkLink {
 
   unhandled(promise: Promise<unknown>, reason: unknown): boolean {
     if (this.owner?.unhandled(promise, reason) === true || isCancellation(reason)) return true
-    const { late, runId } = this.#owners
-    if (!this.isCutOff && !(reason instanceof StepFailedError)) return late.take(reason, runId)
-    late.report(reason, runId)
+    // The rejection of a callback that has outlived its work belongs to the application.
+    if (!this.isCutOff && !(reason instanceof StepFailedError)) return false
+    this.#owners.report(reason, this.#owners.runId)
     return true
   }
 
@@ -74,9 +71,9 @@ export class RunRejections implements RejectionOwner {
   #holders = 1
 
   constructor(deps: RejectionDeps, runId: string) {
-    const late = deps.lateRejections
+    deps.rejectionLease.take()
     this.#deps = deps
-    this.#owners = { byLink: new WeakMap(), runId, late, lease: deps.rejectionLease.take() }
+    this.#owners = { byLink: new WeakMap(), runId, report: deps.report }
     this.#ofFunction = this.#link(this)
   }
 
@@ -138,8 +135,7 @@ export class RunRejections implements RejectionOwner {
   conclude(): Iterable<unknown> {
     this.#end()
     if (!hasRejectionListener()) return this.#unhandled.values()
-    for (const error of this.#unhandled.values())
-      this.#owners.late.report(error, this.#owners.runId)
+    for (const error of this.#unhandled.values()) this.#deps.report(error, this.#owners.runId)
     return []
   }
 

@@ -61,7 +61,6 @@ export class RunStore {
   readAt = 0
   /** The number of records that are known to be stored. */
   storedLength = 0
-  /** The run's fair key. A node of release 0.4.0 does not report it. */
   fairKey: string | undefined
   /** Why this worker cannot go on with the run. */
   failure: { readonly error: unknown } | undefined
@@ -216,8 +215,7 @@ export class RunStore {
     const origin = storedOriginOf('', headers, priority)
     Object.assign(first, { origin: fork_of === undefined ? origin : { ...origin, fork_of } })
     const records = `[${this.#textOf(first)}]`
-    const isOver = await this.#requests.restart(records, this.history.spentSignals())
-    if (!isOver) await this.#requests.suspend(JOB_PLACE_MAX, 0)
+    await this.#requests.restart(records, this.history.spentSignals())
   }
 
   /** Call it when all records are stored. See `queue_job_close`. */
@@ -225,8 +223,8 @@ export class RunStore {
     return this.#requests.close(signalsSeen)
   }
 
-  lend(job: JobReference, offer: LendersSignal, fairKey: string | undefined): Promise<void> {
-    return this.#requests.lend(job, offer, fairKey)
+  lend(job: JobReference, offer: LendersSignal): Promise<void> {
+    return this.#requests.lend(job, offer)
   }
 
   async endAsCancelled(reason: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** The object that the function of a workflow or of a branch receives. It checks their calls. */
 
-import { defined, shadowAccessor, type User } from '../../core/base/index.ts'
+import { defined, type User } from '../../core/base/index.ts'
 import type { CallTarget } from '../../core/client/call-frame.ts'
 import { checkCallback, checkName, checkOptions } from '../../core/client/check-options.ts'
 import {
@@ -84,16 +84,8 @@ export class BranchRun {
     return this.#execution.store.message.messageId
   }
 
-  set currentId(value: string) {
-    shadowAccessor(this, 'currentId', value)
-  }
-
   get tags(): Tags | undefined {
     return this.#execution.store.message.tags
-  }
-
-  set tags(value: Tags | undefined) {
-    shadowAccessor(this, 'tags', value)
   }
 
   get scheduledFor(): Date | undefined {
@@ -104,10 +96,6 @@ export class BranchRun {
   get event(): EventOrigin | undefined {
     const origin = eventOriginIn(this.#execution.store.message.headers)
     return origin && { name: origin.name, id: origin.id }
-  }
-
-  set event(value: EventOrigin | undefined) {
-    shadowAccessor(this, 'event', value)
   }
 
   get isCancelled(): boolean {
@@ -191,8 +179,6 @@ export class BranchRun {
     checkName('the workflow of a child, which follows the name of the step,', workflow)
     checkWorkflowOptions('child', given)
     const { detached: isDetached = false, id: messageId, ...others } = given
-    const { adviseOnce, unwinds } = this.#execution.deps
-    if (!unwinds && !isDetached) adviseOnce('child is not cancelled', { step: name })
     const headers = { ...others.headers, ...laneHeaders(this.#execution.store) }
     const options = { ...withRunTimeout(others), headers, messageId, [MUST_EXIST]: true }
     const job = { queue: workflowQueue(workflow), payload, options, isDetached, isChild: true }
@@ -270,21 +256,21 @@ export class BranchRun {
     // A cleanup must not wait for a provider that it may not even call. If it does call it, it is
     // told to wait by itself.
     const skipsPause = given.limit === undefined && this.#branch.isCleaningUp
-    return { ...this.#execution.deps.defaults, ...defined(given), skipsPause }
+    return { ...this.#execution.deps.stepOptions, ...defined(given), skipsPause }
   }
 }
 
 export const UNRETURNED = problemText('continueAsNew is not returned')
 
 /**
- * With this flag, no program can send a signal that the contract lacks, so a wait for only such
- * signals is a mistake. A wait or a signal that older code has stored is left as it is, and so is
- * a wait in an attempt that has been aborted.
+ * A sender refuses a signal that the contract lacks, so a wait for only such signals is a mistake.
+ * A wait or a signal that the run has already stored is left as it is, and so is a wait in an
+ * attempt that has been aborted.
  */
 function haltsForSignals(execution: Execution, step: string, names: readonly string[]): boolean {
-  const { client, flags, workflow } = execution.deps
+  const { client, workflow } = execution.deps
   const { history } = execution.store
-  if (!flags.refusesUndeclaredSignals || history.lastRecord(step) !== undefined) return false
+  if (history.lastRecord(step) !== undefined) return false
   if (outerAttemptOf(execution)?.running.signal.aborted) return false
   const problems = names.map((name) => client.checks?.signalProblem(workflow, name))
   if (!problems.every(Boolean) || names.some((name) => history.unusedSignal(name))) return false

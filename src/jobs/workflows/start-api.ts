@@ -51,8 +51,8 @@ export interface WorkflowHandle<A = unknown, W = string>
    * `JobNotFoundError` if there is no such run.
    * @param options.id A run takes one signal under each id, so that a sender can repeat it.
    * @param options.transaction The run gets the signal only if this PostgreSQL transaction commits.
-   * @returns False if the run has ended. The signal is then not stored. Without `defaults`, a
-   *   failed or expired run keeps it for its retry.
+   * @returns False if the run has ended. The signal is then not stored, so retry a failed or
+   *   expired run first.
    */
   signal<S extends SignalName<A, W>>(
     name: S,

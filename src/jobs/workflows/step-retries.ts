@@ -1,13 +1,12 @@
 /** Decides whether and when a step is tried again after an attempt has thrown. */
 
-import { backoffMs, describeThrown } from '../../core/base/index.ts'
+import { backoffMs, describeThrown, type Env } from '../../core/base/index.ts'
 import { isNonRetryable } from '../../core/client/non-retryable.ts'
 import { POSTPONED_MAX, spreadOut } from '../../core/client/retry-after.ts'
 import { retryAfterMs, type StoredError, storedError } from '../../core/wire/browser.ts'
 import { WorkTimeLimitError } from '../client/job-errors.ts'
 import { problemText } from '../client/problem-texts.ts'
 import type { StepRecord } from '../wire/browser.ts'
-import type { RunDeps } from './open-step.ts'
 import type { StepLimits, StepOptions } from './workflow-api.ts'
 import { WorkflowDefinitionError } from './workflow-errors.ts'
 
@@ -47,13 +46,12 @@ export function isLastAttempt(
  * @throws {WorkflowDefinitionError} If `retryDelayMs` throws or returns nonsense.
  */
 export function retryAfterFailure(
-  { adviseOnce, env: { clock, random }, flags }: Pick<RunDeps, 'adviseOnce' | 'env' | 'flags'>,
+  { clock, random }: Env,
   { retries = RETRIES, retryDelayMs: delay }: StepOptions<StepLimits>,
   { attempt, error, postponed, step }: FailedAttempt,
 ): StepRetry | undefined {
   if (retries === 0 || isNonRetryable(error) || isFinal(storedError(error))) return undefined
-  const namedMs = retryAfterMs(error, clock.wall() * 1000, flags)
-  const askedMs = flags.waitsForRetryAfter ? namedMs : 0
+  const askedMs = retryAfterMs(error, clock.wall() * 1000)
   const total = { count: (postponed?.count ?? 0) + 1, ms: (postponed?.ms ?? 0) + askedMs }
   const isFree = askedMs > 0 && total.count <= POSTPONED_MAX.count && total.ms <= POSTPONED_MAX.ms
   const failures = attempt - (postponed?.count ?? 0)
@@ -64,7 +62,6 @@ export function retryAfterFailure(
       ? checkedDelayMs(step, () => delay(number, error))
       : (delay ?? backoffMs(RETRY_DELAYS, number, random.next()))
   if (delayMs === false) return undefined
-  if (!flags.waitsForRetryAfter && namedMs > 0) adviseOnce('Retry-After is ignored', { step })
   const pauseMs = askedMs && spreadOut(askedMs, random.next())
   return { delayMs, pauseMs, postponed: isFree ? total : postponed }
 }

@@ -12,10 +12,8 @@ import {
   type StoredTrigger,
   tagsIn,
 } from '../wire/browser.ts'
-import type { TriggerOptions } from './event-api.ts'
 import { isFinalRefusal } from './final-refusal.ts'
 import type { EventObserver, RunDeps } from './open-step.ts'
-import { type MixedKeys, mixedKeysOf, mixedKeysText } from './triggers.ts'
 
 type Deps = Pick<RunDeps, 'adviseOnce' | 'client' | 'env' | 'workflow'>
 
@@ -32,33 +30,23 @@ const ASKING = { everyMs: 30_000, forMs: 600_000 }
 export class TriggerWatch implements EventObserver {
   readonly #deps: Deps
   readonly #triggers: readonly StoredTrigger[]
-  readonly #mixedKeys: readonly MixedKeys[]
   readonly #matchedFields: readonly string[]
   /** The awaited names that are not in `receives`. Each is a plain signal, or else a mistake. */
   readonly #awaited = new Map<string, AwaitedName>()
   #mayAsk: boolean
 
-  constructor(deps: Deps, options: TriggerOptions, triggers: readonly StoredTrigger[]) {
+  constructor(deps: Deps, triggers: readonly StoredTrigger[]) {
     this.#deps = deps
     this.#triggers = triggers
-    this.#mixedKeys = mixedKeysOf(options, triggers)
     this.#matchedFields = [...new Set(triggers.flatMap((one) => matchedFieldOf(one) ?? []))]
     this.#mayAsk = triggers.length > 0
   }
 
   delivered({ headers, messageId: run, payload }: QueuedMessage): void {
-    if (this.#mixedKeys.length + this.#matchedFields.length === 0) return
+    if (this.#matchedFields.length === 0) return
     const trigger = this.#triggerOf(eventOriginIn(headers)?.name)
     if (trigger === undefined) return
     const event = { data: trigger.starts?.batch ? Object(payload)[0] : payload }
-    for (const mixed of this.#mixedKeys) {
-      const [earlier, later] = mixed
-      if (earlier !== trigger) continue
-      const other = keyFieldOf(event, later.key)
-      if (other !== undefined && other !== keyFieldOf(event, earlier.key))
-        this.#deps.adviseOnce('mixed keys', { event: later.event, reason: mixedKeysText(mixed) })
-    }
-
     // The input alone cannot tell, because a schema may have supplied the value.
     const tags = Object.keys(tagsIn(headers) ?? {})
     const values = tags.filter((name) => name.startsWith(RUN_MATCH_TAG_PREFIX))
@@ -68,14 +56,8 @@ export class TriggerWatch implements EventObserver {
     this.#deps.adviseOnce('matched field is missing', { event: trigger.event, field, reason, run })
   }
 
-  sent(event: string, ignoredFields: object = {}): void {
+  sent(event: string): void {
     if (this.#awaited.has(event)) this.#reportWait(event)
-    const { key, starts } = this.#triggerOf(event) ?? {}
-    const ofStart = starts
-      ? [starts.fairKey, ...Object.keys(starts.where ?? {}), ...this.#matchedFields]
-      : []
-    const field = [key, ...ofStart].find((one) => one && Object.hasOwn(ignoredFields, one))
-    if (field !== undefined) this.#deps.adviseOnce('unparsed field', { event, field })
   }
 
   /** A replay calls this too, so a wait that times out is examined again. */

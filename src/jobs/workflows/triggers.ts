@@ -1,5 +1,5 @@
 /** Turns the options `on`, `receives` and `cancelOn` into the triggers that a queue stores. */
-import { type DefaultFlags, type OptionRule, optionProblem } from '../../core/base/index.ts'
+import { type OptionRule, optionProblem } from '../../core/base/index.ts'
 import { InvalidOptionError } from '../../core/wire/browser.ts'
 import {
   KEYED_EVENT_RULES,
@@ -19,7 +19,7 @@ interface Entry extends Pick<StoredTrigger, 'event' | 'key'>, TriggeredStart {
 }
 
 /** Two triggers whose keys are compared, although nothing says that they name the same thing. */
-export type MixedKeys = readonly [earlier: StoredTrigger, later: StoredTrigger]
+type MixedKeys = readonly [earlier: StoredTrigger, later: StoredTrigger]
 
 /**
  * @param declared The events of the contract, if it lists any.
@@ -84,18 +84,13 @@ export function triggersOf(
   return triggers
 }
 
-/** @throws {InvalidOptionError} Like {@link triggersOf}, and if the flags forbid the keys. */
-export function checkTriggers(
-  workflow: string,
-  options: TriggerOptions,
-  flags: DefaultFlags,
-): void {
+/** @throws {InvalidOptionError} Like {@link triggersOf}, and if a key has two names. */
+export function checkTriggers(workflow: string, options: TriggerOptions): void {
   const [mixed] = mixedKeysOf(options, triggersOf(workflow, options))
   const problem = mixed
     ? (sameAsProblem(options, mixed) ?? mixedKeysText(mixed))
     : mixedDebouncesProblem(entriesOf(options.on))
-  if (problem !== undefined && flags.refusesMixedKeys)
-    throw new InvalidOptionError(`workflow '${workflow}': ${problem}`)
+  if (problem !== undefined) throw new InvalidOptionError(`workflow '${workflow}': ${problem}`)
 }
 
 function sameAsProblem(options: TriggerOptions, [earlier, later]: MixedKeys): string | undefined {
@@ -120,10 +115,7 @@ function mixedDebouncesProblem(on: readonly Entry[]): string | undefined {
 }
 
 /** @param triggers What {@link triggersOf} has made of the options. */
-export function mixedKeysOf(
-  options: TriggerOptions,
-  triggers: readonly StoredTrigger[],
-): MixedKeys[] {
+function mixedKeysOf(options: TriggerOptions, triggers: readonly StoredTrigger[]): MixedKeys[] {
   const nameOf = (one: StoredTrigger): string | undefined => sameAsOf(options, one) ?? one.key
   const finding = triggers.filter(({ cancels, signals }) => cancels || signals)
   const starting = triggers.filter(({ starts }) => starts)
@@ -134,7 +126,7 @@ export function mixedKeysOf(
   )
 }
 
-export function mixedKeysText([earlier, later]: MixedKeys): string {
+function mixedKeysText([earlier, later]: MixedKeys): string {
   const otherwise = earlier.starts
     ? `. To reach the runs whose starting event had the same ${later.key}, write match: '${later.key}' instead of key`
     : ''

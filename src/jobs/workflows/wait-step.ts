@@ -94,7 +94,7 @@ export class WaitStep extends OpenStep {
         decide: () => this.#take(signal, started_at),
       }
     if (waiting === undefined) return this.#begin()
-    if (store.readAt < deadline) return { to: 'pause', until: deadline, wantsSignal: true }
+    if (store.readAt < deadline) return { to: 'pause', until: deadline }
     return { to: 'decide', at: deadline, decide: async () => ({ state: 'timed_out', started_at }) }
   }
 

@@ -22,7 +22,7 @@ export async function windDown(
   const haltedMs = clock.monotonic()
   while (acting.size > 0) {
     const reason = store.failure?.error ?? reasonOf(halt)
-    const isForced = deps.unwinds && reason instanceof JobCancelledError
+    const isForced = reason instanceof JobCancelledError
     let graceMs = 0
     for (const step of acting) {
       step.abort(reason, isForced)

@@ -45,7 +45,7 @@ export class WorkFit {
     if (latest === undefined || step.work === undefined) return
     const text = textOf(step)
     const { asks, state, unasked, work } = latest.record
-    // Earlier releases store no fingerprint.
+    // A stored record may have no fingerprint.
     const hasChanged = work !== undefined && work !== fingerprint(text)
     if (hasChanged) this.#changed.set(step.name, latest)
     this.#hasUnasked ||= hasChanged && unasked !== undefined

@@ -2,8 +2,7 @@
 import type { Cancel, Env } from '../../core/base/index.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
 import type { Consumer } from '../client/consumer-api.ts'
-import { lacksJobs } from '../client/job-followers.ts'
-import { type LeaseAnswer, NO_TRIGGERS, TRIGGER_RENEWAL_MS } from '../wire/browser.ts'
+import { type LeaseAnswer, TRIGGER_RENEWAL_MS } from '../wire/browser.ts'
 import { isFinalRefusal } from './final-refusal.ts'
 import type { RunClient } from './open-step.ts'
 
@@ -52,8 +51,7 @@ export class WorkerLease implements Consumer {
       if (!this.#isStopping) this.onRenewed?.()
     } catch (error) {
       this.#failures++
-      const isUseless = this.#kwargs.triggers === NO_TRIGGERS && lacksJobs(error)
-      if (isUseless || error instanceof ClientClosedError) this.#end()
+      if (error instanceof ClientClosedError) this.#end()
       else if (isFinalRefusal(error)) throw error
     } finally {
       const retryMs = Math.min(TRIGGER_RENEWAL_MS, RETRY_MS_MIN * 2 ** this.#failures)

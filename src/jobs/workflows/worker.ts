@@ -3,7 +3,7 @@
 import { backOff, isTransientError, loggedMessage } from '../../core/base/index.ts'
 import { CHECKS_OWN_PAYLOAD } from '../../core/client/contract/own-payload.ts'
 import { ClientClosedError } from '../../core/client/errors.ts'
-import { thrownClassOf, workflowQueue } from '../../core/wire/browser.ts'
+import { workflowQueue } from '../../core/wire/browser.ts'
 import type { ConsumeOptions, Consumer } from '../client/consumer-api.ts'
 import type { AroundEnded } from '../client/hooks/work-hooks.ts'
 import type { FailedJob } from '../client/job-api.ts'
@@ -37,19 +37,20 @@ export interface WorkerClient extends RunClient {
 }
 
 export interface WorkerDeps
-  extends Pick<DriverDeps, 'env' | 'flags' | 'poisonRuns' | 'rejectionLease' | 'workflow'> {
+  extends Pick<DriverDeps, 'env' | 'poisonRuns' | 'rejectionLease' | 'workflow'> {
   readonly client: WorkerClient
 }
 
 const CONCURRENCY = 10
-/** A delivery fails only if its worker or the storage does, so a run gets many of them. */
-const QUEUE: QueueOptions = { maxRetries: 20, maxSize: 100_000, deadLettersMax: 1_000 }
+const QUEUE: QueueOptions = {
+  // A delivery fails only if its worker or the storage does, so a run gets many of them.
+  maxRetries: 20,
+  maxSize: 100_000,
+  deadLettersMax: 1_000,
+  reportCancelledJobs: true,
+  unwindCancelledJobs: true,
+}
 const REDELIVERY_SECONDS_MAX = 30
-/** A workflow does without these options while its queue is on a node that refuses them. */
-const NEWER_OPTIONS = [
-  { option: 'strictTurns', stored: 'strict_turns' },
-  { option: 'keepFailedRuns', stored: 'keep_failed_runs' },
-] as const
 
 export class Worker implements WorkflowWorker {
   readonly ready: Promise<void>
@@ -76,7 +77,7 @@ export class Worker implements WorkflowWorker {
       report: (error, runId) => this.#report(error, runId),
       adviseOnce: (topic, facts) => this.#adviseOnce(topic, facts),
     }
-    const triggerWatch = new TriggerWatch(driverDeps, options, this.#triggers)
+    const triggerWatch = new TriggerWatch(driverDeps, this.#triggers)
     this.#triggerWatch = triggerWatch
     deps.client.eventSender?.observers.add(triggerWatch)
     this.#driver = new RunDriver({ ...driverDeps, triggerWatch }, define, options)
@@ -100,53 +101,18 @@ export class Worker implements WorkflowWorker {
     return this.stop()
   }
 
-  get #unwinds(): boolean {
-    return this.#options.cancellation === 'unwind'
-  }
-
   async #declare(): Promise<void> {
     const { client, env, workflow } = this.#deps
-    let cancellation = this.#cancellationOptions
-    let triggers = this.#triggerOptions
-    let { queue } = this.#options
+    const { fairShare = true, keepFailedRuns = true, ...others } = this.#options.queue ?? {}
+    const options = { ...QUEUE, ...others, fairShare, keepFailedRuns, ...this.#triggerOptions }
     for (let failures = 1; ; failures++) {
       try {
-        const options = {
-          ...QUEUE,
-          ...cancellation,
-          ...queue,
-          ...triggers,
-        }
         return this.#leaseTriggers(await client.declareQueue(workflowQueue(workflow), options))
       } catch (error) {
-        const lacked = NEWER_OPTIONS.find(
-          ({ option, stored }) => queue?.[option] !== undefined && lacksOption(error, stored),
-        )
-        if (cancellation !== undefined && lacksCancellation(error)) {
-          cancellation = undefined
-          this.#adviseOnce('old node')
-        } else if (triggers.triggers && lacksOption(error, 'triggers')) {
-          // The lease asks again until that node has been upgraded.
-          triggers = { ...triggers, triggers: undefined }
-          this.#adviseOnce('node without events')
-        } else if (lacked !== undefined) {
-          queue = this.#without(lacked, queue)
-        } else if (!isTransientError(error, false)) throw error
-        else await backOff(env, failures, this.#stopping.signal)
+        if (!isTransientError(error, false)) throw error
+        await backOff(env, failures, this.#stopping.signal)
       }
     }
-  }
-
-  /** An older node already behaves as the value `false` asks. */
-  #without({ option }: (typeof NEWER_OPTIONS)[number], queue: QueueOptions = {}): QueueOptions {
-    if (queue[option]) this.#adviseOnce('node without option', { change: option })
-    return { ...queue, [option]: undefined }
-  }
-
-  get #cancellationOptions(): QueueOptions | undefined {
-    const unwinds = this.#unwinds
-    const reports = unwinds || this.#options.onCancelled !== undefined
-    return reports ? { reportCancelledJobs: true, unwindCancelledJobs: unwinds } : undefined
   }
 
   get #triggerOptions(): QueueOptions {
@@ -183,14 +149,12 @@ export class Worker implements WorkflowWorker {
     if (this.#stopping.signal.aborted) return
     const driver = this.#driver
     const { client, workflow } = this.#deps
-    const { concurrency = CONCURRENCY, onCancelled, onFailed } = this.#options
-    const unwinds = this.#unwinds
-    const handleEnded = (job: FailedJob, around?: AroundEnded) => driver.handleEnded(job, around)
+    const { concurrency = CONCURRENCY } = this.#options
     const options: ConsumeOptions = {
       concurrency,
       backoff: (attempt) => Math.min(REDELIVERY_SECONDS_MAX, 2 ** (attempt - 1)),
       onError: (error, message) => this.#report(error, message?.messageId),
-      onFailed: unwinds || (onCancelled ?? onFailed) ? handleEnded : undefined,
+      onFailed: (job: FailedJob, around?: AroundEnded) => driver.handleEnded(job, around),
       ...CHECKS_OWN_PAYLOAD,
     }
     const isFull = () => (this.#consumer?.running ?? 0) >= concurrency
@@ -207,8 +171,7 @@ export class Worker implements WorkflowWorker {
       return consumer
     }
     this.#consumer = consume({})
-    if (spare && unwinds && !this.#advised.has('old node'))
-      this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })
+    this.#spare = consume({ onFailed: undefined, [SPARE_RECEIVES]: spare })
   }
 
   #adviseOnce(topic: AdviceTopic, facts: AdviceFacts = {}): void {
@@ -233,16 +196,4 @@ export class Worker implements WorkflowWorker {
       log.error(`workflow ${workflow} failed on run ${runId}${hint}`, error)
     } else log.error(`workflow ${workflow}: ${loggedMessage(log, error)}`)
   }
-}
-
-/** The error has lost its class if another node has passed the declaration on. */
-function lacksOption(error: unknown, option: string): boolean {
-  return new RegExp(`unknown option ${option}\\b`).test(Object(error).message)
-}
-
-function lacksCancellation(error: unknown): boolean {
-  return (
-    thrownClassOf(error) === 'UnknownQueueOptionError' &&
-    /option (?:report|unwind)_cancelled_jobs\b/.test((error as Error).message)
-  )
 }

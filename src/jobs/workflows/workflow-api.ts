@@ -14,8 +14,6 @@ import type { Callable } from '../../core/client/callable.ts'
 import type {
   CheckpointStep,
   CheckpointValue,
-  Defaults,
-  DefaultsName,
   EventData,
   EventName,
   FunctionName,
@@ -53,8 +51,8 @@ export type StepLimits = StepLimit | readonly StepLimit[]
 /** @template Limit Steps take {@link StepLimits} for it. */
 export interface StepOptions<Limit = StepLimit> {
   /**
-   * How often the step is tried again after it has thrown. Default 3. With `defaults`, an error
-   * with `Retry-After` and the status 429, 503 or 529 uses no retry, unless this is 0.
+   * How often the step is tried again after it has thrown. Default 3. An error with `Retry-After`
+   * and the status 429, 503 or 529 uses no retry, unless this is 0.
    */
   readonly retries?: number | undefined
   /**
@@ -156,9 +154,10 @@ type RaceWinner<Branches extends Record<string, (branch: never) => unknown>> = {
 }[keyof Branches & string]
 
 /** Only the workflows of a contract have rich values. */
-type StepResult<T, A, Exact> = Exact extends true
-  ? Stored<T, A extends { readonly richValues: true; readonly workflows: object } ? true : false>
-  : T
+type StepResult<T, A> = Stored<
+  T,
+  A extends { readonly richValues: true; readonly workflows: object } ? true : false
+>
 
 /**
  * What the function of a workflow or of a branch receives. Each step has a name that is unique
@@ -166,9 +165,8 @@ type StepResult<T, A, Exact> = Exact extends true
  *
  * The code between steps runs again at each replay. It must decide in the same way each time, and
  * must await only steps.
- * @template Exact Whether the workflow has the option `exactTypes`.
  */
-export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = false> {
+export interface WorkflowRun<A = unknown, W = string> {
   readonly id: string
   /** The application's user for whom the run was started. It has no `data`. */
   readonly user: User | undefined
@@ -183,34 +181,34 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
     name: string,
     work: (step: Step<WorkflowChunk<A, W>>) => T,
     options?: StepOptions<StepLimits>,
-  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  ): Promise<StepResult<Awaited<T>, A>>
   /** Calls a function of the fabric as a step. */
   call<K extends FunctionName<A>>(
     name: string,
     fun: K,
     ...args: Callable<FunctionsOf<A>, K>['args']
-  ): Promise<StepResult<Callable<FunctionsOf<A>, K>['result'], A, Exact>>
+  ): Promise<StepResult<Callable<FunctionsOf<A>, K>['result'], A>>
   /** Like `call`, with the options of a step and of a call. */
   callWith<K extends FunctionName<A>>(
     options: StepOptions<StepLimits> & CallTarget,
     name: string,
     fun: K,
     ...args: Partial<Callable<FunctionsOf<A>, K>['args']>
-  ): Promise<StepResult<Callable<FunctionsOf<A>, K>['result'], A, Exact>>
+  ): Promise<StepResult<Callable<FunctionsOf<A>, K>['result'], A>>
   /** Submits a job once, and waits for its result without a worker. Its queue retries it. */
   job<Q extends QueueName<A>>(
     name: string,
     queue: Q,
     payload: SentPayload<A, Q>,
     options?: StepJobOptions,
-  ): Promise<StepResult<JobResult<A, Q>, A, Exact>>
+  ): Promise<StepResult<JobResult<A, Q>, A>>
   /** Starts a run of another workflow once, and waits for its result without a worker. */
   child<C extends WorkflowName<A>>(
     name: string,
     workflow: C,
     input: WorkflowInput<A, C, 'input'>,
     options?: ChildOptions,
-  ): Promise<StepResult<WorkflowResult<A, C>, A, Exact>>
+  ): Promise<StepResult<WorkflowResult<A, C>, A>>
   /** Waits without a worker, for a number of milliseconds or until a time. */
   sleep(name: string, time: SleepTime): Promise<void>
   /** Waits for the oldest of several signals, and uses only that one. */
@@ -239,14 +237,14 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
    * use no signal, and their jobs and children are cancelled. It settles like the first branch,
    * once all have cleaned up. Each branch must begin its steps through its own argument.
    */
-  race<Branches extends Record<string, (branch: WorkflowRun<A, W, Exact>) => unknown>>(
+  race<Branches extends Record<string, (branch: WorkflowRun<A, W>) => unknown>>(
     branches: Branches,
   ): Promise<RaceWinner<Branches>>
   /**
    * Runs a branch that no cancellation interrupts. If one has come meanwhile, this rejects with it
    * when the branch has ended. Use it for cleanup that also runs without a cancellation.
    */
-  shield<T>(define: (branch: WorkflowRun<A, W, Exact>) => T): Promise<Awaited<T>>
+  shield<T>(define: (branch: WorkflowRun<A, W>) => T): Promise<Awaited<T>>
   /** A step that stores the present time of the storage, in Unix milliseconds. */
   now(name: string): Promise<number>
   /** A step that stores a random UUID. */
@@ -268,8 +266,7 @@ export interface WorkflowRun<A = unknown, W = string, Exact extends boolean = fa
 /**
  * What the function of a workflow receives: a {@link WorkflowRun} with requests and checkpoints.
  */
-export interface RunContext<A = unknown, W = string, Exact extends boolean = false>
-  extends WorkflowRun<A, W, Exact> {
+export interface RunContext<A = unknown, W = string> extends WorkflowRun<A, W> {
   /**
    * Runs a long function that saves checkpoints, from which its next attempt goes on. The option
    * `checkpoint` is the value for the first attempt.
@@ -285,19 +282,19 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
     options: StepOptions<StepLimits> & {
       readonly checkpoint: CheckpointValue<A, W, Name, 'input'>
     },
-  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  ): Promise<StepResult<Awaited<T>, A>>
   /** If the API does not declare the checkpoint of a step, the option gives it its type. */
   step<T, Value, Name extends string = string>(
     name: Name extends CheckpointStep<A, W> ? never : Name,
-    work: (step: ResumableStep<StepResult<Value, A, Exact>>) => T,
+    work: (step: ResumableStep<StepResult<Value, A>>) => T,
     options: StepOptions<StepLimits> & { readonly checkpoint: Value },
-  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  ): Promise<StepResult<Awaited<T>, A>>
   /** Runs a function, and stores its result. The result is the stored one, decoded again. */
   step<T>(
     name: string,
     work: (step: Step<WorkflowChunk<A, W>>) => T,
     options?: StepOptions<StepLimits>,
-  ): Promise<StepResult<Awaited<T>, A, Exact>>
+  ): Promise<StepResult<Awaited<T>, A>>
   /**
    * Waits without a worker for the oldest request of this name, and answers it with what `handle`
    * returns. `handle` is code of the workflow: it may await steps, and runs again at each replay.
@@ -315,16 +312,15 @@ export interface RunContext<A = unknown, W = string, Exact extends boolean = fal
     options: AnswerOptions<RequestInput<A, W, R, 'output'>>,
   ): Promise<Answered<A, W, R> | undefined>
   /** See {@link WorkflowRun.race}. */
-  race<Branches extends Record<string, (branch: RunContext<A, W, Exact>) => unknown>>(
+  race<Branches extends Record<string, (branch: RunContext<A, W>) => unknown>>(
     branches: Branches,
   ): Promise<RaceWinner<Branches>>
   /** See {@link WorkflowRun.shield}. */
-  shield<T>(define: (branch: RunContext<A, W, Exact>) => T): Promise<Awaited<T>>
+  shield<T>(define: (branch: RunContext<A, W>) => T): Promise<Awaited<T>>
 }
 
 /** What the function of a workflow receives. A test double of {@link RunContext} can do less. */
-export interface EventRunContext<A = unknown, W = string, Exact extends boolean = false>
-  extends RunContext<A, W, Exact> {
+export interface EventRunContext<A = unknown, W = string> extends RunContext<A, W> {
   /**
    * The id by which a handle reaches this run, for links and callbacks. It differs from `id` once
    * the run is kept under another id, so read it only in a step. Only a test double lacks it.
@@ -340,11 +336,11 @@ export interface EventRunContext<A = unknown, W = string, Exact extends boolean 
     options?: Omit<EventOptions, 'transaction'>,
   ): Promise<string>
   /** See {@link WorkflowRun.race}. */
-  race<Branches extends Record<string, (branch: EventRunContext<A, W, Exact>) => unknown>>(
+  race<Branches extends Record<string, (branch: EventRunContext<A, W>) => unknown>>(
     branches: Branches,
   ): Promise<RaceWinner<Branches>>
   /** See {@link WorkflowRun.shield}. */
-  shield<T>(define: (branch: EventRunContext<A, W, Exact>) => T): Promise<Awaited<T>>
+  shield<T>(define: (branch: EventRunContext<A, W>) => T): Promise<Awaited<T>>
 }
 
 /** A run that has failed or was cancelled, as a hook receives it. */
@@ -356,23 +352,7 @@ export interface EndedRun<Input = unknown> {
   readonly error: JobError & { readonly cause?: Error }
 }
 
-export interface WorkflowOptions<
-  Input = unknown,
-  Exact extends boolean = false,
-  Limit = StepLimit,
-> {
-  /**
-   * What `cancel` does. With `unwind`, all that is open rejects with a `CancelledError`, jobs and
-   * children are cancelled, and the steps of `catch` and `finally` blocks run. With `stop`, the
-   * run ends at once, and nothing else is cancelled. The default is `unwind` with
-   * `defaults: '0.6'`, and otherwise `stop`.
-   */
-  readonly cancellation?: 'stop' | 'unwind' | undefined
-  /**
-   * If true, a step's result has the type of the stored value, such as `string` for a `Date`. It is
-   * true by default with `defaults: '0.6'`.
-   */
-  readonly exactTypes?: Exact | undefined
+export interface WorkflowOptions<Input = unknown, Limit = StepLimit> {
   /**
    * Called at least once for each run that has failed or expired, even if its worker crashed. If it
    * throws or its process ends, it is called again within 30 seconds.
@@ -402,13 +382,13 @@ export interface WorkflowWorker extends AsyncDisposable {
 /** The methods for workflows that clients and nodes share. */
 export interface WorkflowMethods<A = unknown> {
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
-  workflow<W extends WorkflowName<A>, Exact extends boolean = A extends Defaults ? true : false>(
+  workflow<W extends WorkflowName<A>>(
     name: W,
     define: (
-      run: EventRunContext<A, W, NoInfer<Exact>>,
+      run: EventRunContext<A, W>,
       input: WorkflowInput<A, W, 'output'>,
     ) => WorkflowResult<A, W> | Continuation | PromiseLike<WorkflowResult<A, W> | Continuation>,
-    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, Exact, StepLimits> &
+    options?: WorkflowOptions<WorkflowInput<A, W, 'output'>, StepLimits> &
       TriggerOptions<A, WorkflowInput<A, W, 'input'>>,
   ): WorkflowWorker
   /** Starts, finds and schedules runs. */
@@ -416,20 +396,14 @@ export interface WorkflowMethods<A = unknown> {
 }
 
 /** The same without an API, where the function declares the type of its input. */
-export interface UntypedWorkflowMethods<ByDefault extends boolean = false>
-  extends Pick<WorkflowMethods, 'workflows'> {
+export interface UntypedWorkflowMethods extends Pick<WorkflowMethods, 'workflows'> {
   /** Defines a workflow: it declares the workflow's queue, and works on its runs. */
-  workflow<Input = unknown, Exact extends boolean = ByDefault>(
+  workflow<Input = unknown>(
     name: string,
-    define: (run: EventRunContext<unknown, string, NoInfer<Exact>>, input: Input) => unknown,
-    options?: WorkflowOptions<Input, Exact, StepLimits> & TriggerOptions,
+    define: (run: EventRunContext, input: Input) => unknown,
+    options?: WorkflowOptions<Input, StepLimits> & TriggerOptions,
   ): WorkflowWorker
 }
-
-/** What the setting `defaults` changes in the type of a node that has no API. */
-export type ExactWorkflows<D> = [D] extends [NonNullable<DefaultsName>]
-  ? Pick<UntypedWorkflowMethods<true>, 'workflow'>
-  : unknown
 
 /**
  * A number is a duration in milliseconds. `until` takes a time as a run stores it: in Unix

@@ -16,12 +16,8 @@ export class StepFailedError extends MpregError {
   /** Assign it to a `RestoredError` to read its `status` and `details`. */
   declare readonly cause: Error & { readonly code?: string }
 
-  constructor(
-    step: string,
-    error: NonNullable<StepRecord['error']>,
-    flags?: { readonly keepsNumericCodes: boolean },
-  ) {
-    super(`step '${step}' failed: ${error.message}`, { cause: restoredError(error, flags) })
+  constructor(step: string, error: NonNullable<StepRecord['error']>) {
+    super(`step '${step}' failed: ${error.message}`, { cause: restoredError(error) })
     this.step = step
   }
 }

@@ -1,6 +1,6 @@
 /** Starts the runs of workflows, and creates their handles. */
 
-import type { DefaultFlags, Env } from '../../core/base/index.ts'
+import type { Env } from '../../core/base/index.ts'
 import { checkName } from '../../core/client/check-options.ts'
 import { stripScheduled } from '../../core/client/contract/scheduled-payload.ts'
 import { OperationRefusedError } from '../../core/client/errors.ts'
@@ -9,7 +9,7 @@ import { checkJobOptions } from '../client/check-job-options.ts'
 import type { Job, JobOwner, SubmitOptions } from '../client/job-api.ts'
 import { jobErrorOf } from '../client/job-errors.ts'
 import { FIRST_SIGNAL, MUST_EXIST } from '../client/jobs.ts'
-import type { QueueManagement, ScheduleOptions } from '../client/management-api.ts'
+import type { QueueManagement } from '../client/management-api.ts'
 import { problemText } from '../client/problem-texts.ts'
 import { IS_RUN, messageOptionsOf, withRunTimeout } from '../client/queue-sender.ts'
 import { withPinnedTransaction } from '../client/transactional-send.ts'
@@ -32,7 +32,6 @@ import { WorkflowNotFoundError } from './workflow-errors.ts'
 
 export interface WorkflowsClient extends Pick<WorkerClient, 'callWith' | 'checks' | 'submit'> {
   readonly queues: QueueManagement
-  readonly flags: DefaultFlags
   job(queue: string, id: string, owner?: JobOwner): Job
 }
 
@@ -100,7 +99,7 @@ export class ClientWorkflows implements WorkflowClient {
     const { checks } = this.#client
     checkName('the option signal of startOrSignal', signal)
     const value = await (checks
-      ? checks.signalling(name, signal, given, (fitting) => fitting, 'refuse')
+      ? checks.signalling(name, signal, given, (fitting) => fitting)
       : given)
     const first = { name: signal, value: value ?? null, signal_id: signalId }
     return this.#submit(name, kept, {
@@ -143,7 +142,6 @@ export class ClientWorkflows implements WorkflowClient {
       schedule_name: schedule,
       cron,
       time_zone: timeZone,
-      topic: (others as ScheduleOptions).topic,
       payload: checks ? await stripScheduled(checks, queue, schedule, input) : input,
       options: { ...messageOptionsOf(withRunTimeout(ofRun)), ...(user !== undefined && { user }) },
     }
@@ -152,8 +150,7 @@ export class ClientWorkflows implements WorkflowClient {
   }
 
   async unschedule(name: string, schedule: string): Promise<boolean> {
-    const request = this.#client.queues.unschedule(await this.#queue(name), schedule)
-    return this.#client.flags.namesMissingWorkflows ? ofWorkflow(name, request) : request
+    return ofWorkflow(name, this.#client.queues.unschedule(await this.#queue(name), schedule))
   }
 
   /** The id lets a client repeat its request, and makes one harmless that arrives late. */
@@ -169,7 +166,6 @@ export class ClientWorkflows implements WorkflowClient {
 
   #handle(workflow: string, job: Job): RunHandle {
     const client = this.#client
-    const { flags } = client
     const signal: WorkflowHandle['signal'] = async (name, given, options = {}) => {
       checkName('the name of a signal', name)
       checkWorkflowOptions('signal', options)
@@ -182,9 +178,7 @@ export class ClientWorkflows implements WorkflowClient {
           { queue_name: job.queue, ...ids, name, value: copyValue(value) ?? null },
           transaction,
         )
-      const undeclared = flags.refusesUndeclaredSignals ? 'refuse' : 'warn'
-      const state = await (client.checks?.signalling(workflow, name, given, send, undeclared) ??
-        send(given))
+      const state = await (client.checks?.signalling(workflow, name, given, send) ?? send(given))
       if (state === 'full')
         throw new OperationRefusedError(problemText('run has too many signals', job.id))
       const error = `signal '${name}' was not delivered; start the run first, or pass the user`
@@ -193,16 +187,14 @@ export class ClientWorkflows implements WorkflowClient {
     }
     const request: RunHandle['request'] = (name, input, options = {}) =>
       ofWorkflow(workflow, askRun(this.#env, client, { workflow, job, name, input }, options))
-    const handle = Object.assign(job, { signal, request })
-    if (flags.refusesToCancelUnknownRuns) handle.cancel = strictCancel(job)
-    if (!flags.namesMissingWorkflows) return handle
-    const cancel = handle.cancel.bind(job)
+    const cancel = strictCancel(job)
     const retry = job.retry.bind(job)
-    return Object.assign(handle, {
+    return Object.assign(job, {
+      request,
       signal: (...given) => ofWorkflow(workflow, signal(...given)),
       cancel: (...given) => ofWorkflow(workflow, cancel(...given)),
       retry: () => ofWorkflow(workflow, retry()),
-    } satisfies Partial<WorkflowHandle>)
+    } satisfies Partial<RunHandle>)
   }
 }
 

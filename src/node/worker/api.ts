@@ -125,7 +125,7 @@ export interface UntypedDatabaseWorker
   extends DatabaseClient,
     ServerMethods,
     WorkMethods,
-    Pick<UntypedWorkflowMethods<true>, 'workflow'>,
+    Pick<UntypedWorkflowMethods, 'workflow'>,
     Pick<TypedQueueMethods<unknown>, 'declareQueue'> {
   /** Starts, finds and schedules runs. */
   readonly workflows: DatabaseWorker['workflows']

@@ -136,7 +136,7 @@ export class PostgresWorker extends PostgresClient {
   }
 
   workflow(...given: Parameters<QueueClient['workflow']>): WorkflowWorker {
-    checkWorkflow(this.flags, ...given)
+    checkWorkflow(...given)
     const [name, , options = {}] = given
     const queue = workflowQueue(name)
     this.#options.own.define(queue, JSON.stringify(triggersOf(name, options as TriggerOptions)))

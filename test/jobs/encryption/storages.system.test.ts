@@ -39,43 +39,39 @@ describe.runIf(isPostgresNeeded)('encryption', () => {
       }
     })
 
-    it.each(['stop', 'unwind'] as const)(
-      'lets an event %s the run of its key, with a readable reason',
-      async (cancellation) => {
-        const settings = storage()
-        const node = (await nodesOn(settings).start(withKeys('k1'))) as Node & ServerMethods
-        const options = {
-          on: { event: 'said', key: 'key' },
-          receives: 'said',
-          cancelOn: 'left',
-          cancellation,
-        }
-        const cleaned: unknown[] = []
-        await node.workflow(
-          'chat',
-          (run, input) =>
-            run
-              .waitFor('never')
-              .finally(() => run.step('clean up', () => cleaned.push(input) && input)),
-          options,
-        ).ready
-        const data = { key: 'visible-key', text: 'private-marker' }
-        await (await node.events.send('said', data)).effects()
-        const run = node.workflows.get('chat', data.key)
-        await suspended(run)
-        expect(await (await node.events.send('left', data)).effects()).toMatchObject([
-          { effect: 'cancelled', runId: data.key },
-        ])
-        const error = "event 'left' has arrived"
-        await expect(run.result()).rejects.toThrow(error)
-        expect(await run.status()).toMatchObject({ state: 'cancelled', error })
-        expect(cleaned).toEqual(cancellation === 'unwind' ? [data] : [])
-        await node.stop()
-        const folder = settings.persistenceConfig?.dataDir
-        const stored = await (folder ? filesIn(folder) : dumpOf(database.server))
-        expect([data.key, data.text].filter((text) => stored.includes(text))).toEqual([data.key])
-      },
-    )
+    it('lets an event cancel the run of its key, with a readable reason', async () => {
+      const settings = storage()
+      const node = (await nodesOn(settings).start(withKeys('k1'))) as Node & ServerMethods
+      const options = {
+        on: { event: 'said', key: 'key' },
+        receives: 'said',
+        cancelOn: 'left',
+      }
+      const cleaned: unknown[] = []
+      await node.workflow(
+        'chat',
+        (run, input) =>
+          run
+            .waitFor('never')
+            .finally(() => run.step('clean up', () => cleaned.push(input) && input)),
+        options,
+      ).ready
+      const data = { key: 'visible-key', text: 'private-marker' }
+      await (await node.events.send('said', data)).effects()
+      const run = node.workflows.get('chat', data.key)
+      await suspended(run)
+      expect(await (await node.events.send('left', data)).effects()).toMatchObject([
+        { effect: 'cancelled', runId: data.key },
+      ])
+      const error = "event 'left' has arrived"
+      await expect(run.result()).rejects.toThrow(error)
+      expect(await run.status()).toMatchObject({ state: 'cancelled', error })
+      expect(cleaned).toEqual([data])
+      await node.stop()
+      const folder = settings.persistenceConfig?.dataDir
+      const stored = await (folder ? filesIn(folder) : dumpOf(database.server))
+      expect([data.key, data.text].filter((text) => stored.includes(text))).toEqual([data.key])
+    })
 
     it('keeps messages in order and with their attempts while a node has no keys', async () => {
       const { logs, start } = nodesOn(storage())

@@ -39,9 +39,7 @@ it('keeps refusing an erased id after its queue was merged', async () => {
 
 it('continues after a crash, spares a newer run, and frees the id after ten minutes', async () => {
   const { fabric, node, pause } = await setUp(STORED)
-  node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), {
-    cancellation: 'unwind',
-  })
+  node.workflow('order', (run) => run.waitFor('go').catch(() => run.waitFor('never')), {})
   const start = (id: string) =>
     fabric.settle(fabric.node(0).workflows.start('order', null, { id, tags }))
   const state = (id: string) => fabric.settle(stateOf(fabric.node(0).workflows.get('order', id)))
@@ -93,9 +91,7 @@ it.each([1_000, 900_000])(
 
 it('waits for a cleanup that takes longer than a call may', async () => {
   const { fabric, node, pause, start } = await setUp()
-  node.workflow('order', (run) => run.waitFor('go').finally(() => run.sleep('cleanup', 50_000)), {
-    cancellation: 'unwind',
-  })
+  node.workflow('order', (run) => run.waitFor('go').finally(() => run.sleep('cleanup', 50_000)), {})
   const { id } = await start('order')
   await fabric.settle(pause(2_000))
   const erasing = node.erase({ workflow: 'order', id }, { cleanupMs: 60_000 })

@@ -73,7 +73,7 @@ export function erasurePromises(site: () => Site): void {
           cleaned.push(await run.child('cleanup', `${name}-child`, text))
         }
       },
-      { ...QUIET, cancellation: 'unwind', onCancelled: () => void cleaned.push('hook') },
+      { ...QUIET, onCancelled: () => void cleaned.push('hook') },
     )
     const plant = async (text: string, options: { tags: Record<string, string> }) => {
       const run = await node.workflows.start(name, text, options)
@@ -212,7 +212,7 @@ export function erasurePromises(site: () => Site): void {
             return text
           }),
         ]),
-      { ...QUIET, cancellation: 'unwind', queue: { maxOpenPerKey: 1 } },
+      { ...QUIET, queue: { maxOpenPerKey: 1 } },
     )
     const options = { id: 'run', tags, fairKey: 'key' }
     const run = await node.workflows.start(name, secret, options)

@@ -236,9 +236,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
   it('is continued by a worker without a node, even if a cleanup never ends', async () => {
     const options = { databaseUrl: server.url, clusterId: 'serverless' }
     await using worker = await connectToDatabase(options)
-    worker.workflow('left', (one) => one.waitFor('go').catch(() => one.waitFor('never')), {
-      cancellation: 'unwind',
-    })
+    worker.workflow('left', (one) => one.waitFor('go').catch(() => one.waitFor('never')), {})
     const run = await worker.workflows.start('left', null)
     await worker.work({ forMs: 60_000 })
     const request = {
@@ -317,7 +315,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
 
   it('is continued by a later replica, which also has the records of processes that have ended', async () => {
     const earlier = await start({ databaseUrl: server.url })
-    const worker = earlier.workflow('left', (run) => run.waitFor('go'), { cancellation: 'unwind' })
+    const worker = earlier.workflow('left', (run) => run.waitFor('go'))
     const run = await earlier.workflows.start('left', null, { tags: { left: 'a' } })
     await expect.poll(() => stateOf(run), WAIT).toBe('suspended')
     await worker.stop()
@@ -330,7 +328,7 @@ describe.runIf(isPostgresNeeded)('an erasure in PostgreSQL, by mpreg/postgres', 
 
     const later = await startManaged('', { databaseUrl: server.url, name: undefined })
     onTestFinished(() => later.stop())
-    later.node.workflow('left', (one) => one.waitFor('go'), { cancellation: 'unwind' })
+    later.node.workflow('left', (one) => one.waitFor('go'))
     const records = async () => {
       const { body } = await later.json('/mgmt/v1/audit', {
         headers: { Authorization: `Bearer ${OPERATOR}` },

@@ -30,7 +30,7 @@ export function successorPromises(site: () => Site): void {
 
   it.each([true, false])('does not cancel a successor, with force %s', async (force) => {
     const { ada, api, begin, bob, define, name } = setUp()
-    define(name, (run) => run.waitFor('end'), { cancellation: 'unwind' })
+    define(name, (run) => run.waitFor('end'))
     const first = await begin(ada)
     await suspended(first)
     const queue = api.get(first.queue) as Queue
@@ -168,7 +168,7 @@ export function successorPromises(site: () => Site): void {
     }
     const waiter = (run: RunContext) =>
       run.waitFor('end').finally(() => run.step('clean up', replace))
-    await define(`${name}-child`, waiter, { cancellation: 'unwind' }).ready
+    await define(`${name}-child`, waiter).ready
     define(name, (run) => run.child('child', `${name}-child`, 0, { id: 'c', detached: true }))
     const run = await node.workflows.start(name, 0, { id: 'desk' })
     await suspended(run)
@@ -192,7 +192,7 @@ export function successorPromises(site: () => Site): void {
           await run.step(`${n}`, gate)
         }
       },
-      { cancellation: 'unwind', onError() {} },
+      { onError() {} },
     )
     const run = await node.workflows.start(name, 0)
     const states = async () => (await node.jobs.list(name)).jobs.map(({ state }) => state)

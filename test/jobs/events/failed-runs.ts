@@ -4,7 +4,7 @@ import type { EventRunContext, Node, ServerMethods, TriggerOptions } from '../..
 import type { Queue } from '../../../src/jobs/server/front/queue.ts'
 import { pause, type World } from '../workflows/generated/worlds.ts'
 
-const KEEPING = { cancellation: 'unwind', queue: { keepFailedRuns: true }, onError() {} } as const
+const KEEPING = { queue: { keepFailedRuns: true }, onError() {} } as const
 let workflows = 0
 
 /** One workflow, whose steps fail until `isDown` is reset. */

@@ -154,7 +154,7 @@ class Stream {
       waitForCancellation,
       {
         ...optionsOf(rules),
-        cancellation: name === 'stopping' ? 'stop' : 'unwind',
+        queue: { ...QUEUE, unwindCancelledJobs: name !== 'stopping' },
       },
       client,
     )

@@ -176,10 +176,13 @@ class Trial {
       return all
     }
     const common = { concurrency: JOBS, onError() {} }
-    const options = { ...common, queue: QUEUE, steps: { retries: 1, retryDelayMs: 150 } }
+    const options = { ...common, steps: { retries: 1, retryDelayMs: 150 } }
     await this.#patiently(() => client.declareQueue('plain', QUEUE))
-    const workflows = (['stop', 'unwind'] as const).map((cancellation) =>
-      client.workflow(cancellation, define, { ...options, cancellation }),
+    const workflows = (['stop', 'unwind'] as const).map((name) =>
+      client.workflow(name, define, {
+        ...options,
+        queue: { ...QUEUE, unwindCancelledJobs: name === 'unwind' },
+      }),
     )
     const consumer = client.consume<Program>(
       'plain',
@@ -268,8 +271,8 @@ class Trial {
         `${what}: ${tag}`,
       ).toBe(true)
       if (chunks.length === this.#attempts.get(tag)?.total) continue
-      // A run that unwinds also cancels the steps beside one that has failed.
-      const mayBePartial = ['cancelled', job.queue === 'workflow.unwind' && 'failed']
+      // A run also cancels the steps beside one that has failed.
+      const mayBePartial = ['cancelled', job.queue !== 'plain' && 'failed']
       expect(mayBePartial, `${what}: ${tag} is cut`).toContain(state)
       this.#totals.partial++
     }

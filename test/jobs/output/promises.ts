@@ -126,12 +126,10 @@ export function outputPromises(nodes: () => readonly [Node, Node]): void {
   })
 
   it('keeps the text of a cancelled step before that of its cleanup', async () => {
-    const flow = await define(
-      (run) =>
-        run
-          .step('reply', ({ output, signal }) => output.write('Hel').then(() => aborted(signal)))
-          .finally(() => run.step('note', ({ output }) => output.write('[stopped]'))),
-      { cancellation: 'unwind' },
+    const flow = await define((run) =>
+      run
+        .step('reply', ({ output, signal }) => output.write('Hel').then(() => aborted(signal)))
+        .finally(() => run.step('note', ({ output }) => output.write('[stopped]'))),
     )
     const run = await flow.start()
     const live = run.output()

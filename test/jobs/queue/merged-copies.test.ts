@@ -224,7 +224,7 @@ describe.each([0, 1])('a run that is open in both queues, asked through node %i'
           if (run.isCancelled) await run.sleep('cool down', 600_000)
         }
       }
-      fabric.node(at).workflow('print', print, { cancellation: 'unwind', onError() {} })
+      fabric.node(at).workflow('print', print, { onError() {} })
       await fabric.settle(fabric.node(at).workflows.start('print', null, { id: 'x' }))
     }
     await fabric.advance(5_000)

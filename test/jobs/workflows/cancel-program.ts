@@ -41,7 +41,6 @@ process.stdin.resume().on('end', () => process.exit())
 const node = await createNode(JSON.parse(process.env.SETTINGS ?? ''))
 await node.start()
 const options = {
-  cancellation: 'unwind',
   concurrency: 200,
   queue: {
     defaultVisibilityTimeoutSeconds: 10,

@@ -4,7 +4,7 @@ import type { WorkflowRun } from '../../../src/index.ts'
 import { JobNotRetryableError } from '../../../src/jobs/server/front/jobs/job-errors.ts'
 import { setUp } from './sim-world.ts'
 
-const OPTIONS = { cancellation: 'unwind', steps: { retries: 0 }, onError() {} } as const
+const OPTIONS = { steps: { retries: 0 }, onError() {} } as const
 
 interface Family {
   readonly id?: string

@@ -17,13 +17,11 @@ export function deadlinePromises(): void {
         ),
       again: (run: RunContext) => run.sleep('pause', 50).then(() => run.continueAsNew('again')),
     }
-    const { name } = await define(
-      (run, kind: keyof typeof works) =>
-        works[kind](run).catch(async (error) => {
-          await run.step('undo', () => void cleaned.add(kind))
-          throw error
-        }),
-      { cancellation: 'unwind' },
+    const { name } = await define((run, kind: keyof typeof works) =>
+      works[kind](run).catch(async (error) => {
+        await run.step('undo', () => void cleaned.add(kind))
+        throw error
+      }),
     )
     const ends = Object.keys(works).map(async (kind) => {
       const run = await sender.workflows.start(name, kind, { timeoutMs: 2_500 })

@@ -29,10 +29,8 @@ it('ends a run at its first deadline, after continuations and a crash of its nod
 it('is a time at which a simulated fabric stops when it skips ahead', async () => {
   const { fabric, node } = await setUp()
   const times: number[] = []
-  node.workflow(
-    'wait',
-    (run) => run.waitFor('never').finally(() => run.now('undo').then((ms) => times.push(ms))),
-    { cancellation: 'unwind' },
+  node.workflow('wait', (run) =>
+    run.waitFor('never').finally(() => run.now('undo').then((ms) => times.push(ms))),
   )
   await fabric.settle(node.workflows.start('wait', null, { timeoutMs: HOUR }))
   const startedMs = 1000 * fabric.env(0).clock.wall()
@@ -44,15 +42,11 @@ it('counts from the start of each run of a schedule', async () => {
   const { fabric, node } = await setUp()
   const lifetimes: number[] = []
   const startedMs = new Map<string, number>()
-  node.workflow(
-    'tick',
-    async (run) => {
-      await run.step('begin', () => void startedMs.set(run.id, fabric.nowMs))
-      await run.waitFor('never').catch(() => {})
-      await run.step('end', () => lifetimes.push(fabric.nowMs - Number(startedMs.get(run.id))))
-    },
-    { cancellation: 'unwind' },
-  )
+  node.workflow('tick', async (run) => {
+    await run.step('begin', () => void startedMs.set(run.id, fabric.nowMs))
+    await run.waitFor('never').catch(() => {})
+    await run.step('end', () => lifetimes.push(fabric.nowMs - Number(startedMs.get(run.id))))
+  })
   const options = { cron: '*/10 * * * * *', timeoutMs: 3_000 }
   await fabric.settle(node.workflows.schedule('tick', 'often', options))
   await fabric.advance(35_000)

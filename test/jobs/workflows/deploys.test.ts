@@ -46,11 +46,11 @@ describe('steps that a deploy has inserted', () => {
       await run.sleep('replay', 1_000)
       return [isPatched, run.patched('later')]
     }
-    const worker = world.node.workflow('pay', pay(false), { cancellation: 'unwind' })
+    const worker = world.node.workflow('pay', pay(false))
     const run = await world.start('pay')
     await world.fabric.advance(1_000)
     await world.fabric.settle(worker.stop())
-    world.node.workflow('pay', pay(true), { cancellation: 'unwind' })
+    world.node.workflow('pay', pay(true))
     return { ...world, run }
   }
 
@@ -226,7 +226,7 @@ describe('the types', () => {
         }>()
         return stored
       },
-      { exactTypes: true, onFailed: ({ id }) => id },
+      { onFailed: ({ id }) => id },
     )
     expect(await fabric.settle((await start('plain')).result())).toEqual({
       parcel: { sent: '1970-01-01T00:00:00.000Z' },
@@ -258,16 +258,12 @@ describe('the types', () => {
     })
     using fabric = await createTestFabric({ nodes: 1, seed: 1, contract })
     const node = fabric.node(0)
-    node.workflow(
-      'research',
-      async (run) => {
-        const { parcel, sizes } = await run.step('read', parcels)
-        expectTypeOf(sizes).toEqualTypeOf<Map<string, number>>()
-        expectTypeOf(parcel).toEqualTypeOf<{ readonly sent: Date }>()
-        return parcel.sent
-      },
-      { exactTypes: true },
-    )
+    node.workflow('research', async (run) => {
+      const { parcel, sizes } = await run.step('read', parcels)
+      expectTypeOf(sizes).toEqualTypeOf<Map<string, number>>()
+      expectTypeOf(parcel).toEqualTypeOf<{ readonly sent: Date }>()
+      return parcel.sent
+    })
     node.workflow(
       'answer',
       async (run, rounds) => {

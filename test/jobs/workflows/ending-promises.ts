@@ -325,7 +325,7 @@ export function endingPromises(): void {
           })
         return event
       },
-      { cancellation: 'unwind', onCancelled: () => events.push('hook') },
+      { onCancelled: () => events.push('hook') },
     )
     const send = (value: string) =>
       sender.workflows.startOrSignal(name, null, { id: 'ada', signal: 'event', value })
@@ -339,14 +339,11 @@ export function endingPromises(): void {
 
   it('do not pass from a cancelled run to the next, even if its cleanup fails', async () => {
     const seen: unknown[] = []
-    const { name } = await define(
-      async (run) => {
-        const event = await run.waitFor('event')
-        await run.step('see', () => seen.push(event))
-        if (event === 'stay') await run.waitFor('never').finally(() => fail('no cleanup'))
-      },
-      { cancellation: 'unwind' },
-    )
+    const { name } = await define(async (run) => {
+      const event = await run.waitFor('event')
+      await run.step('see', () => seen.push(event))
+      if (event === 'stay') await run.waitFor('never').finally(() => fail('no cleanup'))
+    })
     const send = (value: string) =>
       sender.workflows.startOrSignal(name, null, { id: 'ada', signal: 'event', value })
     const run = await send('stay')
@@ -360,7 +357,6 @@ export function endingPromises(): void {
 
   it('cancel each run that startOrSignal has begun under one id', async () => {
     const { name } = await define((run) => run.waitFor('event').then(() => run.waitFor('never')), {
-      cancellation: 'unwind',
       onCancelled() {},
     })
     for (const value of [1, 2]) {

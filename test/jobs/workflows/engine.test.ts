@@ -111,7 +111,7 @@ describe('a job that its queue refuses', () => {
 
   it('can be cancelled while its queue is missing', async () => {
     const { fabric, node, start } = await setUp({ queuePreset: 'reliable' })
-    node.workflow('order', (run) => run.job('print', 'pages', 7), { cancellation: 'unwind' })
+    node.workflow('order', (run) => run.job('print', 'pages', 7))
     const run = await start('order')
     await fabric.advance(60_000)
     await fabric.settle(run.cancel())
@@ -168,7 +168,7 @@ describe('the limits of a run', () => {
 
   it('do not keep a run with 10,000 signals from its cancellation', async () => {
     const { fabric, node, start } = await setUp()
-    const worker = node.workflow('order', (run) => run.waitFor('go'), { cancellation: 'unwind' })
+    const worker = node.workflow('order', (run) => run.waitFor('go'))
     const run = await start('order')
     await fabric.advance(1_000)
     await fabric.settle(worker.stop())
@@ -513,11 +513,8 @@ describe('a cancellation', () => {
       function release(): void {
         releasedMs = fabric.nowMs
       }
-      node.workflow(
-        'order',
-        (run) =>
-          run.step('hold', () => pause(ms), options).finally(() => run.step('release', release)),
-        { cancellation: 'unwind' },
+      node.workflow('order', (run) =>
+        run.step('hold', () => pause(ms), options).finally(() => run.step('release', release)),
       )
       const run = await start('order')
       const startedMs = fabric.nowMs

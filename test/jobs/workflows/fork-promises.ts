@@ -122,13 +122,11 @@ export function forkPromises(): void {
 
   it("never cancel the original's open child", async () => {
     const child = await define((run) => run.waitFor('go'))
-    const { name, queue, start } = await define(
-      (run, id: string | null) =>
-        Promise.all([
-          run.child('child', child.name, null, { id: id ?? undefined }),
-          run.sleep('pause', 150).then(() => run.waitFor('approval')),
-        ]),
-      { cancellation: 'unwind' },
+    const { name, queue, start } = await define((run, id: string | null) =>
+      Promise.all([
+        run.child('child', child.name, null, { id: id ?? undefined }),
+        run.sleep('pause', 150).then(() => run.waitFor('approval')),
+      ]),
     )
     const childOf = async (id: string) => {
       const steps = async () => (await sender.jobs.details(queue, id))?.steps ?? []
@@ -160,17 +158,14 @@ export function forkPromises(): void {
   })
 
   it('of a cancelled run are not cancelled, and warn of its cleanup', async () => {
-    const { name, start } = await define(
-      async (run) => {
-        await run.step('book', () => 'booked')
-        try {
-          return await run.waitFor('paid')
-        } finally {
-          if (run.isCancelled) await run.shield((run: WorkflowRun) => run.step('undo', () => {}))
-        }
-      },
-      { cancellation: 'unwind' },
-    )
+    const { name, start } = await define(async (run) => {
+      await run.step('book', () => 'booked')
+      try {
+        return await run.waitFor('paid')
+      } finally {
+        if (run.isCancelled) await run.shield((run: WorkflowRun) => run.step('undo', () => {}))
+      }
+    })
     const run = await start()
     await suspended(run)
     await run.cancel()

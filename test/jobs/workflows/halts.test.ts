@@ -42,7 +42,7 @@ describe('a run that halts', () => {
       run
         .step('work', () => log.push('work'))
         .finally(() => run.step('undo', () => log.push('undo')))
-    const startWorker = () => node.workflow('order', define, { cancellation: 'unwind' })
+    const startWorker = () => node.workflow('order', define)
     const first = startWorker()
     await fabric.settle(first.ready)
     await fabric.settle(first.stop())
@@ -68,7 +68,7 @@ describe('a run that halts', () => {
     ['a shield', (run: WorkflowRun) => run.shield((_) => forever())],
   ])('is cancelled although %s awaits something that never comes', async (_, define) => {
     const { fabric, node, start, warnings } = await setUp()
-    node.workflow('order', define, { cancellation: 'unwind' })
+    node.workflow('order', define)
     const run = await start('order')
     await fabric.advance(1_000)
     await fabric.settle(run.cancel())
@@ -84,9 +84,7 @@ describe('a run that halts', () => {
     const cleaned: string[] = []
     const clean = (run: WorkflowRun) =>
       pause(20_000).then(() => run.step('clean', () => cleaned.push('clean')))
-    node.workflow('order', (run) => run.waitFor('never').finally(() => clean(run)), {
-      cancellation: 'unwind',
-    })
+    node.workflow('order', (run) => run.waitFor('never').finally(() => clean(run)), {})
     const run = await start('order')
     await fabric.advance(1_000)
     await fabric.settle(run.cancel())

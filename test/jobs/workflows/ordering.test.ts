@@ -5,7 +5,7 @@ import { defineContract, type WorkflowRun } from '../../../src/index.ts'
 import { createTestFabric } from '../../../src/testing.ts'
 import { STORED, setUp } from './sim-world.ts'
 
-const UNWIND = { cancellation: 'unwind', onError() {} } as const
+const UNWIND = { onError() {} } as const
 const fail = () => Promise.reject(new Error('broken'))
 
 describe('the first attempt of a step', () => {

@@ -63,7 +63,7 @@ describe('the cleanup of a cancelled run', () => {
     }
     const define = (run: WorkflowRun) =>
       run.step('ask', ask).finally(() => run.shield((run) => run.step('release', release, own)))
-    node.workflow('a', define, { cancellation: 'unwind', concurrency: 200, steps: { limit } })
+    node.workflow('a', define, { concurrency: 200, steps: { limit } })
     await start('a')
     await fabric.advance(2_000)
     // These runs keep waiting, and fill more than the first page of the line.

@@ -308,9 +308,7 @@ describe('a merge that waits for a running step', () => {
       isLong ? run.step('long', () => ++longSteps && longStep).then(() => longSteps) : define(run)
     for (const index of [0, 1]) {
       await fabric.call(index, 'queue_create', 'workflow.order')
-      await fabric.settle(
-        fabric.node(index).workflow('order', order, { cancellation: 'unwind' }).ready,
-      )
+      await fabric.settle(fabric.node(index).workflow('order', order).ready)
       await fabric.advance(1_000)
     }
     await fabric.call(1, 'queue_create', 'prints')

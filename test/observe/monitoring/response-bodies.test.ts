@@ -193,7 +193,7 @@ describe('a provider that does not answer', () => {
       'answer',
       (run) =>
         run.step('model', async ({ signal }) => (await fetch(url, { signal })).text(), options),
-      { cancellation: 'unwind', onError() {} },
+      { onError() {} },
     ).ready
     const asked = once(server, 'request')
     const run = await node.workflows.start('answer', null)

@@ -114,7 +114,7 @@ it('retries detached work, unless the retry of its run repeats it', async () => 
       run.job('mail', 'mails', 'left', detached).catch(String)
       return run.sleep('rest', 1)
     },
-    { ...quiet, cancellation: 'unwind' },
+    { ...quiet },
   )
   for (const id of ['awaits', 'leaves']) await node.workflows.start('order', 0, { id, tags })
   const open = async () => [
@@ -135,13 +135,8 @@ it('leaves cleanups alone when a cancellation is repeated, but not a retried run
   const { node, post } = await setUp()
   const cancel = async (input = {}) =>
     JSON.stringify((await post(`/tags/${encodeURIComponent(TEXT)}/cancel`, input)).body)
-  const unwind = { cancellation: 'unwind' } as const
-  await node.workflow('refund', (run) => run.job('mail', 'mails', 0), unwind).ready
-  node.workflow(
-    'order',
-    (run) => run.waitFor('go').finally(() => run.child('undo', 'refund', 0)),
-    unwind,
-  )
+  await node.workflow('refund', (run) => run.job('mail', 'mails', 0)).ready
+  node.workflow('order', (run) => run.waitFor('go').finally(() => run.child('undo', 'refund', 0)))
   const order = await node.workflows.start('order', 0, { tags })
   await suspended(order)
   await cancel()

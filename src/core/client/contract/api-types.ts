@@ -44,18 +44,10 @@ export type Api =
  */
 export type WhereNamed<A, T> = [A] extends [never] ? never : 0 extends 1 & A ? never : T
 
-/**
- * Marks the API of a node or a client that has `defaults: '0.6'`, so that the results of its steps
- * have exact types: `TypedNode<typeof contract & Defaults>`.
- */
+/** Has no effect: `TypedNode<typeof contract & Defaults>` is like `TypedNode<typeof contract>`. */
 export interface Defaults {
-  readonly defaults: '0.6'
+  readonly defaults?: '0.8'
 }
-
-/** The values of the setting and the option `defaults`. */
-export type DefaultsName = '0.6' | '0.7' | '0.8' | null | undefined
-
-export type WithDefaults<A, D> = [D] extends [NonNullable<DefaultsName>] ? A & Defaults : A
 
 type Section<A, Name extends string, Untyped> = A extends { readonly [N in Name]: infer Entries }
   ? Entries

@@ -60,8 +60,6 @@ export class ContractChecks {
   readonly log: LogScope
   #tables: Tables
   readonly #outgoing = new InOrder()
-  /** The workflows for which an undeclared signal has been logged. */
-  readonly #warnedOfSignal = new Set<string>()
   #eventsSkipped = 0
   #quietUntilMs = Number.NEGATIVE_INFINITY
 
@@ -116,8 +114,6 @@ export class ContractChecks {
 
   /**
    * Calls `send` with the stripped value of a signal if it fits its workflow.
-   * @param undeclared What to do with a name that is missing from the workflow's `signals`. A run
-   *   without types can wait for such a signal.
    * @throws SchemaError, EncodingError, InvalidOptionError
    */
   signalling<T>(
@@ -125,15 +121,10 @@ export class ContractChecks {
     name: string,
     value: unknown,
     send: (value: unknown) => T,
-    undeclared: 'refuse' | 'warn' = 'warn',
   ): T | Promise<T> {
     const schema = this.#signalSchema(workflow, name)
     const problem = this.signalProblem(workflow, name)
-    if (problem) {
-      if (undeclared === 'refuse') throw new InvalidOptionError(problem)
-      if (!this.#warnedOfSignal.has(workflow)) this.log.warn(`${problem}. It is sent unchecked`)
-      this.#warnedOfSignal.add(workflow)
-    }
+    if (problem) throw new InvalidOptionError(problem)
     if (schema === undefined) return send(this.encodeFor(workflowQueue(workflow), value))
     return this.checkOutgoing(schema, value, `signal ${name} of workflow ${workflow}`, send)
   }
@@ -209,7 +200,6 @@ export class ContractChecks {
   covers(site: ValueSite, name: string): boolean {
     if (site === 'an event on') return this.#schemaOf(name) !== undefined
     if (site === 'a message for queue') return this.#tables.queues.has(name)
-    if (site === 'a step result of workflow') return this.#isRichQueue(workflowQueue(name))
     return site === 'a job result of queue' ? this.#isRichQueue(name) : this.#isRichFunction(name)
   }
 

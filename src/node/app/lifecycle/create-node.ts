@@ -19,12 +19,7 @@ import {
   substituteFor,
 } from '../../../core/base/index.ts'
 import { contractRule } from '../../../core/client/check-options.ts'
-import type {
-  Api,
-  DefaultsName,
-  WhereNamed,
-  WithDefaults,
-} from '../../../core/client/contract/api-types.ts'
+import type { Api, WhereNamed } from '../../../core/client/contract/api-types.ts'
 import type { Contract } from '../../../core/client/contract/contract.ts'
 import { ownProgram, releaseIn } from '../../../core/platform/program-name.ts'
 import {
@@ -48,7 +43,6 @@ import { requireWsLibrary } from '../../../core/transport/index.ts'
 import { InvalidOptionError } from '../../../core/wire/index.ts'
 import type { ServerMethods } from '../../../jobs/api/server-methods.ts'
 import { createKeyring } from '../../../jobs/encryption/index.ts'
-import type { ExactWorkflows } from '../../../jobs/workflows/workflow-api.ts'
 import type { MetersDeps } from '../../../observe/recording/index.ts'
 import {
   createStreamSink,
@@ -85,11 +79,10 @@ export function createNode<
   P extends Flag,
   M extends Urls,
   R extends Urls,
-  D extends DefaultsName = undefined,
 >(
-  input: SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D },
+  input: SettingsWith<Q, C, L, P, M, R>,
   deps: NodeDeps & { readonly contract: A },
-): Promise<TypedNode<WithDefaults<A, D>, SwitchedOn<Q, C, L, P, M, R>> & ServerMethods<A>>
+): Promise<TypedNode<A, SwitchedOn<Q, C, L, P, M, R>> & ServerMethods<A>>
 /**
  * Creates a node. It does not listen until `start` is called.
  * @throws {SettingsError} If the settings are invalid. The error names every unknown key and
@@ -103,11 +96,10 @@ export function createNode<
   P extends Flag,
   M extends Urls,
   R extends Urls,
-  D extends DefaultsName = undefined,
 >(
-  input?: SettingsWith<Q, C, L, P, M, R> & { readonly defaults?: D },
+  input?: SettingsWith<Q, C, L, P, M, R>,
   deps?: NodeDeps,
-): Promise<ExactWorkflows<D> & Node & ServerMethods & SystemsWith<Q, C, L, P, M, R>>
+): Promise<Node & ServerMethods & SystemsWith<Q, C, L, P, M, R>>
 // When one type argument is given explicitly, the compiler does not infer the others. These
 // overloads therefore detect which of the common systems are enabled.
 export function createNode<A extends Api>(

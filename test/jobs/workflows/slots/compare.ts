@@ -73,7 +73,7 @@ class Comparison {
   }
 
   #serve(index: number): Promise<void> {
-    const options = { cancellation: 'unwind', queue: { fairShare: true }, onError() {} } as const
+    const options = { queue: { fairShare: true }, onError() {} } as const
     return this.#node(index).workflow('call', (run) => this.#call(run), options).ready
   }
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { Job, WorkflowRun } from '../../../../src/index.ts'
 import { define, sender, suspended, uniqueName } from '../flows.ts'
 
-const OPTIONS = { queue: { maxOpenPerKey: 1 }, cancellation: 'unwind' } as const
+const OPTIONS = { queue: { maxOpenPerKey: 1 } } as const
 
 /** Names the workflow and the key of the run's child. */
 type Other = { workflow: string; fairKey: string } | null

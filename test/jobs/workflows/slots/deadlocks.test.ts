@@ -6,7 +6,7 @@ import { setUp } from '../sim-world.ts'
 
 const NORTH = { fairKey: 'north' }
 const limitOf = (maxOpenPerKey: number) =>
-  ({ queue: { maxOpenPerKey }, cancellation: 'unwind', onError() {} }) as const
+  ({ queue: { maxOpenPerKey }, onError() {} }) as const
 
 /** A run needs a slot of one of four lines: two keys in each of two workflows. */
 interface Tree {

@@ -4,8 +4,7 @@ import type { WorkflowRun } from '../../../../src/index.ts'
 import { define, fail, sender, suspended, uniqueName } from '../flows.ts'
 
 const NORTH = { fairKey: 'north' }
-const limitOf = (maxOpenPerKey: number) =>
-  ({ queue: { maxOpenPerKey }, cancellation: 'unwind' }) as const
+const limitOf = (maxOpenPerKey: number) => ({ queue: { maxOpenPerKey } }) as const
 const until = (holds: () => unknown) => vi.waitUntil(holds, { timeout: 30_000, interval: 5 })
 
 async function isHeld(workflow: string, id: string): Promise<boolean> {

@@ -42,7 +42,7 @@ function limitPromises(nodes: () => readonly Node[]): void {
         await run.shield((run) => run.waitFor('clean'))
       }
     }
-    const { name, queue } = await define(cleaning, { ...ONE, cancellation: 'unwind' })
+    const { name, queue } = await define(cleaning, { ...ONE })
     const start = (options: StartOptions) => sender.workflows.start(name, null, options)
     const details = ({ id }: Job) => sender.jobs.details(queue, id)
     const first = await start({ ...NORTH, replaceKey: 'chat' })
@@ -289,7 +289,7 @@ function cancellationPromises(): void {
           .waitFor('never')
           .finally(() => run.shield((own) => own.step('clean', () => events.push('clean'))))
       },
-      { concurrency, queue: { fairShare: true }, cancellation: 'unwind' },
+      { concurrency, queue: { fairShare: true } },
     )
     const start = (isLong: boolean) => sender.workflows.start(name, isLong, NORTH)
     const [asleep, woken] = [await start(false), await start(false)]

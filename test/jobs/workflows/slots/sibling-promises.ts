@@ -26,7 +26,7 @@ async function family(children: Roles, others: Roles = {}) {
       ends.map((end) => ('value' in end ? end.value : 'lost')),
     )
   }
-  await define(work, { queue: { maxOpenPerKey: 1 }, cancellation: 'unwind' }, name)
+  await define(work, { queue: { maxOpenPerKey: 1 } }, name)
   const parent = await sender.workflows.start(name, 'parent', NORTH)
   return { name, parent, child: (id: string) => sender.workflows.get(name, id) }
 }

@@ -23,7 +23,7 @@ describe('slots of open runs', () => {
 
   it('do not make later runs pay for the rate of cancellations', async () => {
     const { fabric, node } = await setUp()
-    const options = { cancellation: 'unwind', queue: { maxDeliveriesPerSecond: 1 } } as const
+    const options = { queue: { maxDeliveriesPerSecond: 1 } } as const
     await fabric.settle(node.workflow('call', (run) => run.waitFor('go'), options).ready)
     const start = () => node.workflows.start('call', null)
     const runs = await fabric.settle(Promise.all(Array.from({ length: 20 }, start)))
@@ -100,7 +100,7 @@ describe('slots of open runs', () => {
           .waitFor('never')
           .finally(() => run.shield((own) => own.step('clean', () => void events.add('clean'))))
     }
-    const serve = () => fabric.node(0).workflow('talk', talk, { cancellation: 'unwind' })
+    const serve = () => fabric.node(0).workflow('talk', talk)
     const start = (isOld: boolean, id: string) =>
       fabric.node(0).workflows.start('talk', isOld, { id, replaceKey: 'one' })
     let callsLeft = Number.POSITIVE_INFINITY

@@ -49,7 +49,6 @@ await node.workflow(
     }
   },
   {
-    cancellation: 'unwind',
     concurrency: 20,
     queue: { maxOpenPerKey, defaultVisibilityTimeoutSeconds: 5 },
   },
